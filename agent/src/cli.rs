@@ -178,7 +178,7 @@ struct RunArgs {
     once: bool,
     /// Exit after this many seconds without a server (default: never; 600 with --once)
     #[arg(long, value_name = "SECONDS")]
-    give_up_after: Option<u64>,
+    connect_timeout: Option<u64>,
     /// TPM that holds the device key: a device, a swtpm socket, or `none`
     ///
     /// The device key identifies this machine after a reboot. Default: /dev/tpmrm0, if the state
@@ -187,10 +187,10 @@ struct RunArgs {
     tpm: Option<String>,
     /// Simulate kubeadm instead of running it
     #[arg(long)]
-    rehearse: bool,
-    /// With --rehearse, use fake facts for this name, so that agents can share a host
-    #[arg(long, requires = "rehearse", value_name = "NAME")]
-    rehearse_as: Option<String>,
+    simulate: bool,
+    /// With --simulate, use fake facts for this name, so that agents can share a host
+    #[arg(long, requires = "demo", value_name = "NAME")]
+    simulate_as: Option<String>,
 }
 
 /// The target system and the settings for the installed agent.

@@ -175,10 +175,10 @@ impl Executor {
     }
 
     /// Runs the preflight checks. `kubernetes_version` is the cluster's version, if known.
-    pub async fn preflight(&self, standing: JoinProgress, kubernetes_version: Option<&str>) -> Preflight {
+    pub async fn preflight(&self, progress: JoinProgress, kubernetes_version: Option<&str>) -> Preflight {
         match self {
-            Self::Kubeadm(kubeadm) => kubeadm.preflight(standing).await,
-            Self::Simulated(machine) => machine.preflight(standing.joined, kubernetes_version),
+            Self::Kubeadm(kubeadm) => kubeadm.preflight(progress).await,
+            Self::Simulated(machine) => machine.preflight(progress.joined, kubernetes_version),
         }
     }
 

@@ -75,7 +75,7 @@ pub fn simulated(name: &str) -> Facts {
         uuid: format!("{}-{}-4{}-8{}-{}", &hex[0..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32]),
         serial: format!("REHEARSED-{}", hex[0..12].to_uppercase()),
         manufacturer: "Muster".to_owned(),
-        product: "Rehearsed machine".to_owned(),
+        product: "Simulated machine".to_owned(),
         macs: vec![mac.clone()],
         boot_mac: mac,
         hostname: name.to_owned(),

@@ -103,7 +103,7 @@ pub enum EntryKind {
     /// A regular file, or a symlink to anything.
     File,
     /// A directory.
-    Folder,
+    Directory,
     /// A directory on a different file system than its parent.
     MountPoint,
 }
@@ -351,7 +351,7 @@ pub trait Host: Send + Sync + 'static {
     }
 
     /// Lists the names of the subdirectories of a directory.
-    fn folders(&self, _dir: &str) -> Vec<String> {
+    fn directories(&self, _dir: &str) -> Vec<String> {
         Vec::new()
     }
 

@@ -13,7 +13,7 @@
 //! - [`session`] is the event loop. It manages the connection and executes the state machine's
 //!   actions.
 //! - [`journal`] persists job state, so that work resumes after a crash or reboot.
-//! - [`executor`] runs jobs, either with [`kubeadm`] or simulated by [`rehearsal`].
+//! - [`executor`] runs jobs, either with [`kubeadm`] or simulated by [`simulator`].
 //! - [`host`] abstracts the machine's files, processes and sockets.
 //! - [`identity`] stores the machine's keys and certificate.
 //!
@@ -38,6 +38,7 @@ pub mod api;
 pub mod cli;
 pub mod client;
 pub mod clock;
+pub mod device_key;
 pub mod error;
 pub mod etcd;
 pub mod executor;
@@ -47,13 +48,12 @@ pub mod identity;
 pub mod instruction;
 pub mod journal;
 pub mod kubeadm;
-pub mod lasting_key;
 pub mod phase;
 pub mod preflight;
-pub mod rehearsal;
 pub mod report;
 pub mod session;
 pub mod settings;
+pub mod simulator;
 mod snapshot;
 pub mod state_lock;
 pub mod status;
@@ -65,7 +65,7 @@ pub use executor::Executor;
 pub use facts::{Dropped, Facts, Sources};
 pub use host::Machine;
 pub use kubeadm::{Cause, Kubeadm};
-pub use rehearsal::{Injection, Options as RehearsalOptions, Rehearsal};
 pub use session::run;
 pub use settings::{FactSource, RequestedAttributes, Settings, Token};
+pub use simulator::{Injection, Options as SimulatorOptions, Simulator};
 pub use url::{ServerUrl, UrlError};

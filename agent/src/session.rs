@@ -378,7 +378,7 @@ impl Session {
 fn session_end_for(error: &LinkError) -> Option<SessionEnd> {
     match error {
         LinkError::NotThisNode => Some(SessionEnd::NotThisNode),
-        error if error.has_reason("KeyOfAnother") => Some(SessionEnd::ClonedIdentity),
+        error if error.has_reason("KeyInUse") => Some(SessionEnd::ClonedIdentity),
         _ => None,
     }
 }

@@ -9,9 +9,9 @@ use muster_trust::{Pin, TokenProof, find_token, statement::Purpose};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
+use crate::device_key::DeviceKeyLocations;
 use crate::facts::{Facts, Sources};
 use crate::identity::KeyError;
-use crate::lasting_key::DeviceKeyLocations;
 use crate::url::ServerUrl;
 use muster_common::files;
 
@@ -112,7 +112,7 @@ pub struct Settings {
     /// connected.
     pub once: bool,
     /// The time without a reachable server after which the agent exits, or `None` to retry forever.
-    pub give_up_after: Option<Duration>,
+    pub connect_timeout: Option<Duration>,
     /// The source of the facts that the machine reports.
     pub facts: FactSource,
     /// The role, name and labels to request.
@@ -124,7 +124,7 @@ pub struct Settings {
     /// caller must ensure exclusive access, as a simulation of 10,000 machines in one process does.
     pub exclusive: bool,
     /// The locations in which to look for the device key.
-    pub lasting_key: DeviceKeyLocations,
+    pub device_key: DeviceKeyLocations,
     /// Whether to refuse tunnels to etcd. The agent still reports etcd's status.
     pub no_etcd_tunnel: bool,
 }
@@ -139,13 +139,13 @@ impl Settings {
             token: None,
             state_dir,
             once: false,
-            give_up_after: None,
+            connect_timeout: None,
             facts: FactSource::Machine(Sources::default()),
             requested: RequestedAttributes::default(),
             // Most jobs finish within this time.
             grace: Duration::from_secs(30),
             exclusive: true,
-            lasting_key: DeviceKeyLocations::default(),
+            device_key: DeviceKeyLocations::default(),
             no_etcd_tunnel: false,
         }
     }
@@ -165,7 +165,7 @@ impl Settings {
             role: some(role),
             node: some(node_name),
             labels: some(&labels.join(",")),
-            tpm: self.lasting_key.tpm.as_ref().map(|path| path.display().to_string()),
+            tpm: self.device_key.tpm.as_ref().map(|path| path.display().to_string()),
             no_etcd_tunnel: self.no_etcd_tunnel.then_some(true),
             token_file: None,
         };

@@ -64,7 +64,7 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, reporter: &JobReporte
     let (first, trailer) = (preamble.encode(), preamble.trailer());
     let first = first.map_err(|error| Failure::untouched(Cause::InvalidConfiguration, error.to_string()))?;
     let bytes = bytes + (first.len() + trailer.len()) as u64;
-    let described = SnapshotMetadata { bytes, revision, rehearsed: host.is_none() };
+    let described = SnapshotMetadata { bytes, revision, simulated: host.is_none() };
     let plain = first.as_slice().chain(tokio::fs::File::from_std(file)).chain(trailer.as_slice());
     upload.send(&job.argument, described, plain).await.map_err(unsent)
 }

@@ -8,8 +8,8 @@ use prost::Message;
 use std::time::Duration;
 use zeroize::Zeroizing;
 
+use crate::device_key::Proof;
 use crate::instruction::{Instruction, Key, Payload, PayloadFile, Step};
-use crate::lasting_key::Proof;
 use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report};
 
 /// An error while converting a server message. It means that the server is newer than the agent, or
@@ -113,7 +113,7 @@ fn file(message: join::File) -> Result<PayloadFile, WireError> {
         return Err(WireError::Payload(format!("{} has mode {:o}", message.path, message.mode)));
     }
     let path = path(message.path)?;
-    if !WRITABLE_DIRS.iter().any(|folder| path.starts_with(folder)) {
+    if !WRITABLE_DIRS.iter().any(|directory| path.starts_with(directory)) {
         return Err(WireError::Payload(format!(
             "{path:?} is outside the allowed directories: {}",
             WRITABLE_DIRS.join(", ")
@@ -196,8 +196,8 @@ pub fn token_proof(proof: TokenProof) -> enrolment::TokenProof {
     enrolment::TokenProof { id, public_key, signature }
 }
 
-pub(crate) fn lasting_key(Proof { public_key, signature, in_firmware }: Proof) -> enrolment::LastingKeyProof {
-    enrolment::LastingKeyProof { public_key, signature, in_firmware }
+pub(crate) fn device_key(Proof { public_key, signature, in_firmware }: Proof) -> enrolment::DeviceKeyProof {
+    enrolment::DeviceKeyProof { public_key, signature, in_firmware }
 }
 
 #[cfg(test)]

@@ -11,11 +11,11 @@ completions() { # PROGRAM
   "$BIN/$1" completion fish >"$root/usr/share/fish/vendor_completions.d/$1.fish"
 }
 documents() { # PROGRAM: installs the documentation that every package includes
-  local folder=$root/usr/share/doc/$1
-  mkdir -p "$folder"
-  sed "s/@YEAR@/$(date -d "@$SOURCE_DATE_EPOCH" +%Y)/" deploy/packages/copyright >"$folder/copyright"
-  gzip -9n <"$work/licences.txt" >"$folder/licences.txt.gz"
-  gzip -9n <CHANGELOG.md >"$folder/changelog.gz"
+  local directory=$root/usr/share/doc/$1
+  mkdir -p "$directory"
+  sed "s/@YEAR@/$(date -d "@$SOURCE_DATE_EPOCH" +%Y)/" deploy/packages/copyright >"$directory/copyright"
+  gzip -9n <"$work/licences.txt" >"$directory/licences.txt.gz"
+  gzip -9n <CHANGELOG.md >"$directory/changelog.gz"
 }
 
 lay_out() { # FOLDER: stages the file trees of both packages
@@ -63,9 +63,9 @@ inside() { # lists linked dependencies: CycloneDX in $sbom, licence texts in $wo
   jq -S --rawfile used "$used" --arg version "$version" --arg revision "$revision" --arg glibc "$(ldd --version | sed -n '1s/.* //p')" \
     --arg date "$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)" -f deploy/packages/inside.jq "$metadata" >"$sbom"
   jq -r --rawfile used "$used" '($used | split("\n")) as $used | .packages[] | select("\(.name)@\(.version)" | IN($used[])) |
-    [.name, .version, .license, (.manifest_path | rtrimstr("/Cargo.toml"))] | @tsv' "$metadata" | sort | while IFS=$'\t' read -r name crate licence folder; do
+    [.name, .version, .license, (.manifest_path | rtrimstr("/Cargo.toml"))] | @tsv' "$metadata" | sort | while IFS=$'\t' read -r name crate licence directory; do
     printf '\n==== %s %s: %s\n' "$name" "$crate" "$licence"
-    find "$folder" -maxdepth 1 -type f \( -iname 'licen[sc]e*' -o -iname 'copying*' -o -iname 'notice*' \) | sort | xargs -r -d '\n' cat
+    find "$directory" -maxdepth 1 -type f \( -iname 'licen[sc]e*' -o -iname 'copying*' -o -iname 'notice*' \) | sort | xargs -r -d '\n' cat
   done >"$work/licences.txt"
 }
 
@@ -114,11 +114,11 @@ archive() { # packs the static binaries with their dependency information
 
 image() { # builds an OCI layout with a Docker manifest, for `podman load`, `docker load`, `ctr images import` and `skopeo`
   local root=$work/image layout=$work/oci layer config manifest
-  local own=(run/muster-operator var/lib/muster var/lib/muster-seal)
+  local own=(run/muster-user var/lib/muster var/lib/muster-seal)
   mkdir -p "$root"/{etc,tmp,usr} "${own[@]/#/$root/}" "$layout/blobs/sha256"
   (cd "$work/laid-out/muster" && cp -a --parents usr/bin/muster usr/lib/muster "$root/")
   install -D -m 644 -t "$root/usr/share/doc/muster" LICENSE "$work/licences.txt"
-  echo 'muster:x:65532:65532:Muster server:/run/muster-operator:/' >"$root/etc/passwd"
+  echo 'muster:x:65532:65532:Muster server:/run/muster-user:/' >"$root/etc/passwd"
   blob() { # stores standard input as a blob and prints its descriptor
     local file; file=$(mktemp "$work/blob-XXXXXX"); cat >"$file"
     local digest size; digest=$(sha256sum "$file" | cut -d' ' -f1); size=$(stat -c %s "$file")

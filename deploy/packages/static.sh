@@ -6,11 +6,11 @@ SOURCE_DATE_EPOCH=$(git log -1 --format=%ct); export SOURCE_DATE_EPOCH TZ=UTC LC
 
 # build_static PROGRAM CARGO_PROFILE FOLDER: builds FOLDER/PROGRAM.
 build_static() {
-  local program=$1 profile=$2 folder=$3
+  local program=$1 profile=$2 directory=$3
   # Keep the source and home directory paths out of the binary.
   local flags=(-Ctarget-feature=+crt-static "--remap-path-prefix=$PWD=muster" "--remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo")
   # This variable allows spaces in paths, and RUSTFLAGS does not.
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f'; echo "${flags[*]}") MUSTER_REVISION=$(git rev-parse HEAD | cut -c1-10) \
     cargo build --locked --profile "$profile" --bin "$program" --target "$target"
-  cp "${CARGO_TARGET_DIR:-target}/$target/$profile/$program" "$folder/"
+  cp "${CARGO_TARGET_DIR:-target}/$target/$profile/$program" "$directory/"
 }

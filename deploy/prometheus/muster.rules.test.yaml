@@ -49,10 +49,10 @@ tests:
     input_series:
       - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="SnapshotRecent", status="false"}', values: '0x239 1x60'}
       - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="dev", type="SnapshotRecent", status="not_applicable"}', values: '1x300'}
-      - {series: 'muster_etcd_snapshots_lacking_copies{job="muster", instance="a"}', values: '0x60 1x240'}
+      - {series: 'muster_etcd_snapshots_under_replicated{job="muster", instance="a"}', values: '0x60 1x240'}
     alert_rule_test:
       - {eval_time: 4h, alertname: MusterEtcdSnapshotOld}
-      - {eval_time: 80m, alertname: MusterEtcdSnapshotLacksCopies}
+      - {eval_time: 80m, alertname: MusterEtcdSnapshotUnderReplicated}
       - eval_time: 5h
         alertname: MusterEtcdSnapshotOld
         exp_alerts:
@@ -62,7 +62,7 @@ tests:
               action: "Run muster status to see the cause."
               runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotold"
       - eval_time: 2h
-        alertname: MusterEtcdSnapshotLacksCopies
+        alertname: MusterEtcdSnapshotUnderReplicated
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
@@ -115,15 +115,15 @@ tests:
     alert_rule_test:
       - {eval_time: 2h, alertname: MusterServerDown}
       - {eval_time: 2h, alertname: MusterNoLeader}
-      - {eval_time: 2h, alertname: MusterNoServerToSpare}
-      - {eval_time: 65m, alertname: MusterLeaderChangesOften}
+      - {eval_time: 2h, alertname: MusterNoFaultTolerance}
+      - {eval_time: 65m, alertname: MusterFrequentLeaderChanges}
       - {eval_time: 2h, alertname: MusterSealed}
       - {eval_time: 2h, alertname: MusterServerBehind}
       - {eval_time: 2h, alertname: MusterMachineFailed}
       - {eval_time: 2h, alertname: MusterMachineStuck}
-      - {eval_time: 2h, alertname: MusterMachineWaitsForApproval}
-      - {eval_time: 2h, alertname: MusterCertificateEnds}
-      - {eval_time: 2h, alertname: MusterStrangers}
+      - {eval_time: 2h, alertname: MusterMachinePendingApproval}
+      - {eval_time: 2h, alertname: MusterCertificateExpiring}
+      - {eval_time: 2h, alertname: MusterAuthenticationFailures}
 
   - name: 1 of 3 servers is down, and another failure would lose quorum
     interval: 1m
@@ -132,9 +132,9 @@ tests:
       - {series: 'up{job="muster", instance="b"}', values: '1x30'}
       - {series: 'up{job="muster", instance="c"}', values: '1x9 0x20'}
     alert_rule_test:
-      - {eval_time: 12m, alertname: MusterNoServerToSpare}
+      - {eval_time: 12m, alertname: MusterNoFaultTolerance}
       - eval_time: 20m
-        alertname: MusterNoServerToSpare
+        alertname: MusterNoFaultTolerance
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
@@ -159,7 +159,7 @@ tests:
       - {series: 'up{job="muster", instance="d"}', values: '1x30'}
       - {series: 'up{job="muster", instance="e"}', values: '0x30'}
     alert_rule_test:
-      - {eval_time: 20m, alertname: MusterNoServerToSpare}
+      - {eval_time: 20m, alertname: MusterNoFaultTolerance}
 
   - name: no server knows a leader
     interval: 1m
@@ -188,7 +188,7 @@ tests:
       - {series: 'muster_raft_proposals_total{job="muster", instance="a", result="failed"}', values: '0+60x60'}
     alert_rule_test:
       - eval_time: 30m
-        alertname: MusterLeaderChangesOften
+        alertname: MusterFrequentLeaderChanges
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
@@ -220,7 +220,7 @@ tests:
               action: "Move /var/lib/muster to a dedicated or faster disk."
               runbook: "docs/troubleshooting/alerts.md#musterdiskslow"
       - eval_time: 30m
-        alertname: MusterCommandsFail
+        alertname: MusterProposalsFailing
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
@@ -254,9 +254,9 @@ tests:
               summary: "A machine of muster has been in Joining for 20m 0s"
               action: "Run muster get nodes to see the machine and what is blocking it."
               runbook: "docs/troubleshooting/alerts.md#mustermachinestuck"
-      - {eval_time: 30m, alertname: MusterMachineWaitsForApproval}
+      - {eval_time: 30m, alertname: MusterMachinePendingApproval}
       - eval_time: 40m
-        alertname: MusterMachineWaitsForApproval
+        alertname: MusterMachinePendingApproval
         exp_alerts:
           - exp_labels: {job: muster, severity: info}
             exp_annotations:
@@ -281,7 +281,7 @@ tests:
               action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
               runbook: "docs/troubleshooting/alerts.md#mustercertificatesnotrenewed"
       - eval_time: 2h
-        alertname: MusterCertificatesRunOut
+        alertname: MusterControlPlaneCertificatesExpiring
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
@@ -298,7 +298,7 @@ tests:
       - {series: 'process_max_fds{job="muster", instance="a"}', values: '1000x120'}
     alert_rule_test:
       - eval_time: 2h
-        alertname: MusterCertificateEnds
+        alertname: MusterCertificateExpiring
         exp_alerts:
           - exp_labels: {job: muster, name: front-proxy-ca.crt, severity: warning}
             exp_annotations:
@@ -306,7 +306,7 @@ tests:
               action: "Find the cluster with muster cluster describe. Rotate cluster CAs with the Kubernetes procedure."
               runbook: "docs/troubleshooting/alerts.md#mustercertificateends"
       - eval_time: 2h
-        alertname: MusterStrangers
+        alertname: MusterAuthenticationFailures
         exp_alerts:
           - exp_labels: {job: muster, reason: token, severity: warning}
             exp_annotations:
@@ -314,7 +314,7 @@ tests:
               action: "Check muster get events. Someone is guessing tokens, or an image contains an old token."
               runbook: "docs/troubleshooting/alerts.md#musterstrangers"
       - eval_time: 2h
-        alertname: MusterFewFilesLeft
+        alertname: MusterFileDescriptorsLow
         exp_alerts:
           - exp_labels: {job: muster, instance: a, severity: warning}
             exp_annotations:
@@ -341,10 +341,10 @@ tests:
     interval: 1m
     input_series:
       - {series: 'muster_raft_has_leader{job="muster", instance="a"}', values: '1x30'}
-      - {series: 'muster_raft_has_majority{job="muster", instance="a"}', values: '0x30'}
+      - {series: 'muster_raft_has_quorum{job="muster", instance="a"}', values: '0x30'}
     alert_rule_test:
       - eval_time: 20m
-        alertname: MusterNoMajority
+        alertname: MusterNoQuorum
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
@@ -355,16 +355,16 @@ tests:
   - name: a rack is disconnected, and other machines are unhealthy
     interval: 1m
     input_series:
-      - {series: 'muster_pool_away_ratio{job="muster", instance="a"}', values: '0.25x30'}
-      - {series: 'muster_node_away_since_timestamp_seconds{job="muster", instance="a"}', values: '60x30'}
-      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="KubeletDown"}', values: '2x30'}
-      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NotReady"}', values: '3x30'}
-      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="Unfit"}', values: '4x30'}
+      - {series: 'muster_pool_disconnected_ratio{job="muster", instance="a"}', values: '0.25x30'}
+      - {series: 'muster_node_disconnected_since_timestamp_seconds{job="muster", instance="a"}', values: '60x30'}
+      - {series: 'muster_nodes_unhealthy{job="muster", instance="a", problem="KubeletDown"}', values: '2x30'}
+      - {series: 'muster_nodes_unhealthy{job="muster", instance="a", problem="NotReady"}', values: '3x30'}
+      - {series: 'muster_nodes_unhealthy{job="muster", instance="a", problem="PreflightFailing"}', values: '4x30'}
       - {series: 'muster_nodes{job="muster", instance="a", role="worker", phase="Locked"}', values: '6x30'}
       - {series: 'muster_nodes{job="muster", instance="b", role="worker", phase="Locked"}', values: '6x30'}
     alert_rule_test:
       - eval_time: 20m
-        alertname: MusterManyMachinesAway
+        alertname: MusterManyMachinesDisconnected
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
@@ -372,7 +372,7 @@ tests:
               action: "Find the pool with muster status. Check shared switches and power supplies."
               runbook: "docs/troubleshooting/alerts.md#mustermanymachinesaway"
       - eval_time: 20m
-        alertname: MusterMachineAway
+        alertname: MusterMachineDisconnected
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
@@ -396,7 +396,7 @@ tests:
               action: "Run muster status to see the machines and the cause."
               runbook: "docs/troubleshooting/alerts.md#mustermachinenotready"
       - eval_time: 20m
-        alertname: MusterMachineUnfit
+        alertname: MusterMachinePreflightFailing
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
@@ -417,20 +417,20 @@ tests:
     input_series:
       - {series: 'up{job="muster", instance="a"}', values: '1x30'}
       - {series: 'up{job="muster", instance="b"}', values: '0x30'}
-      - {series: 'muster_raft_has_majority{job="muster", instance="a"}', values: '1x30'}
-      - {series: 'muster_raft_has_majority{job="muster", instance="b"}', values: '0x30'}
-      - {series: 'muster_pool_away_ratio{job="muster", instance="a"}', values: '0x9 1 1 0x10'}
-      - {series: 'muster_node_away_since_timestamp_seconds{job="muster", instance="a"}', values: '0x9 600 600 0x10'}
-      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="KubeletDown"}', values: '0x30'}
-      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NotReady"}', values: '0x30'}
-      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="Unfit"}', values: '0x30'}
+      - {series: 'muster_raft_has_quorum{job="muster", instance="a"}', values: '1x30'}
+      - {series: 'muster_raft_has_quorum{job="muster", instance="b"}', values: '0x30'}
+      - {series: 'muster_pool_disconnected_ratio{job="muster", instance="a"}', values: '0x9 1 1 0x10'}
+      - {series: 'muster_node_disconnected_since_timestamp_seconds{job="muster", instance="a"}', values: '0x9 600 600 0x10'}
+      - {series: 'muster_nodes_unhealthy{job="muster", instance="a", problem="KubeletDown"}', values: '0x30'}
+      - {series: 'muster_nodes_unhealthy{job="muster", instance="a", problem="NotReady"}', values: '0x30'}
+      - {series: 'muster_nodes_unhealthy{job="muster", instance="a", problem="PreflightFailing"}', values: '0x30'}
       - {series: 'muster_nodes{job="muster", instance="a", role="worker", phase="Locked"}', values: '0x30'}
     alert_rule_test:
       - {eval_time: 11m, alertname: MusterAllServersDown}
-      - {eval_time: 11m, alertname: MusterNoMajority}
-      - {eval_time: 11m, alertname: MusterManyMachinesAway}
-      - {eval_time: 11m, alertname: MusterMachineAway}
+      - {eval_time: 11m, alertname: MusterNoQuorum}
+      - {eval_time: 11m, alertname: MusterManyMachinesDisconnected}
+      - {eval_time: 11m, alertname: MusterMachineDisconnected}
       - {eval_time: 11m, alertname: MusterKubeletDown}
       - {eval_time: 11m, alertname: MusterMachineNotReady}
-      - {eval_time: 11m, alertname: MusterMachineUnfit}
+      - {eval_time: 11m, alertname: MusterMachinePreflightFailing}
       - {eval_time: 11m, alertname: MusterMachineLocked}

@@ -30,8 +30,8 @@ groups:
           action: "Run systemctl start muster on each server."
           runbook: "docs/troubleshooting/alerts.md#musterallserversdown"
 
-      - alert: MusterNoMajority
-        expr: max by (job) (muster_raft_has_majority) == 0
+      - alert: MusterNoQuorum
+        expr: max by (job) (muster_raft_has_quorum) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -39,7 +39,7 @@ groups:
           action: "List the servers with muster server list --stale. Start those that are down."
           runbook: "docs/troubleshooting/alerts.md#musternomajority"
 
-      - alert: MusterNoServerToSpare
+      - alert: MusterNoFaultTolerance
         expr: >-
           (count by (job) (up{job=~"muster.*"} == 1) <= floor(count by (job) (up{job=~"muster.*"}) / 2) + 1)
           and on (job) (count by (job) (up{job=~"muster.*"} == 0))
@@ -50,7 +50,7 @@ groups:
           action: "Find the failed server with muster server list. Start or replace it."
           runbook: "docs/troubleshooting/alerts.md#musternoservertospare"
 
-      - alert: MusterLeaderChangesOften
+      - alert: MusterFrequentLeaderChanges
         expr: max by (job) (increase(muster_raft_leader_changes_total[15m])) > 3
         labels: {severity: warning}
         annotations:
@@ -86,7 +86,7 @@ groups:
           action: "Move /var/lib/muster to a dedicated or faster disk."
           runbook: "docs/troubleshooting/alerts.md#musterdiskslow"
 
-      - alert: MusterCommandsFail
+      - alert: MusterProposalsFailing
         expr: sum by (job) (rate(muster_raft_proposals_total{result="failed"}[5m])) > 0
         for: 5m
         labels: {severity: warning}
@@ -96,8 +96,8 @@ groups:
           runbook: "docs/troubleshooting/alerts.md#mustercommandsfail"
 
       # Agents reconnect within 2 minutes after all servers restart.
-      - alert: MusterManyMachinesAway
-        expr: max by (job) (muster_pool_away_ratio) >= 0.1
+      - alert: MusterManyMachinesDisconnected
+        expr: max by (job) (muster_pool_disconnected_ratio) >= 0.1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -105,8 +105,8 @@ groups:
           action: "Find the pool with muster status. Check shared switches and power supplies."
           runbook: "docs/troubleshooting/alerts.md#mustermanymachinesaway"
 
-      - alert: MusterMachineAway
-        expr: time() - min by (job) (muster_node_away_since_timestamp_seconds > 0) > 300
+      - alert: MusterMachineDisconnected
+        expr: time() - min by (job) (muster_node_disconnected_since_timestamp_seconds > 0) > 300
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -115,7 +115,7 @@ groups:
           runbook: "docs/troubleshooting/alerts.md#mustermachineaway"
 
       - alert: MusterKubeletDown
-        expr: max by (job) (muster_nodes_in_trouble{trouble="KubeletDown"}) > 0
+        expr: max by (job) (muster_nodes_unhealthy{problem="KubeletDown"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -124,7 +124,7 @@ groups:
           runbook: "docs/troubleshooting/alerts.md#musterkubeletdown"
 
       - alert: MusterMachineNotReady
-        expr: max by (job) (muster_nodes_in_trouble{trouble="NotReady"}) > 0
+        expr: max by (job) (muster_nodes_unhealthy{problem="NotReady"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -132,8 +132,8 @@ groups:
           action: "Run muster status to see the machines and the cause."
           runbook: "docs/troubleshooting/alerts.md#mustermachinenotready"
 
-      - alert: MusterMachineUnfit
-        expr: max by (job) (muster_nodes_in_trouble{trouble="Unfit"}) > 0
+      - alert: MusterMachinePreflightFailing
+        expr: max by (job) (muster_nodes_unhealthy{problem="PreflightFailing"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -196,8 +196,8 @@ groups:
           action: "Run muster status to see the cause."
           runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotold"
 
-      - alert: MusterEtcdSnapshotLacksCopies
-        expr: max by (job) (muster_etcd_snapshots_lacking_copies) > 0
+      - alert: MusterEtcdSnapshotUnderReplicated
+        expr: max by (job) (muster_etcd_snapshots_under_replicated) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -232,7 +232,7 @@ groups:
           action: "Run muster get nodes to see the machine and what is blocking it."
           runbook: "docs/troubleshooting/alerts.md#mustermachinestuck"
 
-      - alert: MusterMachineWaitsForApproval
+      - alert: MusterMachinePendingApproval
         expr: max by (job) (muster_node_phase_age_seconds{phase="PendingApproval"}) > 1800
         labels: {severity: info}
         annotations:
@@ -241,7 +241,7 @@ groups:
           runbook: "docs/troubleshooting/alerts.md#mustermachinewaitsforapproval"
 
       # External tools often renew web certificates 30 days before expiry. The other certificates are rotated manually.
-      - alert: MusterCertificateEnds
+      - alert: MusterCertificateExpiring
         expr: >-
           min by (job, name) (muster_certificate_expiry_timestamp_seconds{name!~"discovery|dashboard"}) - time() < 30 * 86400
           or min by (job, name) (muster_certificate_expiry_timestamp_seconds{name=~"discovery|dashboard"}) - time() < 7 * 86400
@@ -261,7 +261,7 @@ groups:
           action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
           runbook: "docs/troubleshooting/alerts.md#mustercertificatesnotrenewed"
 
-      - alert: MusterCertificatesRunOut
+      - alert: MusterControlPlaneCertificatesExpiring
         expr: >-
           max by (job) (muster_control_plane_certificate_expiry_timestamp_seconds > 0) - time() < 7 * 86400
           and max by (job) (muster_control_planes_due_for_renewal) > 0
@@ -272,7 +272,7 @@ groups:
           action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
           runbook: "docs/troubleshooting/alerts.md#mustercertificatesrunout"
 
-      - alert: MusterStrangers
+      - alert: MusterAuthenticationFailures
         expr: sum by (job, reason) (increase(muster_authentication_failures_total{reason!="handshake"}[15m])) > 20
         labels: {severity: warning}
         annotations:
@@ -280,7 +280,7 @@ groups:
           action: "Check muster get events. Someone is guessing tokens, or an image contains an old token."
           runbook: "docs/troubleshooting/alerts.md#musterstrangers"
 
-      - alert: MusterFewFilesLeft
+      - alert: MusterFileDescriptorsLow
         expr: process_open_fds{job=~"muster.*"} / process_max_fds{job=~"muster.*"} > 0.8
         for: 5m
         labels: {severity: warning}

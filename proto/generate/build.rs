@@ -30,8 +30,8 @@ const SECRET: [&str; 15] = [
     ".muster.admin.v1.DashboardLink",
     ".muster.admin.v1.EtcdSnapshotPart",
     ".etcdserverpb.SnapshotResponse",
-    ".muster.internal.raft.v1.Question",
-    ".muster.internal.raft.v1.Answer",
+    ".muster.internal.raft.v1.InvokeRequest",
+    ".muster.internal.raft.v1.InvokeResponse",
 ];
 
 #[expect(clippy::disallowed_methods, reason = "Cargo passes OUT_DIR through the environment")]

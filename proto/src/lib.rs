@@ -58,7 +58,7 @@ pub mod join {
     }
 }
 
-/// The administration API: clusters, pools, nodes, tokens, permits and events.
+/// The administration API: clusters, pools, nodes, tokens, locks and events.
 pub mod admin {
     /// Version 1.
     #[expect(clippy::large_enum_variant, reason = "generated code; messages are destructured right after decoding")]

@@ -27,6 +27,6 @@ redact!(
     crate::admin::v1::DashboardLink,
     crate::admin::v1::EtcdSnapshotPart,
     crate::etcd::SnapshotResponse,
-    crate::internal::raft::v1::Question,
-    crate::internal::raft::v1::Answer,
+    crate::internal::raft::v1::InvokeRequest,
+    crate::internal::raft::v1::InvokeResponse,
 );

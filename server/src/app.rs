@@ -35,7 +35,7 @@ use crate::{
     history::{self, History},
     kubernetes, membership,
     operations::{
-        Server, audit_log, found_fleet,
+        Server, audit_log, create_fleet,
         keyring::Keyring,
         snapshots::{self, Store},
         urls::{BootLocation, DiscoveryLocation, UrlSettings, Urls},
@@ -77,7 +77,7 @@ pub trait Progress: Send + Sync {
     fn serving(&self, server: &Server);
     /// Called on a voter to keep this host's user credentials valid: once when it starts serving,
     /// and then periodically.
-    fn operator(&self, context: &FirstContext<'_>);
+    fn user(&self, context: &FirstContext<'_>);
 }
 
 /// Runs a server until shutdown. Startup proceeds in stages: identity, Raft log, fleet, peers,
@@ -97,7 +97,7 @@ pub async fn serve(
     let start = start_mode::detect(&config)?;
     let metrics = web::metrics::recorder()?;
     let (reporter, health) = Health::starting();
-    let Sockets { enrolment, nodes, operators, peers, http, discovery, dashboard } = sockets;
+    let Sockets { enrolment, nodes, users, peers, http, discovery, dashboard } = sockets;
     let (stage, sessions, tasks) = (Stage::starting(), Sessions::default(), TaskTracker::new());
     let (boot, work) = (BootPages::default(), WorkThreads::start().context("starting threads")?);
     // Serve HTTP on the work threads, because 1,000 machines may download the agent at once.
@@ -113,12 +113,12 @@ pub async fn serve(
         biased;
         unlocked = unlock::wait(&config, start, progress, &stage) => unlocked?,
         () = shutdown.cancelled() => return Ok(()),
-        never = web::serve_readiness_only(&operators, &health) => match never {},
+        never = web::serve_readiness_only(&users, &health) => match never {},
     };
     stage.unsealed();
     let _ = sd_notify::notify(&[sd_notify::NotifyState::Status("")]);
     let group = group::open(&config, id).await?;
-    stage.opened(&group.ledger);
+    stage.opened(&group.store);
     let (own, mut server) = load_identity(&config, &group, id, unlocked, sessions, &shutdown).await?;
     server.sign_in = sign_in;
     server.snapshots.disk().clean();
@@ -128,7 +128,7 @@ pub async fn serve(
         Running { config, id, group, server, own, stage, stop_reason: StopReason::new(), tasks, work, shutdown };
     let machines = listeners::Machines { enrolment, nodes };
     let discovery = discovery.map(|socket| listeners::Web { socket, certificate: discovery_certificate });
-    let sockets = listeners::Sockets { machines, operators, discovery, dashboard };
+    let sockets = listeners::Sockets { machines, users, discovery, dashboard };
     let outcome = tokio::select! {
         () = running.shutdown.cancelled() => Ok(()),
         outcome = running.run(peers, sockets, progress) => outcome,
@@ -154,7 +154,7 @@ async fn load_identity(
         Some(_) => LocalIdentity::for_member(config, identity, private.identity)?,
         None => {
             let fleet = create_fleet(group, config, &keyring, id).await?;
-            keyring.refresh(&fleet, group.ledger.clock_ms())?;
+            keyring.refresh(&fleet, group.store.clock_ms())?;
             let keys = keyring.keys().context("failed to decrypt the fleet's first data key")?;
             LocalIdentity::for_founder(config, identity, private.identity, &fleet, &keys.pki, id)?
         }
@@ -169,14 +169,14 @@ async fn load_identity(
         fleet: FleetId(membership.fleet),
         id,
         start: group.consensus.generation(),
-        ledger: group.ledger.clone(),
+        store: group.store.clone(),
         keyring,
         sessions,
         peers: group.client.clone(),
         url_settings: Arc::new(url_settings(config)),
         releases: Releases::default(),
         simulator: &crate::kubernetes::simulated::Clusters,
-        snapshots: Store::new(&config.server.data_dir, config.snapshots.ceiling_mib, config.snapshots.keep_free_mib),
+        snapshots: Store::new(&config.server.data_dir, config.snapshots.max_size_mib, config.snapshots.min_free_mib),
         sign_in: None,
         stopping: shutdown.clone(),
     };
@@ -186,15 +186,15 @@ async fn load_identity(
 async fn create_fleet(group: &Group, config: &Config, keyring: &Keyring, id: u64) -> anyhow::Result<Fleet> {
     group.found(config).await?;
     group.consensus.wait_ready(READY_TIMEOUT).await.context("the log did not become ready")?;
-    let ledger = &group.ledger;
-    if ledger.read(|state| state.fleet.is_none()) {
-        ledger.propose(found_fleet::build(&keyring.own().seal, id, now_ms())?).await?;
+    let store = &group.store;
+    if store.read(|state| state.fleet.is_none()) {
+        store.propose(create_fleet::build(&keyring.own().seal, id, now_ms())?).await?;
         tracing::warn!(
             "this machine has created a new fleet. To join an existing fleet instead, stop muster and run muster \
-             server join … --give-up-fleet"
+             server join … --discard-fleet"
         );
     }
-    ledger.read(|state| state.fleet.clone()).context("the fleet was not created")
+    store.read(|state| state.fleet.clone()).context("the fleet was not created")
 }
 
 fn url_settings(config: &Config) -> UrlSettings {
@@ -206,7 +206,7 @@ fn url_settings(config: &Config) -> UrlSettings {
         configured: Urls {
             enrolment: configured(&server.enrolment_urls),
             nodes: configured(&server.node_urls),
-            operators: configured(&server.operator_urls),
+            users: configured(&server.user_urls),
         },
         discovery: config.discovery.authority(server).map(|authority| DiscoveryLocation {
             url: format!("https://{authority}"),
@@ -258,13 +258,13 @@ impl Running {
         // Load the keys from the local state first, so that a voter whose certificate expired while
         // it was down can renew it locally.
         state_watcher::load_keys(&self.server, &self.own);
-        let listeners::Sockets { machines, operators, discovery, dashboard } = sockets;
+        let listeners::Sockets { machines, users, discovery, dashboard } = sockets;
         let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
         self.spawn(self.own.clone().renew(self.server.clone()));
         // Start this listener first, so that users can see which servers this one is waiting for.
         // Their other calls block until it is serving.
         let serves = CancellationToken::new();
-        self.listen(|| listen.to_operators(operators, &serves))?;
+        self.listen(|| listen.to_users(users, &serves))?;
         let ready = async {
             self.group.join_peers(self, peers).await?;
             self.until_ready().await
@@ -297,8 +297,8 @@ impl Running {
     /// Ensures that root on a voter's host has working user credentials.
     async fn refresh_host_credentials(&self, progress: &dyn Progress) {
         if let Some(context) = FirstContext::of(&self.server) {
-            progress.operator(&context);
-            context.add_operator().await;
+            progress.user(&context);
+            context.add_user().await;
         }
     }
 
@@ -330,7 +330,7 @@ impl Running {
                 Err(err) => return Err(err.into()),
             }
         }
-        Ok(self.group.ledger.until(|change| *change == Change::Fleet, |state| state.fleet.as_ref().map(drop)).await?)
+        Ok(self.group.store.until(|change| *change == Change::Fleet, |state| state.fleet.as_ref().map(drop)).await?)
     }
 
     /// Spawns the background tasks that run while the server is serving.
@@ -338,7 +338,7 @@ impl Running {
         let Self { config, id, group, server, own, stop_reason, .. } = self;
         let sealing_key = Bytes(server.keyring.own().sealing.public().as_bytes().to_vec());
         let start = register::start(config, own, *id, sealing_key, group.consensus.generation());
-        self.spawn(register::run(group.ledger.clone(), start, stop_reason.clone()));
+        self.spawn(register::run(group.store.clone(), start, stop_reason.clone()));
         self.spawn(state_watcher::run(server.clone(), own.clone(), *id, group.reverify.clone(), stop_reason.clone()));
         self.spawn(background::monitor_quorum(server.clone()));
         self.spawn(background::renew_unused_cluster_cas(server.clone()));
@@ -350,9 +350,9 @@ impl Running {
         self.spawn(controller::run(server.clone()));
         self.spawn(kubernetes::run(server.clone()));
         self.spawn(membership::run(server.clone(), config.server.promote_after.duration()));
-        self.spawn(consistency_check::run(group.ledger.clone(), *id));
+        self.spawn(consistency_check::run(group.store.clone(), *id));
         // This task is not cancelled at shutdown, so that it can flush the remaining history.
-        self.tasks.spawn(history::run(group.ledger.clone(), server.history.clone(), self.shutdown.clone()));
+        self.tasks.spawn(history::run(group.store.clone(), server.history.clone(), self.shutdown.clone()));
     }
 
     /// Stops all tasks, with a grace period, and then shuts down the Raft log.

@@ -83,9 +83,9 @@ pub struct Server {
     /// The `HOST:PORT` of every server's node listener, as given to agents. Empty means only this
     /// server.
     pub node_urls: Vec<String>,
-    /// The `HOST:PORT` of every server's operator listener, as written into contexts. Empty means
+    /// The `HOST:PORT` of every server's user listener, as written into contexts. Empty means
     /// only this server.
-    pub operator_urls: Vec<String>,
+    pub user_urls: Vec<String>,
     /// The `HOST:PORT` of other servers' peer listeners. Needed only if all servers changed address
     /// at once; see [`crate::peers::addresses`].
     pub peer_addresses: Vec<String>,
@@ -103,7 +103,7 @@ pub struct Ports {
     /// The port for agents (mutual TLS).
     pub nodes: u16,
     /// The port for the admin API (mutual TLS).
-    pub operators: u16,
+    pub users: u16,
     /// The port for other servers (mutual TLS).
     pub peers: u16,
     /// The port for health checks, metrics and boot files (plain HTTP).
@@ -176,7 +176,7 @@ impl Default for Server {
             ports: Ports::default(),
             enrolment_urls: Vec::new(),
             node_urls: Vec::new(),
-            operator_urls: Vec::new(),
+            user_urls: Vec::new(),
             peer_addresses: Vec::new(),
             // This matches Vault's default, and is 3 times the delay of a slow disk or a restart.
             promote_after: Span::seconds(10),
@@ -186,7 +186,7 @@ impl Default for Server {
 
 impl Default for Ports {
     fn default() -> Self {
-        Self { enrolment: 9443, nodes: 9444, operators: 9445, peers: 9446, http: 9080 }
+        Self { enrolment: 9443, nodes: 9444, users: 9445, peers: 9446, http: 9080 }
     }
 }
 
@@ -264,7 +264,7 @@ impl Config {
         for (section, key, urls) in [
             ("server", "enrolment_urls", &config.server.enrolment_urls),
             ("server", "node_urls", &config.server.node_urls),
-            ("server", "operator_urls", &config.server.operator_urls),
+            ("server", "user_urls", &config.server.user_urls),
             ("server", "peer_addresses", &config.server.peer_addresses),
             ("boot", "urls", &config.boot.urls),
         ] {
@@ -373,7 +373,7 @@ impl Server {
         ServerUrls {
             enrolment: self.or_this_one(&self.enrolment_urls, self.ports.enrolment),
             nodes: self.or_this_one(&self.node_urls, self.ports.nodes),
-            operators: self.or_this_one(&self.operator_urls, self.ports.operators),
+            users: self.or_this_one(&self.user_urls, self.ports.users),
         }
     }
 

@@ -17,24 +17,24 @@ use std::{collections::BTreeSet, time::Duration};
 use muster_state::{
     Change, Digest, State,
     command::CompareState,
-    record::{Comparison, ServerStanding},
+    record::{Comparison, ServerStatus},
 };
 use muster_storage::process;
 use tokio::time::timeout;
 
-use crate::ledger::{Checkpoint, Ledger, Stopped};
+use crate::store::{Checkpoint, StateStore, Stopped};
 
 /// Timeout for a diverged server to report its hash before it exits.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Compares this server's state hashes with the voters' and exits the process on divergence. Call
 /// only after the local state has caught up.
-pub async fn run(ledger: Ledger, server: u64) {
-    let old = ledger.read(disputes);
+pub async fn run(store: StateStore, server: u64) {
+    let old = store.read(disputes);
     tokio::select! {
-        () = propose_hashes(&ledger, server) => {}
-        why = wait_for_divergence(&ledger, server, &old) => if let Ok(why) = why {
-            report_late(&ledger, server).await;
+        () = propose_hashes(&store, server) => {}
+        why = wait_for_divergence(&store, server, &old) => if let Ok(why) = why {
+            report_late(&store, server).await;
             process::end(&why)
         },
     }
@@ -42,27 +42,28 @@ pub async fn run(ledger: Ledger, server: u64) {
 
 /// Reports this server's diverged hash if the comparison was decided without it, which happens when
 /// it lags. Otherwise no event would explain why the server stopped.
-async fn report_late(ledger: &Ledger, server: u64) {
-    let own = ledger.checkpoints().borrow().clone();
+async fn report_late(store: &StateStore, server: u64) {
+    let own = store.checkpoints().borrow().clone();
     let is_unreported = |own: &&Checkpoint| {
         let is_wrong = |it: &Comparison| it.contradicts(&Digest(own.digest)) && !it.seen.contains_key(&server);
-        ledger.read(|state| state.comparisons.get(&own.index).is_some_and(is_wrong))
+        store.read(|state| state.comparisons.get(&own.index).is_some_and(is_wrong))
     };
     if let Some(&Checkpoint { index, digest }) = own.iter().find(is_unreported) {
         // The server exits whether or not the proposal succeeds.
-        let _ = timeout(REPORT_TIMEOUT, ledger.propose(CompareState { server, index, seen: Digest(digest) })).await;
+        let _ = timeout(REPORT_TIMEOUT, store.propose(CompareState { server, index, seen: Digest(digest) })).await;
     }
 }
 
 /// Proposes the state hash of each finished window, if this server is a voter. Failed proposals are
 /// not retried, because the next window follows soon.
-async fn propose_hashes(ledger: &Ledger, server: u64) {
-    let mut checkpoints = ledger.checkpoints();
+async fn propose_hashes(store: &StateStore, server: u64) {
+    let mut checkpoints = store.checkpoints();
     loop {
         let last = checkpoints.borrow_and_update().last().copied();
-        let votes = |state: &State| state.servers.get(&server).is_some_and(|one| one.standing == ServerStanding::Voter);
-        if let Some(Checkpoint { index, digest }) = last.filter(|_| ledger.read(votes))
-            && let Err(err) = ledger.propose(CompareState { server, index, seen: Digest(digest) }).await
+        let votes =
+            |state: &State| state.servers.get(&server).is_some_and(|one| one.approval_status == ServerStatus::Voter);
+        if let Some(Checkpoint { index, digest }) = last.filter(|_| store.read(votes))
+            && let Err(err) = store.propose(CompareState { server, index, seen: Digest(digest) }).await
         {
             tracing::debug!(index, err = %err, "failed to propose this server's state hash");
         }
@@ -73,11 +74,11 @@ async fn propose_hashes(ledger: &Ledger, server: u64) {
 }
 
 /// Waits until a comparison requires this server to stop, and returns the reason.
-async fn wait_for_divergence(ledger: &Ledger, server: u64, old: &BTreeSet<u64>) -> Result<String, Stopped> {
-    let (mut watch, checkpoints) = (ledger.watch(|change| *change == Change::Fleet), ledger.checkpoints());
+async fn wait_for_divergence(store: &StateStore, server: u64, old: &BTreeSet<u64>) -> Result<String, Stopped> {
+    let (mut watch, checkpoints) = (store.watch(|change| *change == Change::Fleet), store.checkpoints());
     loop {
         let own = checkpoints.borrow().clone();
-        if let Some(why) = ledger.read(|state| stop_reason(state, server, &own, old)) {
+        if let Some(why) = store.read(|state| stop_reason(state, server, &own, old)) {
             return Ok(why);
         }
         watch.changed().await?;

@@ -22,11 +22,11 @@ use http::{Extensions, Uri, header};
 use muster_cli::{
     client::Session,
     dashboard::{
-        Actions, Authenticator, Fleet, FleetCache, Operator, Role, SignInError, Site, Viewer, follow, perform, queue,
+        Actions, Authenticator, Fleet, FleetCache, Role, SignInError, Site, User, Viewer, follow, perform, queue,
         router,
     },
 };
-use muster_state::{Digest, record::OperatorRole};
+use muster_state::{Digest, record::UserRole};
 use muster_trust::Peer;
 use parking_lot::Mutex;
 use tokio::{
@@ -83,7 +83,7 @@ struct SignedIn {
 
 /// A signed-in browser session.
 struct BrowserSession {
-    operator: Peer,
+    user: Peer,
     channel: Channel,
     actions: Actions,
     fleet_cache: Arc<LiveCache>,
@@ -132,7 +132,7 @@ impl DashboardSessions {
     /// handles the users' API calls.
     #[must_use]
     pub fn new(server: Server, sign_in: Arc<SignIn>, in_process: InProcessClient) -> Self {
-        let url = server.url_settings.own.operators.first().and_then(|url| url.parse().ok());
+        let url = server.url_settings.own.users.first().and_then(|url| url.parse().ok());
         Self(Arc::new(Inner {
             url: url.unwrap_or_default(),
             server,
@@ -153,18 +153,18 @@ impl DashboardSessions {
     }
 
     /// Creates a session for an authenticated user and returns its cookie.
-    fn create_session(&self, operator: Peer) -> Result<String, NoRandomness> {
+    fn create_session(&self, user: Peer) -> Result<String, NoRandomness> {
         let Inner { server, in_process, thread, .. } = &*self.0;
-        let left = Duration::from_millis(operator.not_after_ms.saturating_sub(server.ledger.clock_ms()));
+        let left = Duration::from_millis(user.not_after_ms.saturating_sub(server.store.clock_ms()));
         let (ttl, over) = (SESSION_TTL.min(left), CancellationToken::new());
-        let (channel, (actions, action_queue)) = (in_process.channel(&operator), queue());
+        let (channel, (actions, action_queue)) = (in_process.channel(&user), queue());
         let (sessions, own) = (self.clone(), channel.clone());
         thread.spawn_pinned(move || perform(Rc::new(sessions.client_for(&own)), action_queue));
         let mut signed_in = self.0.signed_in.lock();
         let fleet_cache = signed_in.fleet_cache.upgrade().unwrap_or_else(|| Arc::new(self.start_cache()));
         signed_in.fleet_cache = Arc::downgrade(&fleet_cache);
-        let (watched, _over) = (operator.clone(), over.clone().drop_guard());
-        let browser = BrowserSession { operator, channel, actions, fleet_cache, over: over.clone(), _over };
+        let (watched, _over) = (user.clone(), over.clone().drop_guard());
+        let browser = BrowserSession { user, channel, actions, fleet_cache, over: over.clone(), _over };
         let cookie = signed_in.browsers.insert(Instant::now() + ttl, browser)?;
         drop(signed_in);
         tokio::spawn(self.clone().end(watched, ttl, over));
@@ -172,9 +172,9 @@ impl DashboardSessions {
     }
 
     /// Ends the session when it expires or its user is revoked, unless it has already ended.
-    async fn end(self, operator: Peer, ttl: Duration, over: CancellationToken) {
-        let key = Digest(*operator.spki_fingerprint.as_bytes());
-        let reason = timeout(ttl, until_revoked(&self.0.server, operator.spiffe.id(), &key));
+    async fn end(self, user: Peer, ttl: Duration, over: CancellationToken) {
+        let key = Digest(*user.spki_fingerprint.as_bytes());
+        let reason = timeout(ttl, until_revoked(&self.0.server, user.spiffe.id(), &key));
         let _ = over.run_until_cancelled(reason).await;
         // Cancel and remove under one lock, so that no request sees a cancelled session.
         let mut signed_in = self.0.signed_in.lock();
@@ -218,15 +218,15 @@ impl Authenticator for DashboardSessions {
 
     fn redeem(&self, code: &str, request: &Extensions) -> Result<String, SignInError> {
         let from = request.get::<Remote>().map_or(Ipv4Addr::UNSPECIFIED.into(), |Remote(from)| *from);
-        let operator = self.0.sign_in.redeem(code, from).map_err(|refused| {
+        let user = self.0.sign_in.redeem(code, from).map_err(|refused| {
             metrics::authentication_failed(AuthenticationFailure::Token);
             match refused {
                 Refused::Unknown => SignInError::Unknown,
                 Refused::TooMany => SignInError::TooMany,
             }
         })?;
-        tracing::info!(operator = operator.spiffe.id(), %from, "user signed in to the dashboard");
-        self.create_session(operator).map_err(|err| {
+        tracing::info!(user = user.spiffe.id(), %from, "user signed in to the dashboard");
+        self.create_session(user).map_err(|err| {
             tracing::error!(err = %err, "failed to create a dashboard session");
             SignInError::Unknown
         })
@@ -235,16 +235,16 @@ impl Authenticator for DashboardSessions {
     fn viewer(&self, cookie: &str) -> Option<Viewer> {
         let signed_in = self.0.signed_in.lock();
         let browser = signed_in.browsers.find(cookie, Instant::now())?;
-        let (name, key) = (browser.operator.spiffe.id(), Digest(*browser.operator.spki_fingerprint.as_bytes()));
-        let role = match self.0.server.ledger.read(|state| state.role_of_operator(name, &key))? {
-            OperatorRole::Look => Role::Look,
-            OperatorRole::Approve => Role::Approve,
-            OperatorRole::Administer => Role::Administer,
+        let (name, key) = (browser.user.spiffe.id(), Digest(*browser.user.spki_fingerprint.as_bytes()));
+        let role = match self.0.server.store.read(|state| state.role_of_user(name, &key))? {
+            UserRole::Viewer => Role::Viewer,
+            UserRole::Approver => Role::Approver,
+            UserRole::Admin => Role::Admin,
         };
         Some(Viewer {
             fleet_cache: browser.fleet_cache.fleet_cache.clone(),
             actions: browser.actions.clone(),
-            operator: Some(Operator { name: name.to_owned(), role }),
+            user: Some(User { name: name.to_owned(), role }),
             over: browser.over.clone(),
         })
     }

@@ -91,7 +91,7 @@ struct ConsoleProgress {
     /// Path of the seal key, if it was generated during this start.
     new_key: OnceLock<PathBuf>,
     /// The last logged result of writing this host's client context.
-    operator: Mutex<Option<Result<(), String>>>,
+    user: Mutex<Option<Result<(), String>>>,
 }
 
 impl ConsoleProgress {
@@ -123,17 +123,17 @@ impl Progress for ConsoleProgress {
 
     fn serving(&self, server: &Server) {
         tracing::info!(fleet = %server.fleet, enrolment = server.urls().enrolment.join(","), "serving");
-        let has_context = matches!(*self.operator.lock(), Some(Ok(())));
-        if self.is_human_readable && has_context && server.ledger.read(|state| state.clusters.is_empty()) {
+        let has_context = matches!(*self.user.lock(), Some(Ok(())));
+        if self.is_human_readable && has_context && server.store.read(|state| state.clusters.is_empty()) {
             // Ignore write errors: the server keeps running after its terminal closes.
             let _ = io::stderr().write_all(self.first_steps(server).as_bytes());
         }
     }
 
-    fn operator(&self, context: &FirstContext<'_>) {
+    fn user(&self, context: &FirstContext<'_>) {
         let Some(path) = default_path(None) else { return };
         let written = context.write(&path, HOST_CONTEXT).map_err(|err| format!("{err:#}"));
-        let mut last_reported = self.operator.lock();
+        let mut last_reported = self.user.lock();
         if last_reported.as_ref() == Some(&written) {
             return;
         }

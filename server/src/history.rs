@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
-use crate::ledger::Ledger;
+use crate::store::StateStore;
 
 /// Maximum number of events kept on disk. At a few hundred bytes each, they use at most a few
 /// hundred MiB.
@@ -197,7 +197,7 @@ fn sequence(key: &[u8]) -> Option<u64> {
 }
 
 /// Copies new events from the replicated state to disk until shutdown.
-pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) {
+pub async fn run(store: StateStore, history: History, shutdown: CancellationToken) {
     let mut last_stored = history.last();
     let mut polls = 0;
     while !shutdown.is_cancelled() {
@@ -205,13 +205,13 @@ pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) 
             () = tokio::time::sleep(POLL_INTERVAL) => polls += 1,
             () = shutdown.cancelled() => polls = POLLS_PER_FLUSH,
         }
-        let last = ledger.read(|state| state.last_event);
+        let last = store.read(|state| state.last_event);
         if last == last_stored || (last.saturating_sub(last_stored) < FLUSH_THRESHOLD && polls < POLLS_PER_FLUSH) {
             continue;
         }
         polls = 0;
-        let (writer, ledger) = (history.clone(), ledger.clone());
-        match blocking(move || writer.append_events(new_events(&ledger, last_stored, last))).await {
+        let (writer, store) = (history.clone(), store.clone());
+        match blocking(move || writer.append_events(new_events(&store, last_stored, last))).await {
             Ok(written) => last_stored = written.unwrap_or(last_stored),
             Err(error) => tracing::warn!(%error, "failed to write events to this server's history; retrying"),
         }
@@ -220,9 +220,9 @@ pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) 
 
 /// Iterates over the state's events after `after`, at least up to `last`. Reads in small pages,
 /// because a reader blocks log entries from being applied.
-fn new_events(ledger: &Ledger, mut after: u64, last: u64) -> impl Iterator<Item = Event> {
+fn new_events(store: &StateStore, mut after: u64, last: u64) -> impl Iterator<Item = Event> {
     let next_page = move || {
-        let page = (after < last).then(|| ledger.read(|state| page(state, after)))?;
+        let page = (after < last).then(|| store.read(|state| page(state, after)))?;
         after = page.last()?.sequence;
         Some(page)
     };

@@ -139,12 +139,12 @@ fn ports(config: &Config) -> Vec<Port> {
     config.listeners().into_iter().filter_map(port).collect()
 }
 
-fn disk(folder: &Path) -> Disk {
+fn disk(directory: &Path) -> Disk {
     // The directory does not exist before the first start.
-    let existing = folder.ancestors().find(|path| path.exists()).unwrap_or(Path::new("/"));
+    let existing = directory.ancestors().find(|path| path.exists()).unwrap_or(Path::new("/"));
     let found = rustix::fs::statfs(existing).ok();
     Disk {
-        folder: folder.to_owned(),
+        directory: directory.to_owned(),
         kind: found.as_ref().and_then(kind),
         free_bytes: rustix::fs::statvfs(existing).ok().map(|found| found.f_bavail.saturating_mul(found.f_frsize)),
         sync: time_syncs(existing).map_err(|error| match error.kind() {
@@ -166,9 +166,9 @@ fn kind(found: &StatFs) -> Option<DiskKind> {
 }
 
 /// Returns the median duration of a small write plus fsync to an unnamed temporary file in
-/// `folder`.
-fn time_syncs(folder: &Path) -> std::io::Result<Duration> {
-    let mut file = tempfile::tempfile_in(folder)?;
+/// `directory`.
+fn time_syncs(directory: &Path) -> std::io::Result<Duration> {
+    let mut file = tempfile::tempfile_in(directory)?;
     let (started, mut times) = (Instant::now(), Vec::new());
     while times.len() < SYNCS && (times.is_empty() || started.elapsed() < SYNC_PROBE_TIME_LIMIT) {
         let write = Instant::now();
@@ -198,8 +198,8 @@ mod tests {
 
     #[test]
     fn host_with_context_and_no_data_is_workstation() {
-        let folder = tempfile::tempdir().unwrap();
-        let data_dir = folder.path().join("data");
+        let directory = tempfile::tempdir().unwrap();
+        let data_dir = directory.path().join("data");
         let mut config = Config::default().with_data_dir(data_dir.clone()).unwrap();
         config.server.listen = std::net::Ipv4Addr::LOCALHOST.into();
         let inspect_host = |settings: Option<PathBuf>, has_context| match inspect_with(
@@ -214,7 +214,7 @@ mod tests {
         assert_eq!(inspect_host(None, false), Some(false), "a first server may be about to start");
         assert_eq!(inspect_host(Some("server.toml".into()), true), Some(false), "it was asked for");
         fs::create_dir(&data_dir).unwrap();
-        assert_eq!(inspect_host(None, true), None, "systemd makes the folder");
+        assert_eq!(inspect_host(None, true), None, "systemd makes the directory");
         fs::write(data_dir.join("identity.json"), "").unwrap();
         assert_eq!(inspect_host(None, true), Some(true));
     }
@@ -223,8 +223,8 @@ mod tests {
     fn missing_credential_of_packaged_unit_is_detected() {
         let unit = include_str!("../../deploy/systemd/muster.service");
         let line = unit.lines().find(|line| line.starts_with("LoadCredentialEncrypted=")).unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("seal-key.cred");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("seal-key.cred");
         let unit = unit.replace(line.split_once(':').unwrap().1, &path.display().to_string());
         assert_eq!(missing_credential(&unit), Some(path.clone()));
         fs::write(path, "").unwrap();

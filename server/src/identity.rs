@@ -98,7 +98,7 @@ impl Membership {
 #[serde(deny_unknown_fields)]
 struct IdentityFile {
     format: u32,
-    standing: MembershipStatus,
+    approval_status: MembershipStatus,
     /// SHA-256 of the identity key's SPKI. Both wrapped keys are bound to it, so neither can be
     /// swapped for another server's.
     fingerprint: Digest,
@@ -143,14 +143,14 @@ impl Identity {
     pub fn create(
         data_dir: &Path,
         seal_key: SealKey,
-        standing: MembershipStatus,
+        approval_status: MembershipStatus,
     ) -> Result<(Self, ServerPrivateKeys), IdentityError> {
         let private = ServerPrivateKeys::generate(seal_key)?;
         let fingerprint = private.identity.fingerprint();
         let wrapped = WrappedKeys::of(&private.identity, &private.own)?;
         let stored = IdentityFile {
             format: FORMAT,
-            standing,
+            approval_status,
             fingerprint,
             identity_key: wrapped.identity_key,
             sealing_key: wrapped.sealing_key,
@@ -180,13 +180,13 @@ impl Identity {
     }
 
     /// Returns the stored membership status.
-    pub const fn standing(&self) -> &MembershipStatus {
-        &self.stored.standing
+    pub const fn approval_status(&self) -> &MembershipStatus {
+        &self.stored.approval_status
     }
 
     /// Returns the fleet membership, or `None` if the server is not a member yet.
     pub const fn membership(&self) -> Option<&Membership> {
-        match &self.stored.standing {
+        match &self.stored.approval_status {
             MembershipStatus::Member(membership) => Some(membership),
             MembershipStatus::Founder | MembershipStatus::Applicant => None,
         }
@@ -202,9 +202,9 @@ impl Identity {
     ///
     /// # Errors
     /// Returns an error if the file cannot be written. The file is then unchanged.
-    pub fn store_membership_status(&mut self, standing: MembershipStatus) -> Result<(), IdentityError> {
-        let before = std::mem::replace(&mut self.stored.standing, standing);
-        self.write().inspect_err(|_| self.stored.standing = before)
+    pub fn store_membership_status(&mut self, approval_status: MembershipStatus) -> Result<(), IdentityError> {
+        let before = std::mem::replace(&mut self.stored.approval_status, approval_status);
+        self.write().inspect_err(|_| self.stored.approval_status = before)
     }
 
     /// Re-wraps the same private keys with the seal key in `own`.

@@ -52,7 +52,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(10);
 /// Returns a [`Failure`] if the fleet rejects the request permanently, or if the arguments,
 /// configuration or data directory are unusable.
 pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
-    let JoinServerArgs { urls, ca, token_file, token, config, give_up_fleet, if_new } = args;
+    let JoinServerArgs { urls, ca, token_file, token, config, discard_fleet, if_new } = args;
     if token.is_some() {
         let why =
             "a token passed as an argument is visible to all users of this machine and is saved in the shell history";
@@ -70,7 +70,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     check_ports(&config)?;
     crate::logging::start(&config.log, None)?;
     let token = token_file.as_deref().map(read_token).transpose()?;
-    data_dir_check::prepare_data_dir(&config, pin, give_up_fleet).await?;
+    data_dir_check::prepare_data_dir(&config, pin, discard_fleet).await?;
     // Hold the lock until the end, so that no server can start in this directory during the join.
     let _owned = DataDirectory::open(&config.server.data_dir)?;
     let (mut identity, private) = load_or_create_identity(&config)?;
@@ -174,7 +174,7 @@ fn failure(error: JoinError) -> Failure {
 /// Checks that all listener ports are fixed (not 0), because other servers store them.
 fn check_ports(config: &Config) -> anyhow::Result<()> {
     let ports = config.server.ports;
-    if [ports.enrolment, ports.nodes, ports.operators, ports.peers].contains(&0) {
+    if [ports.enrolment, ports.nodes, ports.users, ports.peers].contains(&0) {
         bail!("a joining server needs fixed (non-zero) ports in [server.ports]");
     }
     Ok(())

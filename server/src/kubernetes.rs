@@ -49,7 +49,7 @@ mod transport;
 mod watcher;
 
 pub use import_survey::{confirm_endpoint, survey};
-pub use manifests::bind_operators;
+pub use manifests::bind_users;
 use muster_state::{Change, ClusterId};
 pub use preflight::check_upgrade;
 pub use settings::restore_renewals;

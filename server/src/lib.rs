@@ -3,7 +3,7 @@
 //! `muster_cli`.
 //!
 //! - [`app`] starts a server from its [`config`] and [`identity`].
-//! - [`ledger`] is the state store. All replicated state is read and changed through it.
+//! - [`store`] is the state store. All replicated state is read and changed through it.
 //! - [`api`] serves the gRPC APIs, [`operations`] implements their use cases, and [`sessions`]
 //!   tracks connected agents.
 //! - [`controller`] and [`kubernetes`] hold the leader's controllers and its connections to each
@@ -11,7 +11,7 @@
 //! - [`peers`], [`membership`], [`joining`] and [`consistency_check`] handle Raft transport, membership
 //!   changes and consistency checks.
 //! - [`web`], [`boot`], [`discovery`] and [`dashboard`] serve the HTTP endpoints.
-//! - [`offline`] works on a stopped server's disk, and [`rehearse`] runs a simulated fleet.
+//! - [`offline`] works on a stopped server's disk, and [`demo`] runs a simulated fleet.
 //!
 //! # Examples
 //!
@@ -34,6 +34,7 @@ pub mod config;
 pub mod consistency_check;
 pub mod controller;
 pub mod dashboard;
+pub mod demo;
 pub mod discovery;
 pub mod foreground;
 pub mod history;
@@ -41,14 +42,13 @@ pub mod host;
 pub mod identity;
 pub mod joining;
 pub mod kubernetes;
-pub mod ledger;
 pub mod logging;
 pub mod membership;
 pub mod offline;
 pub mod operations;
 pub mod peers;
-pub mod rehearse;
 pub mod releases;
 pub mod sessions;
 pub mod sign_in;
+pub mod store;
 pub mod web;

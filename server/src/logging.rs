@@ -211,11 +211,11 @@ pub(crate) mod tests {
     #[test]
     fn text_line_has_time_level_target_message_and_fields() {
         let text = logged(LogFormat::Text, "info", || {
-            tracing::info!(target: "join", node = "7f3c", phase = "EtcdPermit", "phase changed");
+            tracing::info!(target: "join", node = "7f3c", phase = "EtcdLock", "phase changed");
         });
         let (time, rest) = text.split_once(' ').unwrap();
         assert!(is_rfc3339_milliseconds(time), "{text}");
-        assert_eq!(rest.trim(), "INFO join: phase changed node=\"7f3c\" phase=\"EtcdPermit\"");
+        assert_eq!(rest.trim(), "INFO join: phase changed node=\"7f3c\" phase=\"EtcdLock\"");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::CommandFactory as _;
 use muster_cli::{Runners, args, exit::Exit};
-use muster_server::{app, foreground, host, joining, offline, rehearse};
+use muster_server::{app, demo, foreground, host, joining, offline};
 
 /// The global allocator. The C library's allocator used 10% of a server's CPU time.
 #[global_allocator]
@@ -15,7 +15,7 @@ fn main() -> ExitCode {
     app::install_crypto_provider();
     let runners = Runners {
         serve: |args| Box::pin(foreground::run(args)),
-        rehearse: |args, fleet| Box::pin(rehearse::run(args, fleet)),
+        demo: |args, fleet| Box::pin(demo::run(args, fleet)),
         init: host::init::run,
         join: |args| Box::pin(joining::run(args)),
         storage: |command| Box::pin(offline::storage(command)),

@@ -1,7 +1,7 @@
 //! Commands that work on a stopped server's disk: `muster storage` and `muster restore`. The data
 //! directory's lock ensures that the server is stopped.
 
-mod lead_alone;
+mod force_new_cluster;
 mod restore;
 mod survivor;
 
@@ -25,7 +25,7 @@ pub use restore::run as restore;
 /// Fails if the server is running, its Raft log is missing or corrupt, or a disk operation fails.
 pub async fn storage(command: StorageCommand) -> anyhow::Result<()> {
     match command {
-        StorageCommand::LeadAlone(args) => lead_alone::run(args).await,
+        StorageCommand::ForceNewCluster(args) => force_new_cluster::run(args).await,
         // The CLI handles this command itself: it calls `backup` and writes the file.
         StorageCommand::Backup(_) => {
             Err(Failure::new(Exit::Failed, "internal error: storage backup was dispatched to the wrong handler").into())

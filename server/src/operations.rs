@@ -12,11 +12,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     history::History,
-    ledger::{Ledger, MembershipError, ProposeError},
     peers::Client,
     releases::Releases,
     sessions::Sessions,
     sign_in::SignIn,
+    store::{MembershipError, ProposeError, StateStore},
 };
 use keyring::{Keyring, Keys};
 use urls::{UrlSettings, Urls};
@@ -26,15 +26,16 @@ pub mod apply_cluster;
 pub mod audit_log;
 pub mod audit_rate;
 pub mod certificates_object;
-pub mod certify_operator;
+pub mod certify_user;
 pub mod cluster_certificate;
 pub mod cluster_pki;
 pub mod cluster_spec;
 pub mod cluster_version;
 pub mod create_cluster;
+pub mod create_fleet;
+pub mod device_key;
 pub mod discovery_file;
 pub mod enrol_machine;
-pub mod found_fleet;
 pub mod group;
 pub mod import_cluster;
 pub mod instruction;
@@ -42,7 +43,6 @@ pub mod join_command;
 pub mod keyring;
 pub mod kubelet_certificate;
 pub mod kubelet_request;
-pub mod lasting_key;
 pub mod link_identity;
 pub mod log_position;
 pub mod manifests;
@@ -51,11 +51,11 @@ pub mod own_access;
 pub mod payload;
 pub mod proof;
 pub mod remove_server;
-pub mod renew_authorities;
+pub mod renew_ca_certificates;
 mod requirements;
 pub mod reseal_secrets;
 pub mod restore_fleet;
-pub mod rotate_authorities;
+pub mod rotate_ca;
 pub mod sealed_secret;
 pub mod server_preflight;
 pub mod set_credentials;
@@ -84,7 +84,7 @@ pub struct Server {
     /// This server's certificate and key, for TLS and for signing.
     pub identity: Arc<IdentityCell>,
     /// The replicated state store.
-    pub ledger: Ledger,
+    pub store: StateStore,
     /// Older events and audit records, which the state no longer holds.
     pub history: History,
     /// Rate limiter for the audit records caused by non-administrator users.
@@ -116,12 +116,12 @@ pub struct Server {
 impl Server {
     /// Returns the URLs at which clients currently reach this fleet.
     pub fn urls(&self) -> Urls {
-        self.ledger.read(|state| self.url_settings.urls(state, self.id))
+        self.store.read(|state| self.url_settings.urls(state, self.id))
     }
 
     /// Returns each voter's network boot URL, as `http://HOST:PORT`.
     pub fn boot_urls(&self) -> Vec<String> {
-        self.ledger.read(|state| self.url_settings.boot_urls(state, self.id))
+        self.store.read(|state| self.url_settings.boot_urls(state, self.id))
     }
 
     /// Updates the trust anchors from the state, once the state includes this server. A new server
@@ -129,7 +129,7 @@ impl Server {
     pub fn refresh_trust_anchors(&self) {
         self.anchors.update(|| {
             let (fleet, is_recorded) =
-                self.ledger.read(|state| (state.fleet.clone(), state.servers.contains_key(&self.id)));
+                self.store.read(|state| (state.fleet.clone(), state.servers.contains_key(&self.id)));
             // The fleet's first server has a data key before it has a record.
             let fleet =
                 fleet.filter(|fleet| is_recorded || fleet.epochs.values().any(|keys| keys.contains_key(&self.id)))?;
@@ -145,7 +145,7 @@ impl Server {
     /// Returns the pin of the root CA in the state, or an empty string if there is none yet.
     pub fn root_pin(&self) -> String {
         let anchors = self.anchors.get();
-        let pin = self.ledger.read(|state| {
+        let pin = self.store.read(|state| {
             let root = CertificateDer::from(state.fleet.as_ref()?.root.0.as_slice());
             // The anchors lag briefly behind the state. Until they catch up, parse the root.
             if root == *anchors.root() { Some(anchors.pin()) } else { Pin::of_certificate(&root).ok() }
@@ -160,7 +160,7 @@ impl Server {
     /// Returns [`NotAVoter`] on a learner, including one that is being promoted.
     pub fn require_voter(&self) -> Result<(), NotAVoter> {
         self.keys()?;
-        if self.identity.peer().votes && self.ledger.is_voter() { Ok(()) } else { Err(NotAVoter) }
+        if self.identity.peer().votes && self.store.is_voter() { Ok(()) } else { Err(NotAVoter) }
     }
 
     /// Returns the fleet's data keys and CA keys.

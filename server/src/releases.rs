@@ -34,7 +34,7 @@ pub struct Release {
     pub name: String,
     /// The release's files.
     pub files: Vec<ReleaseFile>,
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 /// A file of a release.
@@ -81,20 +81,20 @@ impl Release {
     /// Returns the path of `file`, or `None` if the release does not list it. Only listed files are
     /// ever served.
     pub fn path(&self, file: &str) -> Option<PathBuf> {
-        self.files.iter().find(|one| one.name == file).map(|one| self.folder.join(&one.name))
+        self.files.iter().find(|one| one.name == file).map(|one| self.directory.join(&one.name))
     }
 
-    /// Reads the release in `folder` and verifies each file. Returns `None` if there is no
+    /// Reads the release in `directory` and verifies each file. Returns `None` if there is no
     /// `SHA256SUMS`. The release is named after `version` and its digest.
-    fn read(folder: &Path, version: &str) -> anyhow::Result<Option<Self>> {
-        let sums = folder.join(SUMS);
+    fn read(directory: &Path, version: &str) -> anyhow::Result<Option<Self>> {
+        let sums = directory.join(SUMS);
         if !sums.exists() {
             return Ok(None);
         }
         let text = fs::read_to_string(&sums)?;
         let mut all = text.lines().map(parse).collect::<anyhow::Result<Vec<ReleaseFile>>>()?;
         for file in &all {
-            let content = fs::read(folder.join(&file.name)).with_context(|| file.name.clone())?;
+            let content = fs::read(directory.join(&file.name)).with_context(|| file.name.clone())?;
             if digest(&content) != file.sha256 {
                 bail!("{} is damaged: its digest does not match {SUMS}", file.name);
             }
@@ -102,21 +102,21 @@ impl Release {
         let of_all = digest(text.as_bytes());
         let name = format!("{version}-{}", &of_all[..8]);
         all.push(ReleaseFile { name: SUMS.to_owned(), sha256: of_all });
-        Ok(Some(Self { name, files: all, folder: folder.to_owned() }))
+        Ok(Some(Self { name, files: all, directory: directory.to_owned() }))
     }
 
     /// Copies the release into `store_dir` atomically.
     fn copy_to(&self, store_dir: &Path) -> anyhow::Result<Self> {
-        let (folder, unfinished) = (store_dir.join(&self.name), store_dir.join(UNFINISHED));
-        remove_folder(&unfinished)?;
+        let (directory, unfinished) = (store_dir.join(&self.name), store_dir.join(UNFINISHED));
+        remove_directory(&unfinished)?;
         files::make_directory(&unfinished, 0o755)?;
         for file in &self.files {
-            let content = fs::read(self.folder.join(&file.name))?;
+            let content = fs::read(self.directory.join(&file.name))?;
             files::replace(&unfinished.join(&file.name), 0o644, &content)?;
         }
-        fs::rename(&unfinished, &folder)?;
+        fs::rename(&unfinished, &directory)?;
         files::sync_directory(store_dir)?;
-        Ok(Self { folder, ..self.clone() })
+        Ok(Self { directory, ..self.clone() })
     }
 }
 
@@ -138,13 +138,17 @@ fn digest(content: &[u8]) -> String {
     hex::encode(Sha256::digest(content))
 }
 
-fn remove_folder(folder: &Path) -> anyhow::Result<()> {
-    if folder.exists() { fs::remove_dir_all(folder).with_context(|| folder.display().to_string()) } else { Ok(()) }
+fn remove_directory(directory: &Path) -> anyhow::Result<()> {
+    if directory.exists() {
+        fs::remove_dir_all(directory).with_context(|| directory.display().to_string())
+    } else {
+        Ok(())
+    }
 }
 
 fn sync_releases(package_dir: &Path, store_dir: &Path) -> anyhow::Result<Vec<Release>> {
     let present = Release::read(package_dir, env!("CARGO_PKG_VERSION")).unwrap_or_else(|error| {
-        tracing::error!(folder = %package_dir.display(), "ignoring the package's network boot files: {error:#}");
+        tracing::error!(directory = %package_dir.display(), "ignoring the package's network boot files: {error:#}");
         None
     });
     if present.is_none() && !store_dir.exists() {
@@ -161,7 +165,7 @@ fn sync_releases(package_dir: &Path, store_dir: &Path) -> anyhow::Result<Vec<Rel
         releases.insert(0, copy);
     }
     for old in releases.drain(RETAINED_MAX.min(releases.len())..) {
-        remove_folder(&old.folder)?;
+        remove_directory(&old.directory)?;
     }
     Ok(releases)
 }
@@ -177,8 +181,8 @@ fn load_stored(store_dir: &Path, present: Option<&Release>) -> anyhow::Result<Ve
         match Release::read(&entry.path(), version) {
             Ok(Some(release)) if release.name == name => found.push((entry.metadata()?.modified()?, release)),
             Ok(_) | Err(_) => {
-                tracing::warn!(folder = %entry.path().display(), "removing a damaged copy of the network boot files");
-                remove_folder(&entry.path())?;
+                tracing::warn!(directory = %entry.path().display(), "removing a damaged copy of the network boot files");
+                remove_directory(&entry.path())?;
             }
         }
     }
@@ -192,10 +196,10 @@ mod tests {
 
     /// Creates a package directory with one agent binary.
     fn mk_package(agent: &str) -> tempfile::TempDir {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("muster-agent-x86_64"), agent).unwrap();
-        fs::write(folder.path().join(SUMS), format!("{}  muster-agent-x86_64\n", digest(agent.as_bytes()))).unwrap();
-        folder
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("muster-agent-x86_64"), agent).unwrap();
+        fs::write(directory.path().join(SUMS), format!("{}  muster-agent-x86_64\n", digest(agent.as_bytes()))).unwrap();
+        directory
     }
 
     fn open(package: &Path, store_dir: &Path) -> Releases {

@@ -63,10 +63,10 @@ pub enum Refused {
 }
 
 impl SignIn {
-    /// Creates the issuer for a dashboard served at `authority` (`HOST:PORT`) with `certificate`.
+    /// Creates the issuer for a dashboard served at `ca` (`HOST:PORT`) with `certificate`.
     #[must_use]
-    pub fn new(authority: &str, certificate: Arc<WebCertificate>) -> Self {
-        let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
+    pub fn new(ca: &str, certificate: Arc<WebCertificate>) -> Self {
+        let host = ca.rsplit_once(':').map_or(ca, |(host, _)| host);
         if !certificate.is_for(host) {
             tracing::warn!(
                 host,
@@ -74,7 +74,7 @@ impl SignIn {
                  [dashboard]"
             );
         }
-        let url = format!("https://{authority}");
+        let url = format!("https://{ca}");
         Self { url, certificate, codes: Mutex::new(ExpiringMap::new(CODES_MAX)), failed_attempts: Mutex::default() }
     }
 
@@ -83,16 +83,16 @@ impl SignIn {
         &self.certificate
     }
 
-    /// Creates a link that signs the user `operator` in once, within [`CODE_TTL`].
+    /// Creates a link that signs the user `user` in once, within [`CODE_TTL`].
     ///
     /// # Errors
     /// Returns [`SignInLinkError`] if the dashboard's certificate has expired or the random number generator
     /// fails.
-    pub fn link(&self, operator: &Peer) -> Result<String, SignInLinkError> {
+    pub fn link(&self, user: &Peer) -> Result<String, SignInLinkError> {
         if let Some(why) = self.certificate.expiry_error() {
             return Err(SignInLinkError::CertificateExpired(why));
         }
-        let code = self.codes.lock().insert(Instant::now() + CODE_TTL, operator.clone())?;
+        let code = self.codes.lock().insert(Instant::now() + CODE_TTL, user.clone())?;
         Ok(format!("{}/sign-in?code={code}", self.url))
     }
 
@@ -109,11 +109,11 @@ impl SignIn {
         if count >= MAX_FAILED_ATTEMPTS {
             return Err(Refused::TooMany);
         }
-        let operator = self.codes.lock().take(code, now);
-        if operator.is_none() && (count > 0 || failed_attempts.len() < MAX_TRACKED_NETWORKS) {
+        let user = self.codes.lock().take(code, now);
+        if user.is_none() && (count > 0 || failed_attempts.len() < MAX_TRACKED_NETWORKS) {
             failed_attempts.entry(from).or_insert((now, 0)).1 += 1;
         }
-        operator.ok_or(Refused::Unknown)
+        user.ok_or(Refused::Unknown)
     }
 }
 

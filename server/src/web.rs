@@ -54,11 +54,11 @@ pub(crate) const CONNECTIONS_MAX: usize = 4_096;
 /// must not be able to make this server look dead to its load balancer.
 const CONNECTIONS_PER_NETWORK_MAX: usize = 256;
 /// How often histogram samples are aggregated. Otherwise they would pile up until the next scrape.
-const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
+const DRIFT_INTERVAL: Duration = Duration::from_secs(5);
 /// Name of the readiness check that fails on every server while there is no quorum. Load balancers
-/// should skip it with `?exclude=majority`: agent streams survive a loss of quorum, and no other
+/// should skip it with `?exclude=quorum`: agent streams survive a loss of quorum, and no other
 /// server would be better.
-pub const MAJORITY: &str = "majority";
+pub const QUORUM: &str = "quorum";
 /// Pause after a failed `accept`, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -74,12 +74,12 @@ pub async fn serve(
     let router = router(health, metrics.clone()).merge(pages);
     let limiter = ConnectionLimiter::new();
     let mut connections = JoinSet::new();
-    let mut upkeep = interval(UPKEEP_INTERVAL);
-    upkeep.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut drift = interval(DRIFT_INTERVAL);
+    drift.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             () = shutdown.cancelled() => break,
-            _ = upkeep.tick() => metrics.run_upkeep(),
+            _ = drift.tick() => metrics.correct_drift(),
             Some(_) = connections.join_next() => {}
             connection = limiter.next(&listener, &router, &shutdown) => {
                 connections.spawn(connection);

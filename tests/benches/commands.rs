@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use muster_consensus::{NoPeers, Options, Peer};
-use muster_server::ledger::Ledger;
+use muster_server::store::StateStore;
 use muster_state::command::Enrol;
 use muster_state::facts::Facts;
 use muster_state::{Bytes, Digest, NodeId};
@@ -40,34 +40,34 @@ async fn measure(home: &Path) -> Result<()> {
     let consensus = muster_consensus::open(Options::new(home.join("data"), 1), Arc::new(NoPeers)).await?;
     consensus.initialize(Peer { address: "127.0.0.1".to_owned() }).await?;
     consensus.wait_ready(Duration::from_secs(60)).await?;
-    let ledger = Ledger::new(consensus.clone());
+    let store = StateStore::new(consensus.clone());
     for machine in 0..MACHINES {
-        ledger.propose(mk_enrol(machine)?).await?;
+        store.propose(mk_enrol(machine)?).await?;
     }
     println!(
         "{:>11}  {:>10}  {:>9}  {:>9}  {:>9}  {:>16}",
         "under way", "commands/s", "p50 ms", "p99 ms", "max ms", "commands/fsync"
     );
     for concurrency in CONCURRENCY {
-        row(&ledger, concurrency).await?;
+        row(&store, concurrency).await?;
     }
     consensus.shutdown().await;
     Ok(())
 }
 
-async fn row(ledger: &Ledger, concurrency: usize) -> Result<()> {
-    let syncs = ledger.status().log_syncs;
+async fn row(store: &StateStore, concurrency: usize) -> Result<()> {
+    let syncs = store.status().log_syncs;
     let started_at = Instant::now();
     let mut workers = JoinSet::new();
     for worker in 0..concurrency {
-        workers.spawn(work(ledger.clone(), worker, started_at + ROW_DURATION));
+        workers.spawn(work(store.clone(), worker, started_at + ROW_DURATION));
     }
     let mut waits = Vec::new();
     while let Some(worker) = workers.join_next().await {
         waits.extend(worker??);
     }
     let took = started_at.elapsed();
-    let syncs = (ledger.status().log_syncs - syncs).max(1);
+    let syncs = (store.status().log_syncs - syncs).max(1);
     waits.sort_unstable();
     let milliseconds = |share| percentile(&waits, share).as_secs_f64() * 1000.0;
     println!(
@@ -82,12 +82,12 @@ async fn row(ledger: &Ledger, concurrency: usize) -> Result<()> {
 }
 
 /// Enrols one machine in a loop until the deadline and returns the latency of each command.
-async fn work(ledger: Ledger, worker: usize, until: Instant) -> Result<Vec<Duration>> {
+async fn work(store: StateStore, worker: usize, until: Instant) -> Result<Vec<Duration>> {
     let enrol = mk_enrol(worker % MACHINES)?;
     let mut waits = Vec::new();
     while Instant::now() < until {
         let sent_at = Instant::now();
-        ledger.propose(enrol.clone()).await.context("an enrolment was not taken")?;
+        store.propose(enrol.clone()).await.context("an enrolment was not taken")?;
         waits.push(sent_at.elapsed());
     }
     Ok(waits)
@@ -107,7 +107,7 @@ fn mk_enrol(machine: usize) -> Result<Enrol> {
         sealing_key: Bytes(vec![number; 32]),
         facts: mk_facts(machine),
         from: format!("10.0.0.{machine}"),
-        lasting_key: None,
+        device_key: None,
     })
 }
 

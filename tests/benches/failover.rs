@@ -32,7 +32,7 @@ use muster_tests::{
 const SERVERS: usize = 3;
 /// About 400 writes per second. Only 1 in 10 creates a token, because a fleet stores at most 50,000
 /// tokens.
-const LOAD_PROFILE: LoadProfile = LoadProfile { operators: 16, each: Duration::from_millis(40), per_token: 10 };
+const LOAD_PROFILE: LoadProfile = LoadProfile { users: 16, each: Duration::from_millis(40), per_token: 10 };
 /// Extra latency of a stalled fsync.
 const STALL: Duration = Duration::from_millis(500);
 /// Window in which every new fsync is stalled. Fsyncs are sequential, so only one is affected.
@@ -198,7 +198,7 @@ fn soak(settings: &ServerSettings, length: Duration) -> Result<()> {
 
 fn download(times: usize) -> Result<()> {
     let archive = Archive::new(AGENT_BYTES)?;
-    let boot_files = Some(archive.folder().to_owned());
+    let boot_files = Some(archive.directory().to_owned());
     let fleet = Fleet::with(SERVERS, &ServerSettings { boot_files, ..ServerSettings::default() })?;
     let runtime = tokio::runtime::Runtime::new()?;
     for time in 0..times {

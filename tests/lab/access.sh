@@ -30,18 +30,18 @@ start_without_network_plugin() { # starts the agent of n1
 }
 
 set_up_kubectl() {
-  muster operator add admin --role administer --to "$WORK/admin"
+  muster user add admin --role admin --to "$WORK/admin"
   as_user admin muster kubeconfig --ttl 15s
   check "an administrator's kubectl sees the Node" "$(as_user admin kubectl get node n1 --no-headers | awk '{print $2}')" NotReady
   python3 -c 'import json,sys; kept=json.load(sys.stdin); print(kept["certificate"], kept["key"], sep="")' \
     <"$(echo "$WORK"/admin/*.kubectl)" >"$WORK/first.pem"
-  muster operator add ann --role look --to "$WORK/ann"
+  muster user add ann --role viewer --to "$WORK/ann"
   as_user ann muster kubeconfig --ttl 15s
   # `view` has no rules until the controller manager has aggregated them, some seconds after its start.
   for _ in $(seq 120); do ! as_user ann kubectl auth can-i list pods -A >/dev/null || break; sleep 0.5; done
   check "a viewer can list Pods but not Secrets" \
     "$(for kind in pods secrets; do as_user ann kubectl auth can-i list $kind -A || true; done | xargs)" "yes no"
-  check "revoking says how long kubectl works" "$(muster operator revoke ann --yes | has 'still works in cluster lab')" there
+  check "revoking says how long kubectl works" "$(muster user revoke ann --yes | has 'still works in cluster lab')" there
 }
 
 # Prints the state of the manifests. Fails until they have been tried.
@@ -71,7 +71,7 @@ check_kubectl_renewal() { # call after the first certificates have expired
   check "kubectl still works" "$(as_user admin kubectl get node n1 -o name)" node/n1
   cat "$WORK/ann.txt"
   check "the revoked user's kubectl does not" "$(has 'it was revoked' <"$WORK/ann.txt")" there
-  as_user admin kubectl delete clusterrolebinding muster:operators:admin --wait=false
+  as_user admin kubectl delete clusterrolebinding muster:users:admin --wait=false
   as_user admin muster kubeconfig
   check "a deleted binding locks out, and stays deleted" "$(as_user admin kubectl auth can-i list secrets || true)" no
   as_user admin muster kubeconfig --restore-bindings

@@ -208,7 +208,7 @@ has_more_installs() { [ "$(count RbacInstalled muster events)" -gt "$1" ] && ech
 run_rbac-deleted() {
   local before installs start
   before=$(muster_rbac) installs=$(count RbacInstalled muster events || true)
-  check "rbac-deleted: the leader's binding exists" "$(grep -c '^ClusterRoleBinding/muster:link ' <<<"$before")" 1
+  check "rbac-deleted: the leader's binding exists" "$(grep -c '^ClusterRoleBinding/muster:controller ' <<<"$before")" 1
   rbac_objects >"$WORK/rbac.json"
   # One call, so that the repair does not overtake the deletions.
   kubectl delete --wait=false -f - <"$WORK/rbac.json"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # control-plane-stop.sh NAME: stops the processes of `control-plane.sh NAME`, and keeps their files.
 set -euo pipefail
-PIDS=${K8S_RUN:-${K8S_LAB:?is a folder that prepare.sh has built}/run}/$1/pids
+PIDS=${K8S_RUN:-${K8S_LAB:?is a directory that prepare.sh has built}/run}/$1/pids
 for file in "$PIDS"/kube-controller-manager "$PIDS"/kube-apiserver "$PIDS"/etcd; do
   [ -e "$file" ] || continue
   pid=$(cat "$file")

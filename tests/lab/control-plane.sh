@@ -6,7 +6,7 @@
 # with kubeconfigs in kube/*.conf. K8S_ALGO selects the key algorithm. `control-plane-stop.sh NAME` stops it.
 set -euo pipefail
 NAME=$1 PORT=$2 ETCD=$(($2 + 1)) PEERS=$(($2 + 2)) MANAGER=$(($2 + 3))
-BIN=${K8S_LAB:?is a folder that prepare.sh has built}/bin RUN_DIR=${K8S_RUN:-$K8S_LAB/run}/$NAME
+BIN=${K8S_LAB:?is a directory that prepare.sh has built}/bin RUN_DIR=${K8S_RUN:-$K8S_LAB/run}/$NAME
 PKI=$RUN_DIR/pki SETTINGS=$RUN_DIR/kubeadm.yaml
 mkdir -p "$RUN_DIR"/{pki,log,pids,kube,etcd}
 

@@ -72,7 +72,7 @@ for fault; do
   [ -z "$member" ] || check "the promoted member is still the same" "$(member_id)" "$member"
   [ "$fault" != kubeadm ] || check "the failed step was resumed" "$(count "StepFailed +$NODE.*a retry resumes the step" muster events)" 1
 done
-muster events | grep -E 'Warning|Instructed|Retried' || true
+muster events | grep -E 'Warning|JoinStarted|Retried' || true
 check "no kubelet has requested its client certificate" "$(count client-kubelet kubectl get csr)" 0
 check "no node was locked" "$(count NodeLocked muster events)" 0
 verify_cluster "${#NODES[@]}" 0

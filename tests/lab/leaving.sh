@@ -46,7 +46,7 @@ kubectl create clusterrolebinding kubeadm:node-autoapprove-bootstrap --group=sys
 node exec n1 kubeadm upgrade node phase kubelet-config >/dev/null
 agent n3
 muster wait cluster/lab --for control-planes=1,workers=1 --timeout 4m
-for _ in $(seq 60); do TOLD=$(muster events | grep -c 'SetAgain.*autoapprove-bootstrap.*back since') && break; sleep 1; done
+for _ in $(seq 60); do TOLD=$(muster events | grep -c 'DriftCorrected.*autoapprove-bootstrap.*back since') && break; sleep 1; done
 check "a binding that an upgrade has brought back is deleted, with an event" "$TOLD" 1
 check "a worker joins the same cluster" "$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')" "$MADE"
 check_approvals

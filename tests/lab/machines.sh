@@ -46,7 +46,7 @@ for _ in $(seq 300); do
 print(*[n["id"] for n in json.load(sys.stdin)["items"] if n["phase"] == "PendingApproval"])')
   [ -n "$WAITING" ] && break; sleep 0.2
 done
-muster node approve "$WAITING" --yes --beside
+muster node approve "$WAITING" --yes --alongside
 muster wait cluster/lab --for control-planes=1,workers=2 --timeout 3m
 
 section "check the cluster"

@@ -45,7 +45,7 @@ until_true() { # SECONDS COMMAND…
 }
 is_pending() { ID=$(nodes id "phase == 'PendingApproval' and '$1' in n['facts']['addresses']"); [ -n "$ID" ]; }
 wait_until_pending() { until_true 900 is_pending "$1"; } # ADDRESS
-is_away() { [ "$(nodes connected "n['id'] == '$1'")" != True ]; }
+is_disconnected() { [ "$(nodes connected "n['id'] == '$1'")" != True ]; }
 is_in() { [ "$(nodes phase "name == '$1'")" = "$2" ]; }
 has_members() { [ "$(etcd_members | grep -c :2380)" = "$1" ]; }
 run_logged() { echo "\$ $*"; "$@" 2>&1; } # prints the command, then runs it
@@ -84,7 +84,7 @@ kubectl get nodes -o wide
 
 section "it loses power, and comes back with empty memory"
 kill -KILL "$MACHINE"; wait "$MACHINE" 2>/dev/null || true; START=$(date +%s)
-until_true 60 is_away "$ID"; echo "its agent counted as attached for $(( $(date +%s) - START )) s"
+until_true 60 is_disconnected "$ID"; echo "its agent counted as attached for $(( $(date +%s) - START )) s"
 power_on; wait_until_pending 192.0.2.21; START=$(date +%s)
 run_logged muster node approve --returned --yes
 run_logged muster wait "node/$ID" --for phase=Ready

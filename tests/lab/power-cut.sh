@@ -18,7 +18,7 @@ boots() { # NODE [LINE]: boots with an empty disk and the same TPM. The agent ru
   agent "$1"
 }
 records() { muster get nodes -o json | python3 -c 'import json,sys
-for n in sorted(json.load(sys.stdin)["items"], key=lambda n: n["id"]): print(n["id"], n.get("name"), n.get("pool"), n.get("lastingKey"))'; }
+for n in sorted(json.load(sys.stdin)["items"], key=lambda n: n["id"]): print(n["id"], n.get("name"), n.get("pool"), n.get("deviceKey"))'; }
 node_field() { kubectl get nodes "${@:2}" -o jsonpath="{.items[*].$1}"; } # FIELD NODE…
 all_ready() {
   muster wait cluster/lab --for control-planes=1,workers=3 --timeout "${PATIENCE:-8m}" && return
@@ -48,13 +48,13 @@ section "and comes back"
 START=$(date +%s)
 node on n1
 for n in "${WORKERS[@]}"; do boots "$n"; done
-for _ in $(seq 180); do [ "$(muster events | grep -c NodeCameBack)" != 3 ] || break; sleep 1; done
+for _ in $(seq 180); do [ "$(muster events | grep -c NodeResumed)" != 3 ] || break; sleep 1; done
 muster status | grep -A2 'rejoining' || true
 all_ready
 echo "all Ready $(( $(date +%s) - START )) s after power on"
 have_labels
 kubectl get nodes; muster get nodes
-muster events | grep -E 'NodeCameBack|Warning' || true
+muster events | grep -E 'NodeResumed|Warning' || true
 check "all Nodes are Ready" "$(kubectl get nodes --no-headers | grep -cw Ready)" 4
 check "all have booted" "$(node_field status.nodeInfo.bootID | tr ' ' '\n' | grep -cFf <(tr ' ' '\n' <<<"$BOOTS"))" 0
 check "the records are the same" "$(records)" "$RECORDS"

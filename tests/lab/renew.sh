@@ -125,7 +125,7 @@ if [ -n "${RUN_OUT:-}" ]; then
   LAST_END=$(all_certificates | tail -n 1 | cut -d' ' -f1)
   sleep $((LAST_END + 5 - $(date +%s)))
   for n in "${NODES[@]}"; do node exec "$n" pkill -KILL -f '^[^ ]*(etcd|kube-)[^ ]* --'; done # as a reboot would
-  check "the API is away" "$(kubectl get nodes >/dev/null 2>&1 || echo yes)" yes
+  check "the API is disconnected" "$(kubectl get nodes >/dev/null 2>&1 || echo yes)" yes
   START=$SECONDS
   for n in "${NODES[@]}"; do node exec "$n" systemctl start muster-agent; done
   for n in "${NODES[@]}"; do retry 600 own_api "$n" get --raw /readyz; done

@@ -39,7 +39,7 @@ check "the learner is still there" "$(etcdctl member list | grep -c unstarted)" 
 muster node remove "$DEAD" --reason "its machine is gone" -y
 muster wait cluster/lab --for control-planes=2 --timeout 5m
 check "two members vote, and nothing else is in etcd" "$(etcdctl member list | awk -F', ' '$2 == "started" && $6 == "false"' | wc -l) $(etcdctl member list | wc -l)" "2 2"
-muster events | grep -iE 'etcd|permit' | tail -8
+muster events | grep -iE 'etcd|lock' | tail -8
 
 section "the machine comes back with nothing on its disk"
 machine "$DEAD"; new_token "$DEAD" cp; agent "$DEAD"
@@ -51,7 +51,7 @@ section "a voter is destroyed, and its machine is reinstalled: same hardware, ot
 ADDRESS_OF_N2=$(node exec n2 cat /sys/class/net/eth0/address); node down n2
 await "etcd is seen without it" "muster etcd list lab | grep -i 'n2.*no'"
 MAC=$ADDRESS_OF_N2 machine n2; new_token n2 cp; agent n2
-await "it waits for an operator" "muster get nodes 2>&1 | grep 'is not responding'"
+await "it waits for a user" "muster get nodes 2>&1 | grep 'is not responding'"
 muster get nodes
 ID=$(muster get nodes -o json | python3 -c 'import json,sys
 print(next(n["id"] for n in json.load(sys.stdin)["items"] if n.get("phase")=="PendingApproval"))')

@@ -33,7 +33,7 @@ boot() { # MACHINE
   node up "$1"
   [ "$1" = s1 ] || node exec "$1" systemctl start ssh
 }
-set_up_operator() {
+set_up_user() {
   local name
   tar -C "$WORK" -c network-plugin.yaml "$(cd "$WORK" && echo muster_*.deb)" | node exec s1 tar -C /root -x
   node exec s1 ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
@@ -47,7 +47,7 @@ quick_start() { awk '/^## / { inside = $0 == "## Quick start" } /^```/ { code = 
 section "boot the server's host s1, and the machines n1, n2 and n3"
 cd /
 for_each boot s1 n1 n2 n3
-set_up_operator
+set_up_user
 if [ -z "${1:-}" ]; then
   mapfile -t commands < <(quick_start)
   for command in "${commands[@]}"; do

@@ -74,11 +74,11 @@ for file in admin.conf scheduler.conf; do check_since_end 60 "$file has both aut
 check_since_end 60 "the control plane's kubelet has its patch" 1 node exec n1 grep -c 'maxPods: 77' /var/lib/kubelet/config.yaml
 check_since_end 60 "the API server has its patch, once" 1 node exec n1 grep -c event-ttl /etc/kubernetes/manifests/kube-apiserver.yaml
 check_since_end 60 "the scheduler has both of its patches" 2 node exec n1 grep -cE 'patched:|cpu: "0.05"' /etc/kubernetes/manifests/kube-scheduler.yaml
-check_since_end 60 "the version has followed" 1 count 'VersionFollowed.*v1.34.3' muster events
-check_since_end 240 "the static Pods are Ready with their patches" 1 count 'SetAgain.*patches of kube-apiserver' muster events
+check_since_end 60 "the version has followed" 1 count 'VersionChangeDetected.*v1.34.3' muster events
+check_since_end 240 "the static Pods are Ready with their patches" 1 count 'DriftCorrected.*patches of kube-apiserver' muster events
 check_since_end 240 "the control plane's kubelet runs with its patch" 77 kubectl get node n1 -o 'jsonpath={.status.capacity.pods}'
 check_since_end 240 "the newer machine has joined" 1 count 'n3 .*Ready' kubectl get nodes n3 --no-headers
-muster events | grep -E 'SetAgain|VersionFollowed|JobFailed'
+muster events | grep -E 'DriftCorrected|VersionChangeDetected|JobFailed'
 check "the old file changes nothing" "$(muster cluster apply -f "$WORK/cluster.yaml" 2>&1 | grep -cE 'unchanged|stays v1.34.3')" 2
 verify_cluster 1 2 v1.34.3
 

@@ -17,7 +17,7 @@ mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev
 for module in $MODULES; do [ ! -e /modules/\$module.ko ] || insmod /modules/\$module.ko; done
 [ ! -d /sys/firmware/efi ] || mount -t efivarfs efivarfs /sys/firmware/efi/efivars
 ip link set eth0 up; ip address add 10.0.2.15/24 dev eth0; ip route add default via 10.0.2.2
-muster-agent run --rehearse 2>&1 | while read -r line; do
+muster-agent run --simulate 2>&1 | while read -r line; do
   echo "\$line"
   case \$line in *" attached "*) stat -c 'mode %a of %n' /sys/firmware/efi/efivars/Muster* 2>/dev/null ;; esac
 done

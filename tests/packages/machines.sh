@@ -124,12 +124,12 @@ nsenter --all --target "${PIDS[restored]}" tar -C /srv -x <"$WORK/backup.tar"
 on restored "chown -R muster: /srv/backup; cd /srv/backup; muster-on-disk restore fleet.muster --key-file backup.key --ca $pin"
 on restored 'muster server init && muster get clusters'
 
-on first '[ -z "$(find /run/muster-operator /var/lib/muster /var/lib/muster-seal ! -user muster)" ]'
+on first '[ -z "$(find /run/muster-user /var/lib/muster /var/lib/muster-seal ! -user muster)" ]'
 
 section "rolling upgrade under load"
 run first 'while [ ! -e /srv/stop ]; do muster -q token create --cluster prod --pool worker || echo "refused: $?"; done >/srv/tokens' &
-operators=$!
-run first 'until [ -e /srv/stop ]; do muster demo --on-fleet --nodes 20 --fault machines-restart || exit; done >/srv/rehearsed 2>&1' &
+users=$!
+run first 'until [ -e /srv/stop ]; do muster demo --on-fleet --nodes 20 --fault machines-restart || exit; done >/srv/simulated 2>&1' &
 machines=$!
 pid() { run "$1" 'systemctl show --value -p MainPID muster'; }
 leader=$(fleet 'server list' | awk '/ Leader / {print $1}'); servers=(first second third)
@@ -141,8 +141,8 @@ for server in "${servers[@]:leader}" "${servers[@]:0:leader}"; do # the leader i
   retry 600 has_three_voters
 done
 run first 'touch /srv/stop'
-wait $operators; wait $machines
-on first 'grep -hE "^[0-9]+ of|Nothing was lost" /srv/rehearsed | sort | uniq -c'
+wait $users; wait $machines
+on first 'grep -hE "^[0-9]+ of|Nothing was lost" /srv/simulated | sort | uniq -c'
 on first 'muster server list'
 run first 'muster token list' >"$WORK/tokens"
 acknowledged=$(run first "sed -n 's/^\(mst-[a-z0-9]*\)-.*/\1/p' /srv/tokens")

@@ -21,23 +21,23 @@ static BUILT: OnceLock<Result<Binaries, String>> = OnceLock::new();
 /// Builds the binaries if necessary and returns their paths. Cargo's lock on the target directory
 /// serializes concurrent test processes.
 ///
-/// If `MUSTER_PROGRAMS` is set, returns the prebuilt binaries in that directory instead, such as
+/// If `MUSTER_BINARIES` is set, returns the prebuilt binaries in that directory instead, such as
 /// those of a packaged release.
 ///
 /// # Errors
-/// Fails if the build fails or `MUSTER_PROGRAMS` lacks a binary.
+/// Fails if the build fails or `MUSTER_BINARIES` lacks a binary.
 pub fn binaries() -> Result<&'static Binaries> {
     let built = BUILT.get_or_init(|| build().map_err(|error| format!("{error:#}")));
     built.as_ref().map_err(|error| anyhow!("{error}"))
 }
 
 fn build() -> Result<Binaries> {
-    if let Some(folder) = std::env::var_os("MUSTER_PROGRAMS").map(PathBuf::from) {
-        let programs = Binaries { muster: folder.join("muster"), agent: folder.join("muster-agent") };
+    if let Some(directory) = std::env::var_os("MUSTER_BINARIES").map(PathBuf::from) {
+        let programs = Binaries { muster: directory.join("muster"), agent: directory.join("muster-agent") };
         ensure!(
             programs.muster.is_file() && programs.agent.is_file(),
             "{} must contain both muster and muster-agent",
-            folder.display()
+            directory.display()
         );
         return Ok(programs);
     }

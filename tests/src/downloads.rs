@@ -19,7 +19,7 @@ const FILE: &str = "x86_64.cpio.gz";
 pub struct Archive {
     bytes: usize,
     digest: Vec<u8>,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Archive {
@@ -28,17 +28,17 @@ impl Archive {
     /// # Errors
     /// Returns any I/O error from writing the files.
     pub fn new(bytes: usize) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
+        let directory = tempfile::tempdir()?;
         let archive: Vec<u8> = (0..bytes).map(|at| u8::try_from(at * 31 % 251).unwrap_or_default()).collect();
         let digest = Sha256::digest(&archive).to_vec();
-        std::fs::write(folder.path().join(FILE), &archive)?;
-        std::fs::write(folder.path().join("SHA256SUMS"), format!("{}  {FILE}\n", hex::encode(&digest)))?;
-        Ok(Self { bytes, digest, folder })
+        std::fs::write(directory.path().join(FILE), &archive)?;
+        std::fs::write(directory.path().join("SHA256SUMS"), format!("{}  {FILE}\n", hex::encode(&digest)))?;
+        Ok(Self { bytes, digest, directory })
     }
 
     /// Returns the directory to use as the server's `boot_files` setting.
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
+    pub fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
     /// Downloads the archive from `server` on `machines` concurrent connections, each from its own

@@ -51,7 +51,7 @@ impl Fleet {
         let mut founder = Server::prepared_with(&settings(0))?;
         founder.start()?;
         founder.wait_ready()?;
-        let config = founder.home().join("operator/fleet.toml");
+        let config = founder.home().join("user/fleet.toml");
         let mut fleet = Self { servers: vec![founder], ids: vec![1], config, token_files: AtomicUsize::new(0) };
         fleet.update_cli_config()?;
         for number in 1..count {
@@ -296,7 +296,7 @@ impl Fleet {
     }
 
     /// Returns the path of the CLI configuration file that lists all servers.
-    pub fn operator_config(&self) -> &Path {
+    pub fn user_config(&self) -> &Path {
         &self.config
     }
 
@@ -306,7 +306,7 @@ impl Fleet {
     /// Fails if the first server's CLI configuration cannot be read or the new file cannot be
     /// written.
     pub fn update_cli_config(&self) -> Result<()> {
-        let text = std::fs::read_to_string(self.servers[0].operator_config())?;
+        let text = std::fs::read_to_string(self.servers[0].user_config())?;
         let mut config: toml::Table = text.parse()?;
         let urls: Vec<toml::Value> =
             self.servers.iter().map(|server| format!("https://{}:9445", server.address()).into()).collect();

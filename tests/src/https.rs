@@ -116,13 +116,13 @@ impl Reply {
 
 impl HttpsClient {
     /// Creates a client for `port` on `server`. The server must present a certificate for `name`
-    /// issued by the CA in `authority_pem`.
+    /// issued by the CA in `ca_pem`.
     ///
     /// # Errors
     /// Fails if the CA certificate or the name is invalid.
-    pub fn new(server: &Server, port: u16, name: &str, authority_pem: &str) -> Result<Self> {
+    pub fn new(server: &Server, port: u16, name: &str, ca_pem: &str) -> Result<Self> {
         let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_slice(authority_pem.as_bytes())?)?;
+        roots.add(CertificateDer::from_pem_slice(ca_pem.as_bytes())?)?;
         let tls =
             ClientConfig::builder_with_provider(muster_trust::provider()).with_safe_default_protocol_versions()?;
         Ok(Self {

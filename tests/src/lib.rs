@@ -6,7 +6,7 @@
 //!   machine. [`eventually`] waits for a condition.
 //! - Clients: [`raw`] calls a server's gRPC API directly, a [`Terminal`] runs the terminal
 //!   dashboard, and an [`HttpsClient`] acts as a browser.
-//! - Load: [`Operators`] write to a fleet and record acknowledged changes. A [`LoadGenerator`] retries its
+//! - Load: [`Users`] write to a fleet and record acknowledged changes. A [`LoadGenerator`] retries its
 //!   writes while a [`FailOverTest`] kills servers. An [`Archive`] is downloaded by many machines
 //!   at once.
 //! - Faults and checks: [`network`] injects network faults, [`secrets`] scans for leaked secrets,
@@ -44,7 +44,6 @@ mod load_generator;
 mod loopback;
 mod machine;
 pub mod network;
-mod operators;
 mod percentile;
 mod process;
 mod prometheus;
@@ -58,6 +57,7 @@ mod shell;
 pub mod simulation;
 mod swtpm;
 mod terminal;
+mod users;
 
 pub use binaries::{Binaries, binaries};
 pub use browser::Browser;
@@ -71,15 +71,15 @@ pub use fleet::Fleet;
 pub use https::{HttpsClient, Reply, WebCa};
 pub use load_generator::{LoadGenerator, LoadProfile};
 pub use machine::Machine;
-pub use operators::{Operators, Work};
 pub use percentile::percentile;
 pub use process::Output;
 pub use prometheus::Prometheus;
 pub use sampler::Sampler;
-pub use server::{Background, EnrolmentEndpoint, Program, Server, ServerSettings, rehearse};
+pub use server::{Background, EnrolmentEndpoint, Program, Server, ServerSettings, simulate};
 pub use shell::Shell;
 pub use swtpm::Swtpm;
 pub use terminal::Terminal;
+pub use users::{Users, Work};
 
 /// Prints a message to standard error, bypassing libtest's output capture so that it is visible
 /// even if the test passes.

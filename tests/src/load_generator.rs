@@ -40,7 +40,7 @@ const TTL_SECONDS: u64 = 86_400;
 #[derive(Clone, Copy, Debug)]
 pub struct LoadProfile {
     /// Number of concurrent clients, spread over the servers.
-    pub operators: usize,
+    pub users: usize,
     /// Interval between the starts of a client's changes. A slow change delays the next one.
     pub each: Duration,
     /// Number of changes per created token. The other changes renew the latest token, because a
@@ -84,13 +84,13 @@ impl LoadGenerator {
     pub fn start(fleet: &Fleet, profile: LoadProfile) -> Result<Self> {
         ClusterFile::new(CLUSTER).pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
         let pin = fleet.endpoint()?.pin.parse()?;
-        let tls = client_config(Anchor::Pin(pin), None, Some(raw::operator(&fleet.servers[0])?))?;
+        let tls = client_config(Anchor::Pin(pin), None, Some(raw::user(&fleet.servers[0])?))?;
         let addresses = fleet.servers.iter().map(Server::address).collect();
         let endpoints = Arc::new(Endpoints { addresses, tls: Arc::new(tls) });
         let (shared, mut working) = (Arc::new(Shared::default()), JoinSet::new());
-        for number in 0..profile.operators {
-            let operator = Operator::new(endpoints.clone(), number);
-            working.spawn(operator.work(shared.clone(), profile));
+        for number in 0..profile.users {
+            let user = User::new(endpoints.clone(), number);
+            working.spawn(user.work(shared.clone(), profile));
         }
         Ok(Self { shared, endpoints, working })
     }
@@ -121,11 +121,11 @@ impl LoadGenerator {
             ended??;
         }
         let expected = self.shared.acknowledged().tokens.clone();
-        let mut operator = Operator::new(self.endpoints.clone(), server);
-        operator.is_pinned = true;
+        let mut user = User::new(self.endpoints.clone(), server);
+        user.is_pinned = true;
         // Read barrier: a server that acknowledges a write has applied it and all earlier ones.
-        operator.make_token(&self.shared).await?;
-        let listed = operator.client().await?.list_tokens(ListTokensRequest::default()).await?.into_inner();
+        user.make_token(&self.shared).await?;
+        let listed = user.client().await?.list_tokens(ListTokensRequest::default()).await?.into_inner();
         let stored: BTreeSet<String> = listed.items.into_iter().map(|token| token.id).collect();
         let lost: Vec<_> = expected.difference(&stored).collect();
         ensure!(lost.is_empty(), "{} of {} acknowledged tokens are lost: {lost:?}", lost.len(), expected.len());
@@ -151,7 +151,7 @@ struct Endpoints {
     tls: Arc<ClientConfig>,
 }
 
-struct Operator {
+struct User {
     endpoints: Arc<Endpoints>,
     at: usize,
     /// Whether retries go to the same server instead of the next one.
@@ -159,7 +159,7 @@ struct Operator {
     client: Option<AdminServiceClient<Channel>>,
 }
 
-impl Operator {
+impl User {
     fn new(endpoints: Arc<Endpoints>, number: usize) -> Self {
         let at = number % endpoints.addresses.len();
         Self { endpoints, at, is_pinned: false, client: None }
@@ -234,7 +234,7 @@ impl Operator {
         if let Some(client) = &self.client {
             return Ok(client.clone());
         }
-        let url = format!("{}:{}", self.endpoints.addresses[self.at], Listener::Operators.port()).parse()?;
+        let url = format!("{}:{}", self.endpoints.addresses[self.at], Listener::Users.port()).parse()?;
         let channel = connect_server(&url, self.endpoints.tls.clone()).await.context("no connection")?;
         let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
         Ok(self.client.insert(client).clone())

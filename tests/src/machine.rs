@@ -84,7 +84,7 @@ impl Machine {
     /// Fails if the fault file cannot be written.
     pub fn set_fault(&self, fault: &str) -> Result<()> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(self.state_dir())?;
-        Ok(fs::write(self.state_dir().join("rehearsal.faults"), fault)?)
+        Ok(fs::write(self.state_dir().join("simulator.faults"), fault)?)
     }
 
     /// Sets the faults of a joined machine and waits until the agent has reported them to `server`.
@@ -138,7 +138,7 @@ impl Machine {
     pub fn paste(&mut self, line: &str, more: &str) -> Result<()> {
         let mut shell = self.command(Path::new("/bin/sh"))?;
         shell.env("PATH", self.path_with_agent()?);
-        let script = format!("{line} --rehearse --rehearse-as {} {more}\n", self.hardware);
+        let script = format!("{line} --simulate --simulate-as {} {more}\n", self.hardware);
         self.start(shell, &script)
     }
 
@@ -150,7 +150,7 @@ impl Machine {
     pub fn run(&mut self, endpoint: &EnrolmentEndpoint, token: Option<&str>, more: &[&str]) -> Result<()> {
         let mut agent = self.command(self.agent()?)?;
         agent.args(["run", "--server", &endpoint.server, "--ca-hash", &endpoint.pin]);
-        agent.args(["--rehearse", "--rehearse-as", &self.hardware]);
+        agent.args(["--simulate", "--simulate-as", &self.hardware]);
         if token.is_some() {
             agent.args(["--token-file", "-"]);
         }
@@ -164,7 +164,7 @@ impl Machine {
     /// Fails if the agent cannot be started.
     pub fn run_with_saved_config(&mut self) -> Result<()> {
         let mut agent = self.command(self.agent()?)?;
-        agent.args(["run", "--rehearse", "--rehearse-as", &self.hardware]);
+        agent.args(["run", "--simulate", "--simulate-as", &self.hardware]);
         self.start(agent, "")
     }
 
@@ -174,7 +174,7 @@ impl Machine {
     /// Fails if `script`, which provides the terminal, cannot be started.
     pub fn paste_in_terminal(&mut self, line: &str) -> Result<()> {
         let file = self.home.join("pasted");
-        fs::write(&file, format!("{line} --rehearse --rehearse-as {}\n", self.hardware))?;
+        fs::write(&file, format!("{line} --simulate --simulate-as {}\n", self.hardware))?;
         let mut terminal = self.command(Path::new("script"))?;
         terminal.env("PATH", self.path_with_agent()?).env("SHELL", "/bin/sh");
         terminal.args(["-q", "-f", "-c", &format!("sh {}", file.display()), "/dev/null"]);
@@ -286,7 +286,7 @@ impl Machine {
     /// Returns the steps that the agent has simulated, in order, as `<attempt> <step>` or
     /// `<attempt> <step> reset`.
     pub fn simulated_steps(&self) -> Vec<String> {
-        let log = fs::read_to_string(self.state_dir().join("rehearsal.log")).unwrap_or_default();
+        let log = fs::read_to_string(self.state_dir().join("simulator.log")).unwrap_or_default();
         log.lines().map(str::to_owned).collect()
     }
 

@@ -38,8 +38,8 @@ impl Output {
 /// Finds an installed program. Also searches `sbin`, which is often not on `PATH`.
 pub(crate) fn tool(name: &str) -> Result<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders = std::env::split_paths(&path).chain(["/usr/sbin", "/sbin"].map(PathBuf::from));
-    let found = folders.map(|folder| folder.join(name)).find(|program| program.is_file());
+    let directories = std::env::split_paths(&path).chain(["/usr/sbin", "/sbin"].map(PathBuf::from));
+    let found = directories.map(|directory| directory.join(name)).find(|program| program.is_file());
     found.with_context(|| format!("`{name}` is not installed; run this test with `tests/run`, which installs it"))
 }
 

@@ -21,7 +21,7 @@ use crate::{MEDIUM_TIMEOUT, Server};
 pub use applicant::{Applicant, EnrolmentOutcome, EnrolmentStream};
 pub use attached::{Attached, full_error_text};
 pub use call::{Outcome, call, rpcs};
-pub use certified::{Certified, operator};
+pub use certified::{Certified, user};
 
 /// One of a server's gRPC listeners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,19 +31,19 @@ pub enum Listener {
     /// The listener for enrolled nodes, on port 9444.
     Nodes,
     /// The admin API listener, on port 9445.
-    Operators,
+    Users,
 }
 
 impl Listener {
     /// All listeners.
-    pub const ALL: [Listener; 3] = [Listener::Enrolment, Listener::Nodes, Listener::Operators];
+    pub const ALL: [Listener; 3] = [Listener::Enrolment, Listener::Nodes, Listener::Users];
 
     /// Returns the listener's TCP port.
     pub const fn port(self) -> u16 {
         match self {
             Listener::Enrolment => 9443,
             Listener::Nodes => 9444,
-            Listener::Operators => 9445,
+            Listener::Users => 9445,
         }
     }
 }
@@ -82,16 +82,16 @@ pub async fn connect_to_peers(server: &Server, identity: TlsIdentity) -> Result<
 }
 
 async fn connect_to_port(server: &Server, port: u16, identity: Option<TlsIdentity>) -> Result<Channel> {
-    let pin = operator_pin(server)?;
+    let pin = user_pin(server)?;
     let config = client_config(Anchor::Pin(pin), None, identity)?;
     let url = format!("{}:{port}", server.address()).parse()?;
     Ok(with_timeout("a connection", connect_server(&url, Arc::new(config))).await??)
 }
 
 /// Reads the root CA pin from the CLI configuration, which needs no RPC.
-fn operator_pin(server: &Server) -> Result<muster_trust::Pin> {
-    let text = std::fs::read_to_string(server.operator_config())?;
+fn user_pin(server: &Server) -> Result<muster_trust::Pin> {
+    let text = std::fs::read_to_string(server.user_config())?;
     let config: toml::Value = toml::from_str(&text)?;
-    let pin = config["contexts"]["local"]["ca_hash"].as_str().context("no pin in the operator's context")?;
+    let pin = config["contexts"]["local"]["ca_hash"].as_str().context("no pin in the user's context")?;
     Ok(pin.parse()?)
 }

@@ -38,7 +38,7 @@ pub struct Server {
     address: Ipv4Addr,
     namespace: Option<String>,
     /// Directory of the CLI configuration and credentials.
-    operator: PathBuf,
+    user: PathBuf,
     process: Option<Process>,
     clock: Option<Clock>,
     program: Program,
@@ -96,7 +96,7 @@ impl Server {
             None => (directory.path().to_owned(), Some(directory)),
         };
         let server = Self {
-            operator: home.join("operator"),
+            user: home.join("user"),
             home,
             address,
             namespace,
@@ -131,7 +131,7 @@ impl Server {
         ensure!(self.process.is_none(), "the server is already running");
         let mut serve = self.command()?;
         serve.arg("serve").arg("--config").arg(self.settings_file());
-        serve.env("MUSTER_CONFIG", self.operator_config());
+        serve.env("MUSTER_CONFIG", self.user_config());
         serve.envs(self.disk.iter().chain(&self.fault).map(|(name, value)| (name, value)));
         self.rule(&mut serve);
         self.process = Some(Process::start(serve, "", &self.log_file())?);
@@ -285,8 +285,8 @@ impl Server {
     }
 
     /// Returns the path of the CLI configuration file.
-    pub fn operator_config(&self) -> PathBuf {
-        self.operator.join("config.toml")
+    pub fn user_config(&self) -> PathBuf {
+        self.user.join("config.toml")
     }
 
     /// Returns the address on which the server listens.
@@ -326,7 +326,7 @@ impl Server {
     /// See [`Server::muster`].
     pub fn muster_with(&self, args: &[&str], input: &str) -> Result<Output> {
         let mut muster = command(&binaries()?.muster, &self.home);
-        muster.args(args).env("MUSTER_CONFIG", self.operator_config());
+        muster.args(args).env("MUSTER_CONFIG", self.user_config());
         self.rule(&mut muster);
         run(muster, input)
     }
@@ -396,7 +396,7 @@ impl Server {
 ///
 /// # Errors
 /// Fails if the command cannot be started.
-pub fn rehearse(args: &[&str]) -> Result<Output> {
+pub fn simulate(args: &[&str]) -> Result<Output> {
     let home = tempfile::tempdir()?;
     let mut muster = command(&binaries()?.muster, home.path());
     muster.arg("demo").args(args);

@@ -13,7 +13,7 @@ use crate::{Background, binaries};
 /// muster`, `journalctl` and `muster-on-disk`. Standard error is merged into standard output to
 /// preserve ordering.
 const HOST: &str = r#"exec 2>&1
-[ ! -e "$HOME/server.toml" ] || export MUSTER_CONFIG=$HOME/operator/config.toml
+[ ! -e "$HOME/server.toml" ] || export MUSTER_CONFIG=$HOME/user/config.toml
 sudo() { [ "$1 $2" = "-u muster" ] && shift 2 && "$@"; }
 journalctl() { cat "$HOME/server.log"; }
 muster-on-disk() { muster "$@" --config "$HOME/server.toml"; }

@@ -95,7 +95,7 @@ impl Swtpm {
     ///
     /// # Errors
     /// Fails if the TPM is unreachable or rejects the command.
-    pub fn administer(&self, code: u32, handle: u32, parameters: &[u8]) -> Result<()> {
+    pub fn admin(&self, code: u32, handle: u32, parameters: &[u8]) -> Result<()> {
         let size = u32::try_from(27 + parameters.len())?;
         let words = [size, code, handle, 9, 0x4000_0009].map(u32::to_be_bytes).concat();
         let mut socket = UnixStream::connect(self.socket())?;

@@ -58,7 +58,7 @@ impl Terminal {
         // tests.
         let mut muster = command(Path::new("setsid"), server.home());
         muster.args(["--ctty", "--wait"]).arg(&binaries()?.muster).args(args);
-        muster.env("MUSTER_CONFIG", server.operator_config()).env("TERM", "xterm-256color");
+        muster.env("MUSTER_CONFIG", server.user_config()).env("TERM", "xterm-256color");
         muster.stdin(Stdio::from(own.try_clone()?)).stdout(Stdio::from(own.try_clone()?));
         muster.stderr(Stdio::from(own.try_clone()?));
         let child = muster.spawn()?;

@@ -21,10 +21,10 @@ use crate::instruction::{Instruction, JobKind, Key, Payload};
 use crate::journal::JournalFile;
 use crate::kubeadm::mask;
 use crate::phase::Mode;
-use crate::rehearsal::{Options, Rehearsal};
 use crate::report::JobResult;
 use crate::session::{self, first_instruction};
 use crate::settings::Settings;
+use crate::simulator::{Options, Simulator};
 use crate::state_lock::StateLock;
 use crate::wire;
 
@@ -66,13 +66,13 @@ fn load_settings(args: &RunArgs) -> Result<Settings, ExitCode> {
 }
 
 fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
-    if args.rehearse {
-        let seed = args.rehearse_as.clone().unwrap_or_default();
-        let faults = Some(args.place.state_dir.join("rehearsal.faults"));
-        let certificates = Some(args.place.state_dir.join("rehearsal.certificates"));
-        let versions = Some(args.place.state_dir.join("rehearsal.versions"));
+    if args.simulate {
+        let seed = args.simulate_as.clone().unwrap_or_default();
+        let faults = Some(args.place.state_dir.join("simulator.faults"));
+        let certificates = Some(args.place.state_dir.join("simulator.certificates"));
+        let versions = Some(args.place.state_dir.join("simulator.versions"));
         let options = Options { seed, faults, certificates, versions, ..Options::default() };
-        return Rehearsal::new(options).into();
+        return Simulator::new(options).into();
     }
     // The agent tags its child processes with its state directory, which no other agent uses. So
     // after a restart it can find those that it left running.
@@ -121,9 +121,9 @@ pub(super) fn identify(dirs: &DirectoryArgs, output: OutputFormat) -> ExitCode {
 }
 
 pub(super) async fn preflight(dirs: &DirectoryArgs, output: OutputFormat) -> ExitCode {
-    let standing = JournalFile::in_dir(&dirs.state_dir).load().unwrap_or_default().join_progress();
+    let progress = JournalFile::in_dir(&dirs.state_dir).load().unwrap_or_default().join_progress();
     let executor = interactive_executor(dirs);
-    let report = executor.preflight(standing, None).await;
+    let report = executor.preflight(progress, None).await;
     if output == OutputFormat::Json {
         print_json(&report);
     } else {
@@ -153,10 +153,10 @@ pub(super) fn configured(dirs: &DirectoryArgs) -> ExitCode {
 }
 
 pub(super) async fn plan(args: RunArgs) -> ExitCode {
-    if args.once || args.give_up_after.is_some() || args.tpm.is_some() || args.told.token_file.is_some() {
+    if args.once || args.connect_timeout.is_some() || args.tpm.is_some() || args.told.token_file.is_some() {
         return exit_with_message(
             2,
-            "--once, --give-up-after, --tpm and --token-file have no effect on `plan`: remove them",
+            "--once, --connect-timeout, --tpm and --token-file have no effect on `plan`: remove them",
         );
     }
     let settings = match load_settings(&args) {
@@ -178,10 +178,10 @@ async fn render_plan(args: &RunArgs, settings: &Settings) -> Result<Option<Strin
     let Some(identity) = keyring.identity()? else {
         return Ok(None);
     };
-    let standing = JournalFile::in_dir(&settings.state_dir).load()?.join_progress();
+    let progress = JournalFile::in_dir(&settings.state_dir).load()?.join_progress();
     // No requirements are set: a report that passed against outdated ones could make the server
     // release secrets.
-    let preflight = executor(args, CancellationToken::new()).preflight(standing, None).await;
+    let preflight = executor(args, CancellationToken::new()).preflight(progress, None).await;
     let message = first_instruction(settings, &keyring, &identity, &preflight).await?;
     let instruction = wire::instruction(message).map_err(|error| Error::Failed { message: error.to_string() })?;
     let sealing = keyring.sealing()?;

@@ -72,15 +72,15 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Insta
     let install_path = match existing_path {
         Some(install_path) => install_path.to_owned(),
         None => {
-            let folder = system.bin_dir(args.bin_dir.as_deref()).map_err(InstallError::Unsupported)?;
-            copy(program, &within(folder).join("muster-agent"))?;
-            format!("{}/muster-agent", folder.trim_end_matches('/'))
+            let directory = system.bin_dir(args.bin_dir.as_deref()).map_err(InstallError::Unsupported)?;
+            copy(program, &within(directory).join("muster-agent"))?;
+            format!("{}/muster-agent", directory.trim_end_matches('/'))
         }
     };
     // The packaged unit finds the binary only at the standard paths.
     let packaged = ["/usr/lib/systemd/system", "/lib/systemd/system"].into_iter();
-    let mut packaged =
-        packaged.filter(|folder| within(folder).join(UNIT).exists() && STANDARD_PATHS.contains(&install_path.as_str()));
+    let mut packaged = packaged
+        .filter(|directory| within(directory).join(UNIT).exists() && STANDARD_PATHS.contains(&install_path.as_str()));
     let packaged = packaged.next();
     let units = within("/etc/systemd/system");
     if packaged.is_none() {
@@ -151,12 +151,12 @@ fn write(path: &Path, mode: u32, content: &[u8]) -> Result<(), InstallError> {
     files::replace(path, mode, content).map_err(disk_error(path))
 }
 
-/// Enables the unit in `folder` by creating a symlink under `units`, like `systemctl enable`.
-fn enable(units: &Path, folder: &Path) -> Result<(), InstallError> {
+/// Enables the unit in `directory` by creating a symlink under `units`, like `systemctl enable`.
+fn enable(units: &Path, directory: &Path) -> Result<(), InstallError> {
     let wants = units.join("multi-user.target.wants");
     files::make_directory(&wants, 0o755).map_err(disk_error(&wants))?;
     let link = wants.join(UNIT);
-    match symlink(folder.join(UNIT), &link) {
+    match symlink(directory.join(UNIT), &link) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(disk_error(&link)(error)),
         Ok(()) | Err(_) => Ok(()),
     }

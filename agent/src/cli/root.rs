@@ -9,8 +9,8 @@ use super::Command;
 pub(super) fn missing_root_error(command: &Command, is_root: bool, has_variables: bool) -> Option<String> {
     let (subcommand, enrolment) = match command {
         _ if is_root => return None,
-        Command::Run(args) if !args.rehearse => ("run", Some(&args.told)),
-        Command::Plan(args) if !args.rehearse => ("plan", None),
+        Command::Run(args) if !args.simulate => ("run", Some(&args.told)),
+        Command::Plan(args) if !args.simulate => ("plan", None),
         Command::Install(args) if args.root == Path::new("/") => ("install", Some(&args.told)),
         Command::Preflight { .. } => ("preflight", None),
         Command::Reset { .. } => ("reset", None),
@@ -62,7 +62,7 @@ mod field {
                 "{line}"
             );
         }
-        for line in ["run --rehearse", "install --root /tmp/image", "identify", "version", "configured"] {
+        for line in ["run --simulate", "install --root /tmp/image", "identify", "version", "configured"] {
             assert_eq!(error_for(line, false, false), None, "{line}");
         }
         assert!(error_for("run", false, true).unwrap().contains("--preserve-env"));

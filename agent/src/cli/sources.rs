@@ -10,12 +10,12 @@ use muster_common::text;
 
 use super::environment::Environment;
 use super::{EnrolmentArgs, RunArgs, firmware};
+use crate::device_key::DeviceKeyLocations;
 use crate::facts::{self, KernelArguments, Sources};
-use crate::lasting_key::DeviceKeyLocations;
 use crate::settings::{FactSource, FileSettings, RequestedAttributes, SAVED_SETTINGS_FILE, Settings, Token};
 use crate::url::{ServerUrl, UrlError};
 
-/// The default for `--give-up-after` with `--once`, in seconds.
+/// The default for `--connect-timeout` with `--once`, in seconds.
 const ONCE_TIMEOUT_SECS: u64 = 600;
 
 /// The maximum size of a token read from a file or standard input, in bytes.
@@ -265,18 +265,18 @@ fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, 
     };
     let (servers, pin) = (servers(&args.told, sources)?, pin(&args.told, sources)?);
     let once = ONCE_TIMEOUT_SECS;
-    let give_up_after = args.give_up_after.or(args.once.then_some(once)).map(Duration::from_secs);
-    let facts = match &args.rehearse_as {
+    let connect_timeout = args.connect_timeout.or(args.once.then_some(once)).map(Duration::from_secs);
+    let facts = match &args.simulate_as {
         Some(name) => FactSource::Given(Box::new(facts::simulated(name))),
         None => FactSource::Machine(Sources::new(&args.place.root, &args.place.dmi_dir)),
     };
     Ok(Settings {
         token,
         once: args.once,
-        give_up_after,
+        connect_timeout,
         facts,
         requested: requested(&args.told, sources)?,
-        lasting_key: device_key_locations(args, sources, crate::identity::is_ephemeral),
+        device_key: device_key_locations(args, sources, crate::identity::is_ephemeral),
         no_etcd_tunnel: no_etcd_tunnel(&args.told, sources)?,
         ..Settings::new(servers, pin, args.place.state_dir.clone())
     })
@@ -293,7 +293,7 @@ fn device_key_locations(
     // The state directory may not exist yet.
     let is_diskless = args.place.state_dir.ancestors().find(|dir| dir.exists()).is_some_and(is_ephemeral);
     let own = |path: &str| {
-        Some(args.place.root.join(path)).filter(|path| is_diskless && args.rehearse_as.is_none() && path.exists())
+        Some(args.place.root.join(path)).filter(|path| is_diskless && args.simulate_as.is_none() && path.exists())
     };
     let tpm = match sources.pick(args.tpm.clone(), "tpm", "tpm", sources.file.tpm.as_ref()) {
         Some(path) => (path != "none").then(|| path.into()),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_proto::join::v1::SnapshotPiece;
+use muster_proto::join::v1::SnapshotChunk;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_trust::sealing::SealingPublicKey;
 use muster_trust::snapshot::{CHUNK_BYTES, encrypt_chunk, encrypted_bytes};
@@ -26,7 +26,7 @@ pub(crate) struct SnapshotMetadata {
     /// The plaintext size in bytes.
     pub(crate) bytes: u64,
     pub(crate) revision: u64,
-    pub(crate) rehearsed: bool,
+    pub(crate) simulated: bool,
 }
 
 impl Upload {
@@ -38,7 +38,7 @@ impl Upload {
         it: SnapshotMetadata,
         mut plain: impl AsyncRead + Unpin,
     ) -> Result<(), String> {
-        let SnapshotMetadata { bytes: mut left, revision, rehearsed } = it;
+        let SnapshotMetadata { bytes: mut left, revision, simulated } = it;
         let public = hex::decode(id).ok().and_then(|key| SealingPublicKey::from_bytes(&key).ok());
         let public = public.ok_or("the server sent no valid encryption key for the snapshot")?;
         let mut client = JoinServiceClient::new(self.channel.clone());
@@ -52,7 +52,7 @@ impl Upload {
             left -= read.len() as u64;
             let data = encrypt_chunk(&public, (offset, total_bytes), &read).map_err(|error| error.to_string())?;
             let next = offset + data.len() as u64;
-            let chunk = SnapshotPiece { id: id.to_owned(), offset, total_bytes, data, revision, rehearsed };
+            let chunk = SnapshotChunk { id: id.to_owned(), offset, total_bytes, data, revision, simulated };
             let answer = timeout(CHUNK_TIMEOUT, client.put_snapshot(chunk)).await;
             let answer = answer.map_err(|_| "timed out uploading a snapshot chunk")?;
             answer.map_err(|status| format!("the server rejected the snapshot: {}", status.message()))?;

@@ -44,7 +44,7 @@ pub(super) fn entries(dir: &Path) -> io::Result<Vec<Entry>> {
         let Ok(meta) = entry.metadata() else { continue };
         let kind = match meta.file_type() {
             kind if kind.is_dir() && meta.dev() != device => EntryKind::MountPoint,
-            kind if kind.is_dir() => EntryKind::Folder,
+            kind if kind.is_dir() => EntryKind::Directory,
             kind if kind.is_file() || kind.is_symlink() => EntryKind::File,
             _ => continue,
         };

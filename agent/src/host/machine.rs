@@ -298,7 +298,7 @@ impl Host for Machine {
         since.and_then(|since| u64::try_from(since.as_millis()).ok()).unwrap_or_default()
     }
 
-    fn folders(&self, dir: &str) -> Vec<String> {
+    fn directories(&self, dir: &str) -> Vec<String> {
         let entries = fs::read_dir(self.resolve(dir)).into_iter().flatten().flatten();
         entries.filter(|entry| entry.path().is_dir()).filter_map(|entry| entry.file_name().into_string().ok()).collect()
     }

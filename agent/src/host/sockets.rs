@@ -182,12 +182,12 @@ async fn call_cri<T>(socket: &Path, call: &'static str, request: ImageRequest, l
 where
     T: prost::Message + Default + 'static,
 {
-    let away = |error: tonic::transport::Error| Status::unavailable(error.to_string());
+    let disconnected = |error: tonic::transport::Error| Status::unavailable(error.to_string());
     let probe = async {
         let connector = Connector::once(UnixStream::connect(socket).await?, "not connected");
-        let channel = connector.connect(Endpoint::from_static("http://localhost")).await.map_err(away)?;
+        let channel = connector.connect(Endpoint::from_static("http://localhost")).await.map_err(disconnected)?;
         let mut client = tonic::client::Grpc::new(channel);
-        client.ready().await.map_err(away)?;
+        client.ready().await.map_err(disconnected)?;
         let codec = tonic_prost::ProstCodec::default();
         Ok(client.unary(Request::new(request), PathAndQuery::from_static(call), codec).await?.into_inner())
     };

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::upkeep::AUTHORITY_LOST;
+use muster_cluster::drift::CA_LOST;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
@@ -21,11 +21,11 @@ use crate::preflight::Finding;
 
 /// The file that records the CA bundles. It exists only while a kubeconfig has more than one CA.
 /// `kubeadm reset` deletes it.
-const CA_RECORD_FILE: &str = "/etc/kubernetes/pki/muster-authorities.json";
+const CA_RECORD_FILE: &str = "/etc/kubernetes/pki/muster-cas.json";
 const CA: &str = "/etc/kubernetes/pki/ca.crt";
 /// The kubeconfigs that kubeadm renews.
 const KUBECONFIGS: [&str; 4] = ["admin.conf", "super-admin.conf", "controller-manager.conf", "scheduler.conf"];
-const AUTHORITIES: &str = "certificate-authority-data:";
+const CAS: &str = "certificate-authority-data:";
 const CLIENT: &str = "client-certificate-data:";
 
 /// The recorded trust settings of one kubeconfig. Contains no secrets.
@@ -36,7 +36,7 @@ struct Trust {
     /// SHA-256 of the kubeconfig's client certificate.
     client: String,
     /// The kubeconfig's CA bundle, as base64-encoded PEM.
-    authorities: String,
+    cas: String,
 }
 
 impl Trust {
@@ -46,11 +46,11 @@ impl Trust {
         let value = |key| text.lines().find_map(|line| line.trim().strip_prefix(key)).map(str::trim);
         let hash = |bytes: &[u8]| hex::encode(Sha256::digest(bytes));
         let (ca, client) = (hash(&host.read(CA).ok()?), hash(value(CLIENT)?.as_bytes()));
-        Some(Self { ca, client, authorities: value(AUTHORITIES)?.to_owned() })
+        Some(Self { ca, client, cas: value(CAS)?.to_owned() })
     }
 
     fn count(&self) -> usize {
-        certificates_in(&STANDARD.decode(&self.authorities).unwrap_or_default())
+        certificates_in(&STANDARD.decode(&self.cas).unwrap_or_default())
     }
 
     fn has_lost(&self, before: &Self) -> bool {
@@ -84,7 +84,7 @@ pub(super) fn lost(host: &dyn Host) -> Vec<&'static str> {
 pub(super) fn finding(host: &dyn Host) -> Option<Finding> {
     let lost = lost(host);
     let message = format!("kubeadm dropped the second CA from {}; Muster will restore it", lost.join(", "));
-    (!lost.is_empty()).then(|| Finding { check: AUTHORITY_LOST.to_owned(), message, fatal: false })
+    (!lost.is_empty()).then(|| Finding { check: CA_LOST.to_owned(), message, fatal: false })
 }
 
 /// Restores the recorded CA bundle of the kubeconfig `name`.
@@ -93,7 +93,7 @@ pub(super) fn restore_ca_bundle(host: &dyn Host, name: &str) -> io::Result<()> {
         return Ok(());
     };
     let content = Zeroizing::new(host.read(&path(name))?);
-    let whole = Zeroizing::new(String::from_utf8_lossy(&content).replacen(&now.authorities, &before.authorities, 1));
+    let whole = Zeroizing::new(String::from_utf8_lossy(&content).replacen(&now.cas, &before.cas, 1));
     host.write_atomic(&path(name), 0o600, whole.as_bytes())
 }
 
@@ -107,8 +107,7 @@ impl Kubeadm {
         // At the end of a rotation, the old CA is removed from `ca.crt` before the kubeconfigs. The
         // record then keeps the earlier `ca.crt` hash, so the old CA is never restored.
         let has_one_ca = certificates_in(&host.read(CA).unwrap_or_default()) <= 1;
-        let is_retired =
-            |old: &Trust, new: &Trust| has_one_ca && old.ca != new.ca && old.authorities == new.authorities;
+        let is_retired = |old: &Trust, new: &Trust| has_one_ca && old.ca != new.ca && old.cas == new.cas;
         for name in KUBECONFIGS.into_iter().filter(|name| !lost.contains(name)) {
             match Trust::read(host, name) {
                 Some(trust) if before.get(name).is_some_and(|old| is_retired(old, &trust)) => None,
@@ -135,9 +134,9 @@ mod tests {
     use super::*;
     use crate::host::Machine;
 
-    fn write(kubeadm: &Kubeadm, authorities: usize, client: &str) -> Vec<u8> {
-        let pem = STANDARD.encode("-----BEGIN CERTIFICATE-----\n".repeat(authorities));
-        let text = format!("clusters:\n- cluster:\n    {AUTHORITIES} {pem}\nusers:\n- user:\n    {CLIENT} {client}\n");
+    fn write(kubeadm: &Kubeadm, cas: usize, client: &str) -> Vec<u8> {
+        let pem = STANDARD.encode("-----BEGIN CERTIFICATE-----\n".repeat(cas));
+        let text = format!("clusters:\n- cluster:\n    {CAS} {pem}\nusers:\n- user:\n    {CLIENT} {client}\n");
         kubeadm.host.write_atomic(&path("admin.conf"), 0o600, text.as_bytes()).unwrap();
         kubeadm.record_ca_bundles();
         text.into_bytes()

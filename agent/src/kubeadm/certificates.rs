@@ -14,7 +14,7 @@ pub(super) const PKI: &str = "/etc/kubernetes/pki";
 /// The file stem of the cluster CA.
 pub(super) const CA: &str = "ca";
 /// The file stems of all CAs, relative to [`PKI`].
-const AUTHORITIES: [&str; 3] = [CA, "front-proxy-ca", "etcd/ca"];
+const CAS: [&str; 3] = [CA, "front-proxy-ca", "etcd/ca"];
 
 /// A leaf certificate that `kubeadm certs renew` can renew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,26 +22,26 @@ pub(super) struct Leaf {
     /// The file name: a certificate under [`PKI`], or a kubeconfig in `/etc/kubernetes`.
     pub(super) file: &'static str,
     /// The file stem of the signing CA.
-    pub(super) authority: &'static str,
+    pub(super) ca: &'static str,
 }
 
 /// The API server's serving certificate.
-pub(super) const API_SERVER: Leaf = Leaf { file: "apiserver.crt", authority: CA };
+pub(super) const API_SERVER: Leaf = Leaf { file: "apiserver.crt", ca: CA };
 
 /// All leaf certificates. Some are absent with external etcd, or on a control-plane node other than
 /// the first.
 pub(super) const LEAVES: [Leaf; 11] = [
     API_SERVER,
-    Leaf { file: "apiserver-kubelet-client.crt", authority: CA },
-    Leaf { file: "front-proxy-client.crt", authority: "front-proxy-ca" },
-    Leaf { file: "apiserver-etcd-client.crt", authority: "etcd/ca" },
-    Leaf { file: "etcd/server.crt", authority: "etcd/ca" },
-    Leaf { file: "etcd/peer.crt", authority: "etcd/ca" },
-    Leaf { file: "etcd/healthcheck-client.crt", authority: "etcd/ca" },
-    Leaf { file: "admin.conf", authority: CA },
-    Leaf { file: "super-admin.conf", authority: CA },
-    Leaf { file: "controller-manager.conf", authority: CA },
-    Leaf { file: "scheduler.conf", authority: CA },
+    Leaf { file: "apiserver-kubelet-client.crt", ca: CA },
+    Leaf { file: "front-proxy-client.crt", ca: "front-proxy-ca" },
+    Leaf { file: "apiserver-etcd-client.crt", ca: "etcd/ca" },
+    Leaf { file: "etcd/server.crt", ca: "etcd/ca" },
+    Leaf { file: "etcd/peer.crt", ca: "etcd/ca" },
+    Leaf { file: "etcd/healthcheck-client.crt", ca: "etcd/ca" },
+    Leaf { file: "admin.conf", ca: CA },
+    Leaf { file: "super-admin.conf", ca: CA },
+    Leaf { file: "controller-manager.conf", ca: CA },
+    Leaf { file: "scheduler.conf", ca: CA },
 ];
 
 /// The validity period and key algorithm of a certificate. Times are Unix milliseconds.
@@ -108,25 +108,24 @@ impl Leaf {
     }
 }
 
-/// Checks whether this machine has the private key of the CA `authority`.
-pub(super) fn can_sign(host: &dyn Host, authority: &str) -> bool {
-    host.exists(&format!("{PKI}/{authority}.key"))
+/// Checks whether this machine has the private key of the CA `ca`.
+pub(super) fn can_sign(host: &dyn Host, ca: &str) -> bool {
+    host.exists(&format!("{PKI}/{ca}.key"))
 }
 
-/// Reads the signing certificate of the CA `authority`, which is the first in its file.
-pub(super) fn authority(host: &dyn Host, authority: &str) -> Option<CertificateInfo> {
-    CertificateInfo::from_pem(&host.read(&format!("{PKI}/{authority}.crt")).ok()?)
+/// Reads the signing certificate of the CA `ca`, which is the first in its file.
+pub(super) fn ca(host: &dyn Host, ca: &str) -> Option<CertificateInfo> {
+    CertificateInfo::from_pem(&host.read(&format!("{PKI}/{ca}.crt")).ok()?)
 }
 
 /// Returns the expiry times of all leaf and CA certificates on this machine.
 pub(super) fn expiries(host: &dyn Host) -> Vec<CertificateValidity> {
     let leaves = LEAVES.iter().filter_map(|leaf| {
-        let kind = if can_sign(host, leaf.authority) { CertificateKind::Renewable } else { CertificateKind::External };
+        let kind = if can_sign(host, leaf.ca) { CertificateKind::Renewable } else { CertificateKind::External };
         Some(leaf.read(host)?.end(leaf.file, kind))
     });
-    let of_authority =
-        |name: &&str| Some(authority(host, name)?.end(&format!("{name}.crt"), CertificateKind::Authority));
-    leaves.chain(AUTHORITIES.iter().filter_map(of_authority)).collect()
+    let of_ca = |name: &&str| Some(ca(host, name)?.end(&format!("{name}.crt"), CertificateKind::CertificateAuthority));
+    leaves.chain(CAS.iter().filter_map(of_ca)).collect()
 }
 
 fn kubeconfig(yaml: &[u8]) -> Option<Value> {

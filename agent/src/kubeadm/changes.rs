@@ -22,7 +22,7 @@ const BACKUPS: (&str, [&str; 2]) = ("/etc/kubernetes/tmp", ["kubeadm-backup-mani
 /// Returns the backup directories left by `kubeadm upgrade`.
 pub(super) fn backups(host: &dyn Host) -> Vec<String> {
     let (dir, beginnings) = BACKUPS;
-    let names = host.folders(dir).into_iter().filter(|name| beginnings.iter().any(|it| name.starts_with(it)));
+    let names = host.directories(dir).into_iter().filter(|name| beginnings.iter().any(|it| name.starts_with(it)));
     names.map(|name| format!("{dir}/{name}")).collect()
 }
 
@@ -55,8 +55,9 @@ impl Kubeadm {
     /// when a package update may require a reboot.
     pub fn stamp(&self) -> u64 {
         let host = self.host.as_ref();
-        let in_folder = |dir| host.files(dir).unwrap_or_default().into_iter().map(move |name| format!("{dir}/{name}"));
-        let mut paths: Vec<String> = MONITORED_DIRS.into_iter().flat_map(in_folder).collect();
+        let in_directory =
+            |dir| host.files(dir).unwrap_or_default().into_iter().map(move |name| format!("{dir}/{name}"));
+        let mut paths: Vec<String> = MONITORED_DIRS.into_iter().flat_map(in_directory).collect();
         paths.sort_unstable();
         let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();
         let programs = PROGRAMS.map(|program| host.program_stamp(program));

@@ -1,10 +1,10 @@
-//! The `keep-control-plane` and `keep-worker` jobs, which correct drift by restoring the patches
+//! The `reconcile-control-plane` and `reconcile-worker` jobs, which correct drift by restoring the patches
 //! and CAs that kubeadm has dropped. Each upgrade is checked only once, so later manual changes are
 //! preserved.
 
 use std::time::Duration;
 
-use muster_cluster::upkeep::MachineSettings;
+use muster_cluster::drift::MachineSettings;
 use tokio::time::{Instant, sleep};
 use zeroize::Zeroizing;
 
@@ -51,7 +51,7 @@ async fn pause(job: &Job) -> Result<(), JobResult> {
 }
 
 impl Kubeadm {
-    /// Runs a `keep-control-plane` or `keep-worker` job. The job's argument is a JSON
+    /// Runs a `reconcile-control-plane` or `reconcile-worker` job. The job's argument is a JSON
     /// [`MachineSettings`].
     pub(super) async fn run_drift_correction(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let mut done = Vec::new();

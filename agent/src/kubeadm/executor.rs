@@ -57,7 +57,7 @@ impl Kubeadm {
             | JobKind::JoinWorker => Box::pin(self.join(&job, reporter)).await,
             JobKind::WaitReady => self.wait_ready(&job, reporter).await,
             JobKind::Reset => Box::pin(self.reset_on_demand(&job, reporter)).await,
-            JobKind::KeepControlPlane | JobKind::KeepWorker => {
+            JobKind::ReconcileControlPlane | JobKind::ReconcileWorker => {
                 Box::pin(self.run_drift_correction(&job, reporter)).await
             }
             JobKind::Inspect => self.inspect(reporter).await,
@@ -65,7 +65,7 @@ impl Kubeadm {
             JobKind::TakeSnapshot => crate::snapshot::take(Some(self.host.as_ref()), &job, reporter).await,
             JobKind::Adopt => self.adopt(&job, reporter).await,
             JobKind::Reboot => super::reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
-            JobKind::FetchPrograms | JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane | JobKind::UpgradeKubelet => {
+            JobKind::FetchBinaries | JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane | JobKind::UpgradeKubelet => {
                 Box::pin(self.upgrade(&job, reporter)).await
             }
         }

@@ -23,7 +23,7 @@ use crate::host::Host;
 pub(super) const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 
 /// The directory of the kubelet's current and previous certificates, which are named by date.
-const FOLDER: &str = "/var/lib/kubelet/pki";
+const DIRECTORY: &str = "/var/lib/kubelet/pki";
 const ROTATED_PREFIX: &str = "kubelet-client-2";
 /// The file that holds a kubelet certificate written by the agent.
 pub(super) const WRITTEN: &str = "/var/lib/kubelet/pki/kubelet-client-muster.pem";
@@ -71,10 +71,10 @@ pub(super) fn repair(host: &dyn Host) -> io::Result<Option<&'static str>> {
     if !is_broken(host) {
         return Ok(None);
     }
-    let mut earlier = host.files(FOLDER)?;
+    let mut earlier = host.files(DIRECTORY)?;
     earlier.retain(|name| name.starts_with(ROTATED_PREFIX));
     earlier.sort_unstable_by(|one, other| other.cmp(one));
-    let paths = earlier.iter().map(|name| format!("{FOLDER}/{name}"));
+    let paths = earlier.iter().map(|name| format!("{DIRECTORY}/{name}"));
     for path in paths.chain(host.exists(WRITTEN).then(|| WRITTEN.to_owned())) {
         let pem = Zeroizing::new(host.read(&path)?);
         if has_certificate_and_key(&pem) {

@@ -47,7 +47,7 @@ impl Kubeadm {
     }
 
     /// Runs the preflight checks and returns the report.
-    pub async fn preflight(&self, standing: JoinProgress) -> Preflight {
+    pub async fn preflight(&self, progress: JoinProgress) -> Preflight {
         let _guard = self.checking.lock().await;
         let host = self.host.as_ref();
         let received = self.requirements();
@@ -62,14 +62,14 @@ impl Kubeadm {
             swap_on: read(host, "/proc/swaps").lines().count() > 1,
             ports_in_use: PORTS.iter().copied().chain(own_port).filter(|port| host.port_in_use(*port)).collect(),
             leftovers: self.traces(),
-            joined: standing.joined && self.is_member(),
+            joined: progress.joined && self.is_member(),
             join_phases: join_phases(&output(host, "kubeadm", &["join", "--help"]).await),
             ..Preflight::default()
         };
         let of_runtime = runtime::inspect(host, &requirements, &mut report).await;
         let custom_etcd_dir = self.custom_etcd_data_dir().filter(|path| host.exists(path));
         let holds_etcd = holds_etcd(host) || custom_etcd_dir.is_some();
-        report.findings = findings(&report, standing, |program| host.has_program(program), holds_etcd);
+        report.findings = findings(&report, progress, |program| host.has_program(program), holds_etcd);
         report.findings.extend(of_runtime);
         if requirements.role == Some(muster_cluster::Role::ControlPlane)
             && let Some(dir) = requirements.paths.iter().find(|dir| super::patches::needs_missing_kubectl(host, dir))
@@ -80,7 +80,7 @@ impl Kubeadm {
         for finding in &mut report.findings {
             add_details(host, finding, &requirements, custom_etcd_dir.as_deref()).await;
         }
-        if !standing.joined && !standing.begun {
+        if !progress.joined && !progress.begun {
             Box::pin(add_pre_join_findings(host, received.as_ref(), &mut report)).await;
         }
         if report.joined {
@@ -176,9 +176,9 @@ fn misplaced_binary_hint(host: &dyn Host, program: &str) -> Option<String> {
 }
 
 /// Returns a finding for each basic check that `report` fails.
-fn findings(report: &Preflight, standing: JoinProgress, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
+fn findings(report: &Preflight, progress: JoinProgress, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let is_unjoined = !standing.joined && !standing.begun;
+    let is_unjoined = !progress.joined && !progress.begun;
     let mut find = |found: bool, check: &str, fatal, message: &str| {
         if found {
             findings.push(Finding { check: check.to_owned(), message: message.to_owned(), fatal });
@@ -218,7 +218,7 @@ fn findings(report: &Preflight, standing: JoinProgress, has: impl Fn(&str) -> bo
     let leftovers = format!("files left from an earlier installation: {}; {advice}", report.leftovers.join(", "));
     find(!report.leftovers.is_empty() && is_unjoined, "Leftovers", true, &leftovers);
     find(
-        standing.joined && !report.joined,
+        progress.joined && !report.joined,
         "WasReset",
         true,
         "this machine was reset after it joined: remove its node with `muster node remove`, then approve the \

@@ -73,9 +73,9 @@ pub(super) fn before_reset(host: &dyn Host, installed: &[String]) -> io::Result<
 /// keys (such as `backup/ca.key`, `ca.key.old` or Muster's own copies). These must not survive a
 /// reset.
 fn is_kubeadm_pki_file(path: &str) -> bool {
-    let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+    let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
     let stem = name.trim_start_matches('.').split('.').next().unwrap_or_default();
-    let is_named_so = KUBEADM_PKI_STEMS.contains(&stem) && (matches!(folder, "" | "etcd") || name.contains(".key"));
+    let is_named_so = KUBEADM_PKI_STEMS.contains(&stem) && (matches!(directory, "" | "etcd") || name.contains(".key"));
     is_named_so || stem.starts_with("muster-before-") || stem == "muster-copy"
 }
 
@@ -84,17 +84,17 @@ fn back_up_pods(host: &dyn Host) -> io::Result<()> {
     back_up(host, manifests::MANIFESTS, &|path, _| !kubeadms.contains(&format!("{}/{path}", manifests::MANIFESTS)))
 }
 
-fn back_up(host: &dyn Host, folder: &str, should_back_up: PathFilter<'_>) -> io::Result<()> {
-    let folder = folder.trim_end_matches('/');
-    if host.entries(folder).map_err(at(folder))?.is_empty() {
+fn back_up(host: &dyn Host, directory: &str, should_back_up: PathFilter<'_>) -> io::Result<()> {
+    let directory = directory.trim_end_matches('/');
+    if host.entries(directory).map_err(at(directory))?.is_empty() {
         return Ok(());
     }
-    for end in folder.match_indices('/').map(|(end, _)| end).skip(1).chain([folder.len()]) {
-        let above = &folder[..end];
-        host.copy(above, &format!("{BACKUP_DIR}{above}"), EntryKind::Folder).map_err(at(above))?;
+    for end in directory.match_indices('/').map(|(end, _)| end).skip(1).chain([directory.len()]) {
+        let above = &directory[..end];
+        host.copy(above, &format!("{BACKUP_DIR}{above}"), EntryKind::Directory).map_err(at(above))?;
     }
-    walk(host, folder, "", &mut |path, kind| {
-        let from = format!("{folder}/{path}");
+    walk(host, directory, "", &mut |path, kind| {
+        let from = format!("{directory}/{path}");
         let is_wanted = should_back_up(path, kind);
         if is_wanted {
             host.copy(&from, &format!("{BACKUP_DIR}{from}"), kind).map_err(at(&from))?;
@@ -105,9 +105,9 @@ fn back_up(host: &dyn Host, folder: &str, should_back_up: PathFilter<'_>) -> io:
 
 /// Restores each backed-up file that is missing. The backup remains until [`delete_backup`] is called.
 pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
-    for (backup_dir, folder) in [(BACKUP_DIR, ""), (LEGACY_POD_BACKUP_DIR, manifests::MANIFESTS)] {
+    for (backup_dir, directory) in [(BACKUP_DIR, ""), (LEGACY_POD_BACKUP_DIR, manifests::MANIFESTS)] {
         walk(host, backup_dir, "", &mut |path, kind| {
-            let to = format!("{folder}/{path}");
+            let to = format!("{directory}/{path}");
             if !host.exists(&to) {
                 host.copy(&format!("{backup_dir}/{path}"), &to, kind).map_err(at(&to))?;
             }
@@ -126,19 +126,19 @@ pub(super) fn delete_backup(host: &dyn Host) {
     }
 }
 
-/// Walks `folder` recursively, visiting each directory before its contents. `visit` receives the
+/// Walks `directory` recursively, visiting each directory before its contents. `visit` receives the
 /// relative path and returns whether to descend.
 fn walk(
     host: &dyn Host,
-    folder: &str,
+    directory: &str,
     below: &str,
     visit: &mut dyn FnMut(&str, EntryKind) -> io::Result<bool>,
 ) -> io::Result<()> {
-    let here = format!("{folder}/{below}");
+    let here = format!("{directory}/{below}");
     for entry in host.entries(here.trim_end_matches('/')).map_err(at(&here))? {
         let path = format!("{below}{}", entry.name);
         if visit(&path, entry.kind)? && entry.kind != EntryKind::File {
-            walk(host, folder, &format!("{path}/"), visit)?;
+            walk(host, directory, &format!("{path}/"), visit)?;
         }
     }
     Ok(())

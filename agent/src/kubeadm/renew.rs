@@ -77,7 +77,7 @@ impl Kubeadm {
         let config = configuration(host, &version, &job.node_name, settings)
             .ok_or_else(|| failed(Cause::KubeadmMissing, "kubeadm is not on this machine, or does not run"))?;
         host.write_atomic(CONFIG, 0o600, config.as_bytes()).map_err(|error| not_written(&error))?;
-        let is_renewable = |leaf: &Leaf| leaf.read(host).is_some() && certificates::can_sign(host, leaf.authority);
+        let is_renewable = |leaf: &Leaf| leaf.read(host).is_some() && certificates::can_sign(host, leaf.ca);
         let leaves: Vec<Leaf> = LEAVES.into_iter().filter(is_renewable).collect();
         let files = backup::save(host, &leaves).map_err(|error| not_written(&error))?;
         if let Err(outcome) = self.renew_files(&leaves, &files, job, reporter).await {
@@ -158,8 +158,8 @@ fn configuration(host: &dyn Host, version: &str, node_name: &str, settings: Rene
     if minor >= V1BETA4_SINCE {
         // Older kubeadm copies the CA's `notBefore`, so the dates do not show the certificate's
         // lifetime.
-        let authority_begins_ms = certificates::authority(host, CA).map(|authority| authority.begins_ms);
-        let present_life_ms = present.filter(|it| Some(it.begins_ms) != authority_begins_ms).map(|it| it.life_ms());
+        let ca_begins_ms = certificates::ca(host, CA).map(|ca| ca.begins_ms);
+        let present_life_ms = present.filter(|it| Some(it.begins_ms) != ca_begins_ms).map(|it| it.life_ms());
         if let Some(key) = settings.key_algorithm.map(|key| key.word().to_owned()).or(present_key) {
             cluster["encryptionAlgorithm"] = key.into();
         }

@@ -134,7 +134,7 @@ impl Kubeadm {
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
         let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
         let outcome = upgrade.execute().await;
-        if job.kind != JobKind::FetchPrograms && outcome != Err(JobResult::Stopped) {
+        if job.kind != JobKind::FetchBinaries && outcome != Err(JobResult::Stopped) {
             // The server uses the versions in this report to start the next job.
             reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
         }
@@ -157,12 +157,12 @@ impl Upgrade<'_> {
         }
         take_over(self.host).await;
         self.open_stage()?;
-        if self.job.kind != JobKind::FetchPrograms {
+        if self.job.kind != JobKind::FetchBinaries {
             Box::pin(self.resume_restart()).await?;
         }
         self.checkpoint_tmp_dirs()?;
         let outcome = match self.job.kind {
-            JobKind::FetchPrograms => Box::pin(self.fetch()).await,
+            JobKind::FetchBinaries => Box::pin(self.fetch()).await,
             JobKind::UpgradeEtcd => Box::pin(self.upgrade_etcd()).await,
             JobKind::UpgradeControlPlane => Box::pin(self.upgrade_control_plane()).await,
             _ => Box::pin(self.upgrade_kubelet()).await,
@@ -173,7 +173,7 @@ impl Upgrade<'_> {
         outcome
     }
 
-    /// Runs the `fetch-programs` job, which downloads the target version's binaries and images.
+    /// Runs the `fetch-binaries` job, which downloads the target version's binaries and images.
     async fn fetch(&self) -> Result<Observations, JobResult> {
         self.phase("fetch");
         self.check_machine()?;

@@ -275,7 +275,7 @@ fn step_held_during_probe_does_not_run() {
 
 #[test]
 fn stopping_agent_reports_results_but_starts_no_jobs() {
-    let steps = vec![mk_step("join", JobKind::JoinWorker), mk_step("job-1", JobKind::KeepWorker)];
+    let steps = vec![mk_step("join", JobKind::JoinWorker), mk_step("job-1", JobKind::ReconcileWorker)];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     driver.opened();
     driver.on(Input::Stopping);
@@ -288,8 +288,8 @@ fn stopping_agent_reports_results_but_starts_no_jobs() {
 fn waiting_for_node_readiness_does_not_block_tasks() {
     let steps = vec![
         mk_step("ready", JobKind::WaitReady),
-        mk_step("job-1", JobKind::KeepWorker),
-        mk_step("job-2", JobKind::KeepControlPlane),
+        mk_step("job-1", JobKind::ReconcileWorker),
+        mk_step("job-2", JobKind::ReconcileControlPlane),
     ];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     assert_eq!(driver.ran(), [("ready".to_owned(), Mode::Fresh)]);
@@ -304,7 +304,7 @@ fn waiting_for_node_readiness_does_not_block_tasks() {
 
 #[test]
 fn join_runs_before_tasks() {
-    let steps = vec![mk_step("job-1", JobKind::KeepWorker), mk_step("join", JobKind::JoinWorker)];
+    let steps = vec![mk_step("job-1", JobKind::ReconcileWorker), mk_step("join", JobKind::JoinWorker)];
     let driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
 }
@@ -348,7 +348,7 @@ fn credentials_are_deleted_only_after_whole_join_is_recorded() {
     let steps = vec![
         mk_step("prepare", JobKind::JoinPrepare),
         mk_step("etcd-join", JobKind::JoinEtcd),
-        mk_step("job-1", JobKind::KeepWorker),
+        mk_step("job-1", JobKind::ReconcileWorker),
     ];
     let mut instruction = mk_instruction(1, steps);
     instruction.steps[1].open = false;
@@ -367,7 +367,7 @@ fn credentials_are_deleted_only_after_whole_join_is_recorded() {
 #[test]
 fn acknowledged_task_is_pruned_from_journal_once_withdrawn() {
     let mut driver =
-        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("job-1", JobKind::KeepWorker)]));
+        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("job-1", JobKind::ReconcileWorker)]));
     driver.opened();
     driver.succeed(&key(1, "job-1"));
     driver.on(Input::Acknowledged(2));
@@ -377,7 +377,8 @@ fn acknowledged_task_is_pruned_from_journal_once_withdrawn() {
 
 #[test]
 fn completion_requires_all_results_acknowledged() {
-    let complete = Instruction { complete: true, ..mk_instruction(1, vec![mk_step("job-1", JobKind::KeepWorker)]) };
+    let complete =
+        Instruction { complete: true, ..mk_instruction(1, vec![mk_step("job-1", JobKind::ReconcileWorker)]) };
     let mut driver = Driver::instructed(Journal::default(), complete);
     assert!(!driver.phase.is_complete());
     driver.opened();

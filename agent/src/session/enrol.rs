@@ -20,10 +20,10 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
 use crate::client;
+use crate::device_key::SignResult;
 use crate::error::{Error, LinkError};
 use crate::facts::Facts;
 use crate::identity::{Identity, IdentityKey};
-use crate::lasting_key::SignResult;
 use crate::session::backoff::{backoff_delay, random_byte};
 use crate::session::lifecycle::Agent;
 use crate::settings::Token;
@@ -80,7 +80,7 @@ pub(super) struct EnrolmentClient<'a> {
 
 impl Drop for EnrolmentClient<'_> {
     fn drop(&mut self) {
-        self.agent.lasting_key.release();
+        self.agent.device_key.release();
     }
 }
 
@@ -126,7 +126,7 @@ impl<'a> EnrolmentClient<'a> {
     /// rejection is final.
     ///
     /// # Errors
-    /// Returns [`Error::Refused`] with `once`, [`Error::Unreachable`] after `give_up_after`, or an
+    /// Returns [`Error::Refused`] with `once`, [`Error::Unreachable`] after `connect_timeout`, or an
     /// error if the identity cannot be stored.
     pub(super) async fn until_issued(mut self) -> Result<Identity, Error> {
         let agent = self.agent;
@@ -166,7 +166,7 @@ impl<'a> EnrolmentClient<'a> {
                     tracing::warn!(%error, "enrolment was interrupted; trying the next server");
                     agent.status.update(|now| now.message = error.to_string());
                     let after = unreachable_since.elapsed();
-                    if settings.give_up_after.is_some_and(|limit| after >= limit) {
+                    if settings.connect_timeout.is_some_and(|limit| after >= limit) {
                         return Err(Error::Unreachable { after, last: error.to_string() });
                     }
                 }
@@ -283,9 +283,9 @@ impl<'a> EnrolmentClient<'a> {
         let csr_der = self.key.request().map_err(|error| protocol_error(&error.to_string()))?;
         let (fleet, nonce) = (&challenge.fleet, &challenge.nonce);
         let subject = Subject::Enrolment { fleet, nonce, csr: &csr_der, sealing_key: &self.sealing_public_key };
-        let lasting =
-            if wrong_clock.is_none() { self.agent.lasting_key.sign(subject, false).await } else { SignResult::NoKey };
-        let is_late = lasting == SignResult::Late;
+        let device =
+            if wrong_clock.is_none() { self.agent.device_key.sign(subject, false).await } else { SignResult::NoKey };
+        let is_late = device == SignResult::Late;
         let waits_for_tpm = is_late && self.tpm_timeouts.fetch_add(1, Ordering::Relaxed) < TPM_RETRIES_MAX;
         let token = self.token.as_ref().filter(|_| wrong_clock.is_none() && !waits_for_tpm);
         let wrong_clock = wrong_clock.unwrap_or_default();
@@ -295,7 +295,7 @@ impl<'a> EnrolmentClient<'a> {
             nonce: challenge.nonce,
             fleet: challenge.fleet,
             csr_der,
-            lasting_key: lasting.proof().map(crate::wire::lasting_key),
+            device_key: device.proof().map(crate::wire::device_key),
             sealing_public_key: self.sealing_public_key.clone(),
             certificate: self.certificate.clone(),
             facts: Some(Facts { was_node, wrong_clock, refused_token, ..self.agent.facts.clone() }.into()),
@@ -328,7 +328,7 @@ impl<'a> EnrolmentClient<'a> {
         let is_pinned = |root: &&Vec<u8>| {
             Pin::of_certificate(&CertificateDer::from(root.as_slice())).is_ok_and(|pin| pin == self.pin)
         };
-        let roots = [&issued.fleet_root, &issued.former_root];
+        let roots = [&issued.fleet_root, &issued.previous_root];
         let root = roots
             .into_iter()
             .find(is_pinned)
@@ -353,7 +353,11 @@ impl<'a> EnrolmentClient<'a> {
 fn is_token_rejection(refused: &proto::Refused) -> bool {
     matches!(
         refused.reason(),
-        Reason::TokenUnknown | Reason::TokenExpired | Reason::TokenSpent | Reason::TokenRevoked | Reason::NotYourToken
+        Reason::TokenUnknown
+            | Reason::TokenExpired
+            | Reason::TokenSpent
+            | Reason::TokenRevoked
+            | Reason::TokenNodeMismatch
     )
 }
 

@@ -7,12 +7,12 @@ use muster_trust::Pin;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
+use crate::device_key::DeviceKey;
 use crate::error::{Error, Outcome};
 use crate::executor::Executor;
 use crate::facts::Facts;
 use crate::identity::{Identity, Keyring};
 use crate::journal::{Journal, JournalError, JournalFile};
-use crate::lasting_key::DeviceKey;
 use crate::session::{Session, SessionEnd, enrol};
 use crate::settings::Settings;
 use crate::state_lock::StateLock;
@@ -25,7 +25,7 @@ pub(super) struct Agent {
     pub(super) settings: Arc<Settings>,
     pub(super) executor: Executor,
     pub(super) keyring: Keyring,
-    pub(super) lasting_key: DeviceKey,
+    pub(super) device_key: DeviceKey,
     pub(super) facts: Facts,
     /// The status shown on the local console.
     pub(super) status: StatusFile,
@@ -38,7 +38,7 @@ pub(super) struct Agent {
 ///
 /// # Errors
 /// Returns an [`Error`] if the local state is unusable, no server is reachable within
-/// `give_up_after`, or, with `once`, the machine is rejected or its join fails. See
+/// `connect_timeout`, or, with `once`, the machine is rejected or its join fails. See
 /// [`Error::exit_code`].
 pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationToken) -> Result<Outcome, Error> {
     let instance = new_instance();
@@ -46,15 +46,15 @@ pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationT
     let _lock = settings.exclusive.then_some(lock);
     let keyring = Keyring::open(&settings.state_dir)?;
     settings.save()?;
-    let lasting_key = DeviceKey::start(&settings.lasting_key);
+    let device_key = DeviceKey::start(&settings.device_key);
     if keyring.identity()?.is_none() {
         // Derive the TPM key concurrently with reading facts, generating keys and connecting.
-        lasting_key.prepare();
+        device_key.prepare();
     }
     let facts = settings.facts();
     let status = if settings.exclusive { StatusFile::in_dir(&settings.state_dir) } else { StatusFile::default() };
     let settings = Arc::new(settings);
-    let agent = Agent { status, settings, executor, keyring, lasting_key, facts, instance };
+    let agent = Agent { status, settings, executor, keyring, device_key, facts, instance };
     // Boxed, because the future is large.
     Box::pin(agent.run_sessions(&shutdown)).await
 }

@@ -234,7 +234,7 @@ impl Dialler {
             offset: self.offset,
             needs_enrolment,
             identity: session.identity.clone(),
-            standing: session.phase.journal().join_progress(),
+            progress: session.phase.journal().join_progress(),
             kubernetes_version: session.phase.instruction().map(|instruction| instruction.kubernetes_version.clone()),
             unready_pods: session.readiness.unready.clone(),
             agent,
@@ -252,7 +252,7 @@ struct Dial {
     needs_enrolment: bool,
     agent: Agent,
     identity: Identity,
-    standing: JoinProgress,
+    progress: JoinProgress,
     kubernetes_version: Option<String>,
     unready_pods: Vec<String>,
 }
@@ -277,7 +277,7 @@ impl Dial {
             let link = Err(LinkError::Protocol("the fleet provided no node listener address".to_owned()));
             return Ok(Dialled { link, identity });
         };
-        let preflight = self.agent.executor.preflight(self.standing, self.kubernetes_version.as_deref()).await;
+        let preflight = self.agent.executor.preflight(self.progress, self.kubernetes_version.as_deref()).await;
         let preflight = Preflight { unready_pods: self.unready_pods, ..preflight };
         let Agent { facts, executor, instance, keyring, .. } = &self.agent;
         let config = tls(&self.identity, keyring)?;
@@ -317,7 +317,7 @@ pub(super) fn tls(identity: &Identity, keyring: &Keyring) -> Result<Arc<ClientCo
     config.map(Arc::new).map_err(|error| Error::Identity(error.to_string()))
 }
 
-fn hello(facts: &Facts, preflight: &Preflight, generation: u64, rehearsed: bool, instance: u64) -> proto::Hello {
+fn hello(facts: &Facts, preflight: &Preflight, generation: u64, simulated: bool, instance: u64) -> proto::Hello {
     let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     proto::Hello {
         agent_version: muster_common::program::version(),
@@ -325,7 +325,7 @@ fn hello(facts: &Facts, preflight: &Preflight, generation: u64, rehearsed: bool,
         facts: Some(facts.clone().into()),
         preflight: Some(preflight.clone().into()),
         generation,
-        rehearsed,
+        simulated,
         instance,
         job_kinds: muster_cluster::JobKind::ALL.iter().map(ToString::to_string).collect(),
         ..proto::Hello::default()

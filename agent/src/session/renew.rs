@@ -104,14 +104,14 @@ async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Ident
     let key = keyring.key(number).map_err(|error| error.to_string())?;
     let csr_der = key.request().map_err(|error| error.to_string())?;
     let leaf = identity.chain().map_err(|error| error.to_string())?.into_iter().next().ok_or("no certificate")?;
-    let lasting_key = agent
-        .lasting_key
+    let device_key = agent
+        .device_key
         .sign(Subject::Renewal { certificate: &leaf, csr: &csr_der }, may_make)
         .await
         .proof()
-        .map(crate::wire::lasting_key);
-    agent.lasting_key.release();
-    let request = RenewRequest { csr_der, generation: identity.generation, lasting_key };
+        .map(crate::wire::device_key);
+    agent.device_key.release();
+    let request = RenewRequest { csr_der, generation: identity.generation, device_key };
     let answer = JoinServiceClient::new(channel)
         .renew(request)
         .await

@@ -36,7 +36,7 @@ impl Session {
     /// because renewal binds that key to the node.
     pub(super) fn update_firmware_key_request(&mut self, is_wanted: bool) {
         let was_wanted = std::mem::replace(&mut self.wants_firmware_key, is_wanted);
-        if is_wanted && !was_wanted && self.agent.settings.lasting_key.variables.is_some() {
+        if is_wanted && !was_wanted && self.agent.settings.device_key.variables.is_some() {
             self.clocks.renew.make_due();
         }
     }

@@ -67,7 +67,7 @@ impl Session {
             );
         }
         let waited = |since: Option<Instant>| since.map(|since| now.saturating_duration_since(since));
-        if let (Some(limit), Some(after)) = (self.agent.settings.give_up_after, waited(self.clocks.unreachable_since))
+        if let (Some(limit), Some(after)) = (self.agent.settings.connect_timeout, waited(self.clocks.unreachable_since))
             && after >= limit
         {
             return Err(Error::Unreachable { after, last: self.clocks.last_error.clone() });
@@ -91,10 +91,10 @@ impl Session {
 
     pub(super) fn spawn_preflight(&self) {
         let (executor, events) = (self.agent.executor.clone(), self.events.0.clone());
-        let standing = self.phase.journal().join_progress();
+        let progress = self.phase.journal().join_progress();
         let version = self.phase.instruction().map(|instruction| instruction.kubernetes_version.clone());
         let task = async move {
-            let report = executor.preflight(standing, version.as_deref()).await;
+            let report = executor.preflight(progress, version.as_deref()).await;
             drop(events.send(Event::Preflight(Box::new(report))).await);
         };
         self.tasks.spawn(task.in_current_span());

@@ -8,7 +8,7 @@ use super::bolt::{HEADER, KEY_BUCKET, LEAF, MAGIC, checksum};
 pub(super) const PAGE: usize = 4096;
 const META: u16 = 4;
 const FREE_LIST: u16 = 16;
-const TEXT: &[u8] = b"rehearsed: this snapshot is made up, and restores nothing";
+const TEXT: &[u8] = b"simulated: this snapshot is made up, and restores nothing";
 
 /// Builds a minimal snapshot at `revision`: 2 meta pages, an empty free list, the root page and the
 /// SHA-256.

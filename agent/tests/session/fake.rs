@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use muster_agent::host::SharedHost;
-use muster_agent::{Error, Executor, FactSource, Injection, Outcome, Rehearsal, RehearsalOptions, Settings, Token};
+use muster_agent::{Error, Executor, FactSource, Injection, Outcome, Settings, Simulator, SimulatorOptions, Token};
 use muster_cluster::JobKind;
 use muster_proto::enrolment::v1::enrolment_service_server::EnrolmentServiceServer;
 use muster_proto::join::v1 as join;
@@ -232,8 +232,8 @@ impl Fleet {
     }
 
     /// Spawns an agent that simulates kubeadm.
-    pub(crate) fn agent(&self, settings: Settings, options: RehearsalOptions) -> Agent {
-        Agent::start(settings, Rehearsal::new(options).into())
+    pub(crate) fn agent(&self, settings: Settings, options: SimulatorOptions) -> Agent {
+        Agent::start(settings, Simulator::new(options).into())
     }
 
     /// Spawns an agent that runs kubeadm on `machine`.
@@ -247,18 +247,18 @@ async fn bind() -> TcpListener {
 }
 
 /// Returns simulation options whose phases take a few milliseconds.
-pub(crate) fn quick(name: &str) -> RehearsalOptions {
+pub(crate) fn quick(name: &str) -> SimulatorOptions {
     let phase = (Duration::from_millis(1), Duration::from_millis(5));
-    RehearsalOptions { phase, seed: name.to_owned(), ..RehearsalOptions::default() }
+    SimulatorOptions { phase, seed: name.to_owned(), ..SimulatorOptions::default() }
 }
 
 /// Returns simulation options whose phases outlast the test.
-pub(crate) fn endless(name: &str) -> RehearsalOptions {
-    RehearsalOptions { phase: (TIMEOUT * 60, TIMEOUT * 60), ..quick(name) }
+pub(crate) fn endless(name: &str) -> SimulatorOptions {
+    SimulatorOptions { phase: (TIMEOUT * 60, TIMEOUT * 60), ..quick(name) }
 }
 
-pub(crate) fn failing(name: &str, failure: Injection) -> RehearsalOptions {
-    RehearsalOptions { failures: vec![failure], ..quick(name) }
+pub(crate) fn failing(name: &str, failure: Injection) -> SimulatorOptions {
+    SimulatorOptions { failures: vec![failure], ..quick(name) }
 }
 
 /// A running agent.
@@ -292,7 +292,7 @@ pub(crate) fn must_be_ready(end: Result<Outcome, Error>) {
 
 /// Returns the lines of the simulated machine's step log.
 pub(crate) fn log(dir: &Path, name: &str) -> Vec<String> {
-    let text = std::fs::read_to_string(dir.join(name).join("rehearsal.log")).unwrap_or_default();
+    let text = std::fs::read_to_string(dir.join(name).join("simulator.log")).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
 }
 

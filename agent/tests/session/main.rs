@@ -47,7 +47,7 @@ async fn machine_waits_for_approval_then_joins_and_exits() {
 }
 
 #[tokio::test]
-async fn control_plane_join_waits_for_etcd_permit() {
+async fn control_plane_join_waits_for_etcd_lock() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| {
         world.steps = CONTROL_PLANE.to_vec();
@@ -93,7 +93,7 @@ async fn token_is_not_sent_to_server_with_wrong_root_ca() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let settings = Settings {
         pin: pin_of_another_fleet(),
-        give_up_after: Some(Duration::from_millis(500)),
+        connect_timeout: Some(Duration::from_millis(500)),
         ..fleet.settings(dir.path(), "n1")
     };
     let end = fleet.agent(settings, quick("n1")).end().await;
@@ -105,7 +105,7 @@ async fn token_is_not_sent_to_server_with_wrong_root_ca() {
 #[tokio::test]
 async fn agent_does_not_enrol_with_learner() {
     let (fleet, dir) = (Fleet::start_as(1, false).await, tempfile::tempdir().unwrap());
-    let settings = Settings { give_up_after: Some(Duration::from_millis(500)), ..fleet.settings(dir.path(), "n1") };
+    let settings = Settings { connect_timeout: Some(Duration::from_millis(500)), ..fleet.settings(dir.path(), "n1") };
     let end = fleet.agent(settings, quick("n1")).end().await;
     let Err(Error::Unreachable { last, .. }) = end else { panic!("{end:?}") };
     assert!(last.contains("is a learner"), "{last}");
@@ -156,7 +156,7 @@ async fn job_completed_before_crash_is_not_rerun() {
     fleet.until("begun", |world| !world.reports_of("join", join::Outcome::Progress).is_empty()).await;
     agent.kill().await;
     // Simulate a power loss just after kubeadm finished.
-    std::fs::write(dir.path().join("n1/rehearsal.log"), "1 join\n").unwrap();
+    std::fs::write(dir.path().join("n1/simulator.log"), "1 join\n").unwrap();
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);
     assert_eq!(log(dir.path(), "n1"), ["1 join", "1 ready"]);
 }
@@ -164,7 +164,7 @@ async fn job_completed_before_crash_is_not_rerun() {
 #[tokio::test]
 async fn agent_fails_over_when_server_dies_during_job() {
     let (mut fleet, dir) = (Fleet::start(2).await, tempfile::tempdir().unwrap());
-    let options = muster_agent::RehearsalOptions {
+    let options = muster_agent::SimulatorOptions {
         phase: (Duration::from_millis(300), Duration::from_millis(300)),
         ..quick("n1")
     };
@@ -274,8 +274,8 @@ async fn rejected_certificate_triggers_new_enrolment() {
 async fn tasks_run_while_node_is_not_ready() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| {
-        world.steps.push(("job-1", JobKind::KeepWorker, true));
-        world.steps.push(("job-2", JobKind::KeepControlPlane, true));
+        world.steps.push(("job-1", JobKind::ReconcileWorker, true));
+        world.steps.push(("job-2", JobKind::ReconcileControlPlane, true));
     });
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);
     let mut log = log(dir.path(), "n1");
@@ -352,7 +352,7 @@ async fn simulated_faults_are_reported_and_old_etcd_clears_after_upgrade() {
     let (faults, versions) = (dir.path().join("faults"), Some(dir.path().join("versions")));
     std::fs::write(&faults, " OldEtcd=n1\n\nDnsDown ").unwrap();
     fleet.change(|world| world.steps.push(("job-1", JobKind::UpgradeEtcd, false)));
-    let options = muster_agent::RehearsalOptions { faults: Some(faults.clone()), versions, ..quick("n1") };
+    let options = muster_agent::SimulatorOptions { faults: Some(faults.clone()), versions, ..quick("n1") };
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), options);
     let reported = |world: &fake::World| Some(world.nodes.values().next()?.preflights.last()?.simulated_faults.clone());
     fleet.until("the faults", |world| reported(world).as_deref() == Some("OldEtcd=n1 DnsDown")).await;

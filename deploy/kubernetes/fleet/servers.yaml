@@ -72,7 +72,7 @@ spec:
           ports:
             - {name: enrolment, containerPort: 9443}
             - {name: nodes, containerPort: 9444}
-            - {name: operators, containerPort: 9445}
+            - {name: users, containerPort: 9445}
             - {name: peers, containerPort: 9446}
             - {name: http, containerPort: 9080}
           livenessProbe:
@@ -81,7 +81,7 @@ spec:
             failureThreshold: 6
           readinessProbe:
             # Exclude the quorum check. Otherwise, quorum loss would fail all Pods at once and disconnect the agents.
-            httpGet: {path: "/readyz?exclude=majority", port: http}
+            httpGet: {path: "/readyz?exclude=quorum", port: http}
             periodSeconds: 5
           resources:
             requests: {cpu: 250m, memory: 256Mi}
@@ -92,7 +92,7 @@ spec:
             - *data
             - *seal
             # For `kubectl exec muster-0 -- muster status`. The local user's key is kept only in memory.
-            - {name: operator, mountPath: /run/muster-operator}
+            - {name: user, mountPath: /run/muster-user}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: settings
@@ -101,7 +101,7 @@ spec:
           secret: {secretName: muster-seal}
         - name: join
           secret: {secretName: muster-join, optional: true}
-        - name: operator
+        - name: user
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
         - name: tmp
           emptyDir: {}

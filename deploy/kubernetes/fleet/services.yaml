@@ -12,7 +12,7 @@ spec:
   ports:
     - {name: enrolment, port: 9443}
     - {name: nodes, port: 9444}
-    - {name: operators, port: 9445}
+    - {name: users, port: 9445}
     - {name: http, port: 9080}
 ---
 # Stable DNS names for traffic between the servers.

@@ -24,7 +24,7 @@ pub enum CertificateKind {
     /// certificate.
     External,
     /// A CA certificate, which must be rotated manually.
-    Authority,
+    CertificateAuthority,
 }
 
 /// Expiry information for one certificate on a control plane node.

@@ -38,12 +38,12 @@ pub enum JobKind {
     Adopt,
     /// Corrects drift on a control plane node: reapplies its patches and restores the second CA in
     /// its kubeconfigs.
-    KeepControlPlane,
+    ReconcileControlPlane,
     /// Corrects drift on a worker by reapplying its kubelet patches.
-    KeepWorker,
+    ReconcileWorker,
     /// Downloads and verifies the binaries and images of another version, without changing running
     /// components.
-    FetchPrograms,
+    FetchBinaries,
     /// Changes the image of the local etcd member without changing the Kubernetes version.
     UpgradeEtcd,
     /// Upgrades a control plane node's static Pods, but not its kubelet.
@@ -73,7 +73,7 @@ pub enum JobScope {
 /// The requirements for a job that a user can request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Orderable {
-    /// Whether the `administer` role is always required. If false, `approve` is enough for a
+    /// Whether the `admin` role is always required. If false, `approve` is enough for a
     /// worker.
     pub needs_administrator: bool,
     /// The name of the job's single argument, such as `VERSION`, or `None` if it takes no argument.
@@ -83,12 +83,12 @@ pub struct Orderable {
 /// A kind of work that only one node per cluster may perform at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display, EnumString)]
 #[strum(serialize_all = "kebab-case")]
-pub enum PermitKind {
+pub enum LockKind {
     /// `kubeadm init`.
     Init,
     /// Joining etcd.
     EtcdJoin,
-    /// Work that may briefly stop a control plane node. A node holds this permit while it has an
+    /// Work that may briefly stop a control plane node. A node holds this lock while it has an
     /// unfinished job that needs it. Mutually exclusive with [`Self::EtcdJoin`].
     ControlPlane,
 }
@@ -109,9 +109,9 @@ impl JobKind {
             // A Node is not Ready until a network plugin is installed, which can take arbitrarily
             // long.
             Self::WaitReady => (JobScope::Join, 24 * 60),
-            Self::KeepControlPlane | Self::KeepWorker => (JobScope::Cluster, 5),
+            Self::ReconcileControlPlane | Self::ReconcileWorker => (JobScope::Cluster, 5),
             // Hundreds of machines may each download hundreds of MB from the same source.
-            Self::FetchPrograms => (JobScope::Cluster, 60),
+            Self::FetchBinaries => (JobScope::Cluster, 60),
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
             Self::UpgradeEtcd | Self::UpgradeControlPlane => (JobScope::Cluster, 45),
             Self::UpgradeKubelet | Self::Reboot => (JobScope::Cluster, 15),
@@ -136,15 +136,15 @@ impl JobKind {
         if let JobScope::Node(orderable) = self.scope() { Some(orderable) } else { None }
     }
 
-    /// Returns the permit that the job needs, if it is exclusive within its cluster.
-    pub const fn permit(self) -> Option<PermitKind> {
+    /// Returns the lock that the job needs, if it is exclusive within its cluster.
+    pub const fn lock(self) -> Option<LockKind> {
         match self {
-            Self::Init => Some(PermitKind::Init),
-            Self::JoinEtcd | Self::JoinWhole => Some(PermitKind::EtcdJoin),
-            Self::RenewCertificates | Self::KeepControlPlane => Some(PermitKind::ControlPlane),
-            // Workers need no permit for `UpgradeKubelet` and `Reboot`.
+            Self::Init => Some(LockKind::Init),
+            Self::JoinEtcd | Self::JoinWhole => Some(LockKind::EtcdJoin),
+            Self::RenewCertificates | Self::ReconcileControlPlane => Some(LockKind::ControlPlane),
+            // Workers need no lock for `UpgradeKubelet` and `Reboot`.
             Self::UpgradeEtcd | Self::UpgradeControlPlane | Self::UpgradeKubelet | Self::Reboot => {
-                Some(PermitKind::ControlPlane)
+                Some(LockKind::ControlPlane)
             }
             _ => None,
         }
@@ -256,10 +256,10 @@ mod tests {
     }
 
     #[test]
-    fn only_control_plane_permit_is_for_non_join_jobs() {
-        assert!(JobKind::ALL.iter().all(|kind| match kind.permit() {
-            Some(PermitKind::Init | PermitKind::EtcdJoin) => kind.is_step(),
-            Some(PermitKind::ControlPlane) => !kind.is_step(),
+    fn only_control_plane_lock_is_for_non_join_jobs() {
+        assert!(JobKind::ALL.iter().all(|kind| match kind.lock() {
+            Some(LockKind::Init | LockKind::EtcdJoin) => kind.is_step(),
+            Some(LockKind::ControlPlane) => !kind.is_step(),
             None => true,
         }));
     }

@@ -35,6 +35,7 @@ pub mod claim;
 pub mod condition;
 mod diff;
 pub mod drain;
+pub mod drift;
 pub mod enums;
 pub mod etcd;
 pub mod facts;
@@ -49,7 +50,6 @@ pub mod release;
 pub mod requirements;
 pub mod selector;
 pub mod upgrade;
-pub mod upkeep;
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -60,7 +60,7 @@ pub use cause::Cause;
 pub use check::Fault;
 pub use enums::{Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};
 pub use facts::{Facts, Preflight};
-pub use job::{JobKind, JobKinds, PermitKind};
+pub use job::{JobKind, JobKinds, LockKind};
 pub use labelling::{Labelling, Relabel};
 pub use names::NodeName;
 pub use requirements::Requirements;

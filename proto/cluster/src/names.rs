@@ -95,7 +95,7 @@ pub fn check_subdomain(name: &str) -> Result<(), String> {
 ///
 /// # Errors
 /// Returns a message that names the violated rule.
-pub fn check_operator_name(name: &str) -> Result<(), String> {
+pub fn check_user_name(name: &str) -> Result<(), String> {
     if name.len() > LABEL_MAX {
         return Err(format!("{name:?} is longer than {LABEL_MAX} characters"));
     }

@@ -3,9 +3,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::upkeep::Addon;
+use crate::drift::Addon;
 
-/// The upgrade target for one machine. It is the argument of `fetch-programs`, `upgrade-etcd`,
+/// The upgrade target for one machine. It is the argument of `fetch-binaries`, `upgrade-etcd`,
 /// `upgrade-control-plane` and `upgrade-kubelet`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -24,7 +24,7 @@ pub struct Target {
     /// The kubeadm patches directory on the machine. Empty if it joined without patches.
     pub patches: String,
     /// The add-ons that `kubeadm init` skipped.
-    pub left_out: Vec<Addon>,
+    pub excluded: Vec<Addon>,
     /// The preflight checks that kubeadm ignores, from the cluster file.
     pub ignored_checks: Vec<String>,
 }

@@ -78,7 +78,7 @@ pub fn keep_owner(created: &File, like: &Path) -> io::Result<()> {
 
 /// Returns the parent directory of `path`, or `.` for a bare file name.
 pub fn parent_dir(path: &Path) -> &Path {
-    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Returns the temporary path for `path`. It is a hidden file, so that directory scanners such as

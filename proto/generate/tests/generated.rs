@@ -10,16 +10,16 @@ use std::path::Path;
 /// By this, tools know a file that nobody edits.
 const PREFIX: &str = "zz_generated.";
 
-/// The files of a folder by their names, each after `prefix`; none if there is no such folder.
-fn files(folder: &Path, prefix: &str) -> BTreeMap<String, Vec<u8>> {
-    let entries = fs::read_dir(folder).into_iter().flatten().map(Result::unwrap);
+/// The files of a directory by their names, each after `prefix`; none if there is no such directory.
+fn files(directory: &Path, prefix: &str) -> BTreeMap<String, Vec<u8>> {
+    let entries = fs::read_dir(directory).into_iter().flatten().map(Result::unwrap);
     entries.map(|entry| (format!("{prefix}{}", entry.file_name().display()), fs::read(entry.path()).unwrap())).collect()
 }
 
 #[test]
 fn the_committed_code_is_what_the_proto_files_give() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../src/generated");
-    let (fresh, committed) = (files(Path::new(env!("OUT_DIR")), PREFIX), files(&folder, ""));
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../src/generated");
+    let (fresh, committed) = (files(Path::new(env!("OUT_DIR")), PREFIX), files(&directory, ""));
     assert!(!fresh.is_empty(), "the build script wrote nothing");
     let differing: BTreeSet<&String> =
         fresh.keys().chain(committed.keys()).filter(|name| fresh.get(*name) != committed.get(*name)).collect();
@@ -28,11 +28,11 @@ fn the_committed_code_is_what_the_proto_files_give() {
         assert!(differing.is_empty(), "out of date, `{command}` writes them anew: {differing:#?}");
         return;
     }
-    fs::create_dir_all(&folder).unwrap();
+    fs::create_dir_all(&directory).unwrap();
     for name in differing {
         match fresh.get(name) {
-            Some(bytes) => fs::write(folder.join(name), bytes).unwrap(),
-            None => fs::remove_file(folder.join(name)).unwrap(),
+            Some(bytes) => fs::write(directory.join(name), bytes).unwrap(),
+            None => fs::remove_file(directory.join(name)).unwrap(),
         }
     }
 }

@@ -8,7 +8,7 @@ pub struct WatchRequest {
     /// be unchanged. If empty, the watch starts with a full list.
     #[prost(string, tag = "2")]
     pub revision: ::prost::alloc::string::String,
-    /// Limits the watch to one cluster and its nodes, tokens and permits. Accepts a name, ID or unique
+    /// Limits the watch to one cluster and its nodes, tokens and locks. Accepts a name, ID or unique
     /// ID prefix. Empty means all clusters.
     #[prost(string, tag = "3")]
     pub cluster: ::prost::alloc::string::String,
@@ -66,11 +66,11 @@ pub mod put {
         #[prost(message, tag = "5")]
         Token(super::Token),
         #[prost(message, tag = "6")]
-        Permit(super::Permit),
+        Lock(super::ClusterLock),
         #[prost(message, tag = "7")]
         Server(super::Server),
         #[prost(message, tag = "8")]
-        Operator(super::Operator),
+        User(super::User),
         #[prost(message, tag = "9")]
         Status(super::Status),
     }
@@ -162,7 +162,7 @@ pub struct Status {
     #[prost(string, tag = "22")]
     pub upgrade: ::prost::alloc::string::String,
     /// The caller's role.
-    #[prost(enumeration = "OperatorRole", tag = "30")]
+    #[prost(enumeration = "UserRole", tag = "30")]
     pub role: i32,
     /// A message, set if a machine has proved that the fleet's data was rolled back.
     #[prost(string, tag = "31")]
@@ -198,10 +198,10 @@ pub struct PhaseCount {
     pub phase: i32,
     #[prost(uint32, tag = "3")]
     pub count: u32,
-    /// Whether these nodes are disconnected (see Node.away). Connected nodes of the same role and
+    /// Whether these nodes are disconnected (see Node.disconnected). Connected nodes of the same role and
     /// phase have a separate entry.
     #[prost(bool, tag = "4")]
-    pub away: bool,
+    pub disconnected: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CertificateExpiry {
@@ -636,20 +636,20 @@ pub struct Cluster {
     /// Whether the first control plane node has been initialised.
     #[prost(bool, tag = "11")]
     pub initialised: bool,
-    /// The number of disconnected control plane nodes (see Node.away).
+    /// The number of disconnected control plane nodes (see Node.disconnected).
     #[prost(uint32, tag = "60")]
-    pub control_planes_away: u32,
+    pub control_planes_disconnected: u32,
     #[prost(uint32, tag = "61")]
-    pub workers_away: u32,
+    pub workers_disconnected: u32,
     /// The number of Ready control plane nodes. Disconnected nodes never count as ready.
     #[prost(uint32, tag = "12")]
     pub control_planes_ready: u32,
     #[prost(uint32, tag = "13")]
-    pub control_planes_wanted: u32,
+    pub control_planes_desired: u32,
     #[prost(uint32, tag = "14")]
     pub workers_ready: u32,
     #[prost(uint32, tag = "15")]
-    pub workers_wanted: u32,
+    pub workers_desired: u32,
     /// Warnings for users, for example about a CA that expires soon.
     #[prost(string, repeated, tag = "16")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
@@ -725,7 +725,7 @@ pub struct ControlPlaneCertificates {
     pub external_due: ::core::option::Option<crate::Timestamp>,
     /// The CA certificates on the machine.
     #[prost(message, repeated, tag = "10")]
-    pub authorities: ::prost::alloc::vec::Vec<CertificateExpiry>,
+    pub cas: ::prost::alloc::vec::Vec<CertificateExpiry>,
 }
 /// Nested message and enum types in `ControlPlaneCertificates`.
 pub mod control_plane_certificates {
@@ -831,7 +831,7 @@ pub struct UpgradePlan {
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The problems that block the upgrade, each with a suggested fix.
     #[prost(string, repeated, tag = "8")]
-    pub reasons_against: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    pub blockers: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Nested message and enum types in `UpgradePlan`.
 pub mod upgrade_plan {
@@ -950,7 +950,7 @@ pub struct ClusterMaintenance {
 /// A pause that Muster started because its records or its clock may be wrong.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SafetyPause {
-    /// MayExist, RolledBack, Restored, ClockMismatch or ClockWentBack.
+    /// MayExist, RolledBack, Restored, ClockMismatch or ClockMovedBackwards.
     #[prost(string, tag = "1")]
     pub reason: ::prost::alloc::string::String,
     /// A description of the cause and of what is paused.
@@ -1016,7 +1016,7 @@ pub struct NodeMaintenance {
     pub drained: ::core::option::Option<crate::Timestamp>,
     /// During a reboot, the time by which the agent is expected to reconnect.
     #[prost(message, optional, tag = "7")]
-    pub back_by: ::core::option::Option<crate::Timestamp>,
+    pub reconnect_deadline: ::core::option::Option<crate::Timestamp>,
 }
 /// Nested message and enum types in `NodeMaintenance`.
 pub mod node_maintenance {
@@ -1158,11 +1158,11 @@ pub struct ListNodesRequest {
     /// The pool for which Node.offer is computed, by name as CLUSTER/POOL. This does not filter the
     /// nodes.
     #[prost(string, tag = "10")]
-    pub offer_for: ::prost::alloc::string::String,
+    pub suggest_name_for: ::prost::alloc::string::String,
 }
 /// The node name suggested for a machine's approval. It is based on unverified facts.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct NameOffer {
+pub struct NameSuggestion {
     /// The suggested name. Empty if there is none.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
@@ -1181,16 +1181,16 @@ pub struct NodeList {
 }
 /// Details of a node whose agent is unexpectedly disconnected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Away {
-    #[prost(enumeration = "away::How", tag = "1")]
+pub struct Disconnection {
+    #[prost(enumeration = "disconnection::Cause", tag = "1")]
     pub how: i32,
     /// The time at which the disconnect was detected. If a server was running, this is at most 30
     /// seconds after it happened.
     #[prost(message, optional, tag = "2")]
     pub since: ::core::option::Option<crate::Timestamp>,
 }
-/// Nested message and enum types in `Away`.
-pub mod away {
+/// Nested message and enum types in `Disconnection`.
+pub mod disconnection {
     /// The way in which the connection ended, as observed by the server.
     #[derive(
         Clone,
@@ -1204,7 +1204,7 @@ pub mod away {
         ::prost::Enumeration
     )]
     #[repr(i32)]
-    pub enum How {
+    pub enum Cause {
         /// Not observed: the server itself stopped or failed, or runs an earlier version.
         Unseen = 0,
         /// The connection timed out, for example after a power loss or network partition.
@@ -1214,7 +1214,7 @@ pub mod away {
         /// The agent reported that it was asked to stop, for example during a shutdown.
         Stopped = 3,
     }
-    impl How {
+    impl Cause {
         /// String value of the enum field names used in the ProtoBuf definition.
         ///
         /// The values are not transformed in any way and thus are considered stable
@@ -1278,11 +1278,11 @@ pub struct Node {
     /// before the agent's first connection, while the node is locked, or after an agent run with
     /// --once has finished.
     #[prost(message, optional, tag = "60")]
-    pub away: ::core::option::Option<Away>,
-    #[prost(enumeration = "node::Trouble", tag = "61")]
-    pub trouble: i32,
+    pub disconnected: ::core::option::Option<Disconnection>,
+    #[prost(enumeration = "node::HealthProblem", tag = "61")]
+    pub health_problem: i32,
     #[prost(bool, tag = "15")]
-    pub rehearsed: bool,
+    pub simulated: bool,
     #[prost(bool, tag = "16")]
     pub locked: bool,
     #[prost(uint32, tag = "17")]
@@ -1321,7 +1321,7 @@ pub struct Node {
     pub node_uid: ::prost::alloc::string::String,
     /// The CSRs for this node that Muster has evaluated, oldest first.
     #[prost(message, repeated, tag = "31")]
-    pub requests: ::prost::alloc::vec::Vec<JudgedRequest>,
+    pub requests: ::prost::alloc::vec::Vec<CsrRecord>,
     /// For a machine pending approval, the name of the matching node in the cluster file. Based on
     /// unverified facts.
     #[prost(string, tag = "32")]
@@ -1329,11 +1329,11 @@ pub struct Node {
     /// For a worker pending approval because it lost its keys, its previous node name. A diskless
     /// worker loses its keys at each reboot. The match is based on unverified hardware identifiers.
     #[prost(string, tag = "33")]
-    pub returns_as: ::prost::alloc::string::String,
+    pub previous_name: ::prost::alloc::string::String,
     /// For a machine pending approval, whether a node with the same hardware or the same name exists.
-    /// The approval must then set either `replace` or `beside`.
+    /// The approval must then set either `replace` or `alongside`.
     #[prost(bool, tag = "34")]
-    pub has_twin: bool,
+    pub has_duplicate_hardware: bool,
     /// For a machine pending approval, its source IP address.
     #[prost(string, tag = "35")]
     pub from: ::prost::alloc::string::String,
@@ -1344,13 +1344,13 @@ pub struct Node {
     /// Whether the machine is being probed for liveness.
     #[prost(bool, tag = "37")]
     pub probed: bool,
-    /// The cluster of the node in `returns_as`.
+    /// The cluster of the node in `previous_name`.
     #[prost(string, tag = "38")]
-    pub returns_from: ::prost::alloc::string::String,
+    pub previous_cluster: ::prost::alloc::string::String,
     /// For a removed machine whose removal can be undone (ApproveNodeRequest.undo), its previous node
     /// name.
     #[prost(string, tag = "39")]
-    pub undo_as: ::prost::alloc::string::String,
+    pub restorable_name: ::prost::alloc::string::String,
     /// Whether this is the cluster's only joined control plane node, and so holds the only copy of its
     /// data.
     #[prost(bool, tag = "40")]
@@ -1358,24 +1358,24 @@ pub struct Node {
     /// For a machine pending approval, whether it has the key or hardware identifiers of a removed or
     /// denied node.
     #[prost(bool, tag = "41")]
-    pub like_removed: bool,
+    pub matches_removed_node: bool,
     /// For a machine pending approval, its name in the suggested pool.
     #[prost(message, optional, tag = "50")]
-    pub offer: ::core::option::Option<NameOffer>,
+    pub offer: ::core::option::Option<NameSuggestion>,
     /// For a machine pending approval, whether `message` contains a caveat: the machine was removed,
     /// partially matches a cluster file entry, or is missing from the fleet's records.
     #[prost(bool, tag = "51")]
-    pub has_remark: bool,
+    pub has_caveat: bool,
     /// The node's current or most recent drain, reboot or upgrade. Absent if there has been none.
     #[prost(message, optional, tag = "140")]
     pub maintenance: ::core::option::Option<NodeMaintenance>,
     /// The location and fingerprint of the machine's device key, for display. Empty if it has none.
     #[prost(string, tag = "138")]
-    pub lasting_key: ::prost::alloc::string::String,
+    pub device_key: ::prost::alloc::string::String,
     /// Whether the machine has proved possession of a worker's device key and is rejoining as that
     /// worker automatically.
     #[prost(bool, tag = "139")]
-    pub comes_back: bool,
+    pub rejoins_automatically: bool,
     /// The node's conditions. Empty until it has joined.
     #[prost(message, repeated, tag = "141")]
     pub conditions: ::prost::alloc::vec::Vec<Condition>,
@@ -1399,10 +1399,10 @@ pub mod node {
         ::prost::Enumeration
     )]
     #[repr(i32)]
-    pub enum Trouble {
-        NoTrouble = 0,
+    pub enum HealthProblem {
+        Healthy = 0,
         /// The join is blocked by a preflight finding or by an existing Node with the same name.
-        Unfit = 1,
+        PreflightFailing = 1,
         /// The node has joined, but its agent reports that the kubelet is not running.
         KubeletDown = 3,
         /// The node was Ready and no longer is, for any other reason.
@@ -1410,15 +1410,15 @@ pub mod node {
         /// The container runtime has no network configuration. `message` suggests a fix.
         NoNetworkPlugin = 5,
     }
-    impl Trouble {
+    impl HealthProblem {
         /// String value of the enum field names used in the ProtoBuf definition.
         ///
         /// The values are not transformed in any way and thus are considered stable
         /// (if the ProtoBuf definition does not change) and safe for programmatic use.
         pub fn as_str_name(&self) -> &'static str {
             match self {
-                Self::NoTrouble => "NoTrouble",
-                Self::Unfit => "Unfit",
+                Self::Healthy => "Healthy",
+                Self::PreflightFailing => "PreflightFailing",
                 Self::KubeletDown => "KubeletDown",
                 Self::NotReady => "NotReady",
                 Self::NoNetworkPlugin => "NoNetworkPlugin",
@@ -1427,8 +1427,8 @@ pub mod node {
         /// Creates an enum from field names used in the ProtoBuf definition.
         pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
             match value {
-                "NoTrouble" => Some(Self::NoTrouble),
-                "Unfit" => Some(Self::Unfit),
+                "Healthy" => Some(Self::Healthy),
+                "PreflightFailing" => Some(Self::PreflightFailing),
                 "KubeletDown" => Some(Self::KubeletDown),
                 "NotReady" => Some(Self::NotReady),
                 "NoNetworkPlugin" => Some(Self::NoNetworkPlugin),
@@ -1438,7 +1438,7 @@ pub mod node {
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct JudgedRequest {
+pub struct CsrRecord {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
@@ -1501,7 +1501,7 @@ pub mod step_status {
     #[repr(i32)]
     pub enum State {
         Unspecified = 0,
-        /// The step is waiting for another step or for a permit.
+        /// The step is waiting for another step or for a lock.
         Waiting = 1,
         /// The machine may start the step.
         Open = 2,
@@ -1582,7 +1582,7 @@ pub struct ApproveNodeRequest {
     pub replace: bool,
     /// Add the machine as a separate node, and keep the existing node with the same hardware.
     #[prost(bool, tag = "9")]
-    pub beside: bool,
+    pub alongside: bool,
     /// Undo the machine's removal. It continues as its previous node without joining again.
     #[prost(bool, tag = "10")]
     pub undo: bool,
@@ -1603,7 +1603,7 @@ pub struct NodeRequest {
     pub force: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RemoveWaitingRequest {
+pub struct RemovePendingNodesRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
     /// The full node IDs, at most 10,000.
@@ -1611,7 +1611,7 @@ pub struct RemoveWaitingRequest {
     pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RemoveWaitingResponse {
+pub struct RemovePendingNodesResponse {
     #[prost(uint32, tag = "1")]
     pub removed: u32,
 }
@@ -1816,26 +1816,26 @@ pub struct JoinCommand {
     /// Whether the command embeds the fleet's root CA certificate, because the server has no web
     /// certificate.
     #[prost(bool, tag = "7")]
-    pub brings_root: bool,
+    pub embeds_root_ca: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ListPermitsRequest {
+pub struct ListLocksRequest {
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct PermitList {
+pub struct LockList {
     #[prost(message, repeated, tag = "1")]
-    pub items: ::prost::alloc::vec::Vec<Permit>,
+    pub items: ::prost::alloc::vec::Vec<ClusterLock>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Permit {
+pub struct ClusterLock {
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
-    /// The permit kind, such as init or etcd-join.
+    /// The lock kind, such as init or etcd-join.
     #[prost(string, tag = "2")]
     pub kind: ::prost::alloc::string::String,
-    /// The holder's node ID. Empty if the permit is free.
+    /// The holder's node ID. Empty if the lock is free.
     #[prost(string, tag = "3")]
     pub holder: ::prost::alloc::string::String,
     #[prost(string, tag = "4")]
@@ -1845,12 +1845,12 @@ pub struct Permit {
     /// The names of the waiting nodes, in order.
     #[prost(string, repeated, tag = "6")]
     pub waiting: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The number of times that the permit has been granted.
+    /// The number of times that the lock has been granted.
     #[prost(uint64, tag = "7")]
     pub grants: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct FreePermitRequest {
+pub struct ReleaseLockRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
@@ -1869,17 +1869,17 @@ pub struct FreePermitRequest {
     pub dry_run: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct FreePermitResponse {
-    /// The permit before its release.
+pub struct ReleaseLockResponse {
+    /// The lock before its release.
     #[prost(message, optional, tag = "1")]
-    pub permit: ::core::option::Option<Permit>,
+    pub lock: ::core::option::Option<ClusterLock>,
     /// The etcd members as last observed by the leader or a control plane node. Absent if they were
     /// never observed.
     #[prost(message, optional, tag = "2")]
     pub etcd: ::core::option::Option<Etcd>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct OrderJobRequest {
+pub struct SubmitJobRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
@@ -1934,9 +1934,9 @@ pub struct Job {
     /// The ID of the job that must succeed first.
     #[prost(string, tag = "6")]
     pub after: ::prost::alloc::string::String,
-    /// The permit that the job needs. Empty if it needs none.
+    /// The lock that the job needs. Empty if it needs none.
     #[prost(string, tag = "7")]
-    pub permit: ::prost::alloc::string::String,
+    pub lock: ::prost::alloc::string::String,
     #[prost(enumeration = "job::State", tag = "8")]
     pub state: i32,
     /// The result reported by the machine, or the reason for the cancellation.
@@ -2107,77 +2107,77 @@ pub mod event {
         PhaseChanged = 1,
         NodeApproved = 2,
         NodeDenied = 3,
-        NodeCameBack = 4,
+        NodeResumed = 4,
         NodeLocked = 5,
         NodeUnlocked = 6,
         NodeRemoved = 7,
         NodeRebooted = 8,
         NodeRetried = 9,
-        WaitingRemoved = 10,
+        PendingNodesRemoved = 10,
         QueueEntryExpired = 11,
         QueueEventsOmitted = 12,
         DuplicateHardware = 13,
-        DiskOfAnother = 14,
-        AgentsCollide = 15,
-        IdentityProved = 16,
+        DiskMoved = 14,
+        DuplicateAgent = 15,
+        IdentityVerified = 16,
         IdentityRenewed = 17,
         PreflightPassed = 18,
         PreflightFailed = 19,
-        Instructed = 20,
+        JoinStarted = 20,
         StepDone = 21,
         StepFailed = 22,
         JobFailed = 23,
         ConditionChanged = 24,
         SecretsReleased = 25,
-        PermitGranted = 26,
-        PermitReleased = 27,
-        PermitFreed = 28,
-        EvidenceWanted = 29,
-        EvidenceMissing = 30,
+        LockGranted = 26,
+        LockReleased = 27,
+        LockForceReleased = 28,
+        EtcdCheckRequested = 29,
+        EtcdCheckFailed = 30,
         /// The first of the reasons that concern clusters.
         ClusterCreated = 31,
         ClusterConfigured = 32,
         ClusterInitialised = 33,
         ClusterDeleted = 34,
         CredentialsReplaced = 35,
-        AuthoritiesRenewed = 36,
+        CaCertificatesRenewed = 36,
         CertificateKeyReplaced = 37,
-        CertificatesMoved = 38,
-        CertificateDoubted = 39,
-        LinkUp = 40,
-        LinkDown = 41,
+        CertsSecretChanged = 38,
+        CertificateSuspicious = 39,
+        ApiAvailable = 40,
+        ApiUnavailable = 41,
         CsrApproved = 42,
         CsrDenied = 43,
         CsrHeld = 44,
         CsrWaiting = 45,
         CsrFlood = 46,
-        EtcdSeen = 47,
-        EtcdUnseen = 48,
+        EtcdObserved = 47,
+        EtcdUnreachable = 48,
         EtcdLearnerDropped = 49,
         EtcdMemberRemoval = 50,
         EtcdMemberRemoved = 51,
-        EtcdMemberKept = 52,
+        EtcdMemberRemovalAborted = 52,
         /// The first of the reasons that concern tokens.
         TokenCreated = 53,
         TokenUsed = 54,
         TokenRevoked = 55,
         TokenMisused = 56,
-        TokenDiffers = 57,
-        TokenAgrees = 58,
+        TokenDrifted = 57,
+        TokenInSync = 58,
         RbacInstalled = 59,
-        JoinLineStolen = 60,
+        JoinCommandMisused = 60,
         /// The first of the reasons that concern the fleet, its servers and its users.
-        FleetFounded = 61,
+        FleetCreated = 61,
         FleetRestored = 62,
-        DataWentBack = 63,
-        BackupReleased = 64,
-        UpgradeFinished = 65,
-        StatesDiffer = 66,
-        AuthoritiesRotated = 67,
-        RotationFinished = 68,
+        DataRolledBack = 63,
+        BackupExported = 64,
+        ServerUpgradeFinished = 65,
+        StateDiverged = 66,
+        CaRotated = 67,
+        CaRotationFinished = 68,
         EpochStarted = 69,
         EpochEnded = 70,
-        DataKeysHanded = 71,
+        DataKeysDistributed = 71,
         ServerTokenCreated = 72,
         ServerRequested = 73,
         ServerRequestExpired = 74,
@@ -2186,23 +2186,23 @@ pub mod event {
         ServerStarted = 77,
         ServerCopied = 78,
         ServerRemoved = 79,
-        OperatorAdded = 80,
-        OperatorRenewed = 81,
-        OperatorRevoked = 82,
-        OperatorKept = 83,
-        VersionFollowed = 110,
-        SetAgain = 111,
-        ClusterUpgradeBegun = 390,
+        UserAdded = 80,
+        UserRenewed = 81,
+        UserRevoked = 82,
+        LastAdminRetained = 83,
+        VersionChangeDetected = 110,
+        DriftCorrected = 111,
+        ClusterUpgradeStarted = 390,
         ClusterUpgradeAdvanced = 391,
         ClusterUpgradeEnded = 392,
         MaintenancePaused = 393,
         MaintenanceResumed = 394,
-        MaintenanceAsked = 395,
-        MaintenanceBegun = 396,
-        MaintenanceWaits = 397,
+        MaintenanceRequested = 395,
+        MaintenanceStarted = 396,
+        MaintenanceWaiting = 397,
         MaintenanceFailed = 398,
         MaintenanceEnded = 399,
-        JobOrdered = 84,
+        JobSubmitted = 84,
         JobDone = 85,
         JobCancelled = 86,
     }
@@ -2217,74 +2217,74 @@ pub mod event {
                 Self::PhaseChanged => "PhaseChanged",
                 Self::NodeApproved => "NodeApproved",
                 Self::NodeDenied => "NodeDenied",
-                Self::NodeCameBack => "NodeCameBack",
+                Self::NodeResumed => "NodeResumed",
                 Self::NodeLocked => "NodeLocked",
                 Self::NodeUnlocked => "NodeUnlocked",
                 Self::NodeRemoved => "NodeRemoved",
                 Self::NodeRebooted => "NodeRebooted",
                 Self::NodeRetried => "NodeRetried",
-                Self::WaitingRemoved => "WaitingRemoved",
+                Self::PendingNodesRemoved => "PendingNodesRemoved",
                 Self::QueueEntryExpired => "QueueEntryExpired",
                 Self::QueueEventsOmitted => "QueueEventsOmitted",
                 Self::DuplicateHardware => "DuplicateHardware",
-                Self::DiskOfAnother => "DiskOfAnother",
-                Self::AgentsCollide => "AgentsCollide",
-                Self::IdentityProved => "IdentityProved",
+                Self::DiskMoved => "DiskMoved",
+                Self::DuplicateAgent => "DuplicateAgent",
+                Self::IdentityVerified => "IdentityVerified",
                 Self::IdentityRenewed => "IdentityRenewed",
                 Self::PreflightPassed => "PreflightPassed",
                 Self::PreflightFailed => "PreflightFailed",
-                Self::Instructed => "Instructed",
+                Self::JoinStarted => "JoinStarted",
                 Self::StepDone => "StepDone",
                 Self::StepFailed => "StepFailed",
                 Self::JobFailed => "JobFailed",
                 Self::ConditionChanged => "ConditionChanged",
                 Self::SecretsReleased => "SecretsReleased",
-                Self::PermitGranted => "PermitGranted",
-                Self::PermitReleased => "PermitReleased",
-                Self::PermitFreed => "PermitFreed",
-                Self::EvidenceWanted => "EvidenceWanted",
-                Self::EvidenceMissing => "EvidenceMissing",
+                Self::LockGranted => "LockGranted",
+                Self::LockReleased => "LockReleased",
+                Self::LockForceReleased => "LockForceReleased",
+                Self::EtcdCheckRequested => "EtcdCheckRequested",
+                Self::EtcdCheckFailed => "EtcdCheckFailed",
                 Self::ClusterCreated => "ClusterCreated",
                 Self::ClusterConfigured => "ClusterConfigured",
                 Self::ClusterInitialised => "ClusterInitialised",
                 Self::ClusterDeleted => "ClusterDeleted",
                 Self::CredentialsReplaced => "CredentialsReplaced",
-                Self::AuthoritiesRenewed => "AuthoritiesRenewed",
+                Self::CaCertificatesRenewed => "CaCertificatesRenewed",
                 Self::CertificateKeyReplaced => "CertificateKeyReplaced",
-                Self::CertificatesMoved => "CertificatesMoved",
-                Self::CertificateDoubted => "CertificateDoubted",
-                Self::LinkUp => "LinkUp",
-                Self::LinkDown => "LinkDown",
+                Self::CertsSecretChanged => "CertsSecretChanged",
+                Self::CertificateSuspicious => "CertificateSuspicious",
+                Self::ApiAvailable => "ApiAvailable",
+                Self::ApiUnavailable => "ApiUnavailable",
                 Self::CsrApproved => "CsrApproved",
                 Self::CsrDenied => "CsrDenied",
                 Self::CsrHeld => "CsrHeld",
                 Self::CsrWaiting => "CsrWaiting",
                 Self::CsrFlood => "CsrFlood",
-                Self::EtcdSeen => "EtcdSeen",
-                Self::EtcdUnseen => "EtcdUnseen",
+                Self::EtcdObserved => "EtcdObserved",
+                Self::EtcdUnreachable => "EtcdUnreachable",
                 Self::EtcdLearnerDropped => "EtcdLearnerDropped",
                 Self::EtcdMemberRemoval => "EtcdMemberRemoval",
                 Self::EtcdMemberRemoved => "EtcdMemberRemoved",
-                Self::EtcdMemberKept => "EtcdMemberKept",
+                Self::EtcdMemberRemovalAborted => "EtcdMemberRemovalAborted",
                 Self::TokenCreated => "TokenCreated",
                 Self::TokenUsed => "TokenUsed",
                 Self::TokenRevoked => "TokenRevoked",
                 Self::TokenMisused => "TokenMisused",
-                Self::TokenDiffers => "TokenDiffers",
-                Self::TokenAgrees => "TokenAgrees",
+                Self::TokenDrifted => "TokenDrifted",
+                Self::TokenInSync => "TokenInSync",
                 Self::RbacInstalled => "RbacInstalled",
-                Self::JoinLineStolen => "JoinLineStolen",
-                Self::FleetFounded => "FleetFounded",
+                Self::JoinCommandMisused => "JoinCommandMisused",
+                Self::FleetCreated => "FleetCreated",
                 Self::FleetRestored => "FleetRestored",
-                Self::DataWentBack => "DataWentBack",
-                Self::BackupReleased => "BackupReleased",
-                Self::UpgradeFinished => "UpgradeFinished",
-                Self::StatesDiffer => "StatesDiffer",
-                Self::AuthoritiesRotated => "AuthoritiesRotated",
-                Self::RotationFinished => "RotationFinished",
+                Self::DataRolledBack => "DataRolledBack",
+                Self::BackupExported => "BackupExported",
+                Self::ServerUpgradeFinished => "ServerUpgradeFinished",
+                Self::StateDiverged => "StateDiverged",
+                Self::CaRotated => "CaRotated",
+                Self::CaRotationFinished => "CaRotationFinished",
                 Self::EpochStarted => "EpochStarted",
                 Self::EpochEnded => "EpochEnded",
-                Self::DataKeysHanded => "DataKeysHanded",
+                Self::DataKeysDistributed => "DataKeysDistributed",
                 Self::ServerTokenCreated => "ServerTokenCreated",
                 Self::ServerRequested => "ServerRequested",
                 Self::ServerRequestExpired => "ServerRequestExpired",
@@ -2293,23 +2293,23 @@ pub mod event {
                 Self::ServerStarted => "ServerStarted",
                 Self::ServerCopied => "ServerCopied",
                 Self::ServerRemoved => "ServerRemoved",
-                Self::OperatorAdded => "OperatorAdded",
-                Self::OperatorRenewed => "OperatorRenewed",
-                Self::OperatorRevoked => "OperatorRevoked",
-                Self::OperatorKept => "OperatorKept",
-                Self::VersionFollowed => "VersionFollowed",
-                Self::SetAgain => "SetAgain",
-                Self::ClusterUpgradeBegun => "ClusterUpgradeBegun",
+                Self::UserAdded => "UserAdded",
+                Self::UserRenewed => "UserRenewed",
+                Self::UserRevoked => "UserRevoked",
+                Self::LastAdminRetained => "LastAdminRetained",
+                Self::VersionChangeDetected => "VersionChangeDetected",
+                Self::DriftCorrected => "DriftCorrected",
+                Self::ClusterUpgradeStarted => "ClusterUpgradeStarted",
                 Self::ClusterUpgradeAdvanced => "ClusterUpgradeAdvanced",
                 Self::ClusterUpgradeEnded => "ClusterUpgradeEnded",
                 Self::MaintenancePaused => "MaintenancePaused",
                 Self::MaintenanceResumed => "MaintenanceResumed",
-                Self::MaintenanceAsked => "MaintenanceAsked",
-                Self::MaintenanceBegun => "MaintenanceBegun",
-                Self::MaintenanceWaits => "MaintenanceWaits",
+                Self::MaintenanceRequested => "MaintenanceRequested",
+                Self::MaintenanceStarted => "MaintenanceStarted",
+                Self::MaintenanceWaiting => "MaintenanceWaiting",
                 Self::MaintenanceFailed => "MaintenanceFailed",
                 Self::MaintenanceEnded => "MaintenanceEnded",
-                Self::JobOrdered => "JobOrdered",
+                Self::JobSubmitted => "JobSubmitted",
                 Self::JobDone => "JobDone",
                 Self::JobCancelled => "JobCancelled",
             }
@@ -2321,74 +2321,74 @@ pub mod event {
                 "PhaseChanged" => Some(Self::PhaseChanged),
                 "NodeApproved" => Some(Self::NodeApproved),
                 "NodeDenied" => Some(Self::NodeDenied),
-                "NodeCameBack" => Some(Self::NodeCameBack),
+                "NodeResumed" => Some(Self::NodeResumed),
                 "NodeLocked" => Some(Self::NodeLocked),
                 "NodeUnlocked" => Some(Self::NodeUnlocked),
                 "NodeRemoved" => Some(Self::NodeRemoved),
                 "NodeRebooted" => Some(Self::NodeRebooted),
                 "NodeRetried" => Some(Self::NodeRetried),
-                "WaitingRemoved" => Some(Self::WaitingRemoved),
+                "PendingNodesRemoved" => Some(Self::PendingNodesRemoved),
                 "QueueEntryExpired" => Some(Self::QueueEntryExpired),
                 "QueueEventsOmitted" => Some(Self::QueueEventsOmitted),
                 "DuplicateHardware" => Some(Self::DuplicateHardware),
-                "DiskOfAnother" => Some(Self::DiskOfAnother),
-                "AgentsCollide" => Some(Self::AgentsCollide),
-                "IdentityProved" => Some(Self::IdentityProved),
+                "DiskMoved" => Some(Self::DiskMoved),
+                "DuplicateAgent" => Some(Self::DuplicateAgent),
+                "IdentityVerified" => Some(Self::IdentityVerified),
                 "IdentityRenewed" => Some(Self::IdentityRenewed),
                 "PreflightPassed" => Some(Self::PreflightPassed),
                 "PreflightFailed" => Some(Self::PreflightFailed),
-                "Instructed" => Some(Self::Instructed),
+                "JoinStarted" => Some(Self::JoinStarted),
                 "StepDone" => Some(Self::StepDone),
                 "StepFailed" => Some(Self::StepFailed),
                 "JobFailed" => Some(Self::JobFailed),
                 "ConditionChanged" => Some(Self::ConditionChanged),
                 "SecretsReleased" => Some(Self::SecretsReleased),
-                "PermitGranted" => Some(Self::PermitGranted),
-                "PermitReleased" => Some(Self::PermitReleased),
-                "PermitFreed" => Some(Self::PermitFreed),
-                "EvidenceWanted" => Some(Self::EvidenceWanted),
-                "EvidenceMissing" => Some(Self::EvidenceMissing),
+                "LockGranted" => Some(Self::LockGranted),
+                "LockReleased" => Some(Self::LockReleased),
+                "LockForceReleased" => Some(Self::LockForceReleased),
+                "EtcdCheckRequested" => Some(Self::EtcdCheckRequested),
+                "EtcdCheckFailed" => Some(Self::EtcdCheckFailed),
                 "ClusterCreated" => Some(Self::ClusterCreated),
                 "ClusterConfigured" => Some(Self::ClusterConfigured),
                 "ClusterInitialised" => Some(Self::ClusterInitialised),
                 "ClusterDeleted" => Some(Self::ClusterDeleted),
                 "CredentialsReplaced" => Some(Self::CredentialsReplaced),
-                "AuthoritiesRenewed" => Some(Self::AuthoritiesRenewed),
+                "CaCertificatesRenewed" => Some(Self::CaCertificatesRenewed),
                 "CertificateKeyReplaced" => Some(Self::CertificateKeyReplaced),
-                "CertificatesMoved" => Some(Self::CertificatesMoved),
-                "CertificateDoubted" => Some(Self::CertificateDoubted),
-                "LinkUp" => Some(Self::LinkUp),
-                "LinkDown" => Some(Self::LinkDown),
+                "CertsSecretChanged" => Some(Self::CertsSecretChanged),
+                "CertificateSuspicious" => Some(Self::CertificateSuspicious),
+                "ApiAvailable" => Some(Self::ApiAvailable),
+                "ApiUnavailable" => Some(Self::ApiUnavailable),
                 "CsrApproved" => Some(Self::CsrApproved),
                 "CsrDenied" => Some(Self::CsrDenied),
                 "CsrHeld" => Some(Self::CsrHeld),
                 "CsrWaiting" => Some(Self::CsrWaiting),
                 "CsrFlood" => Some(Self::CsrFlood),
-                "EtcdSeen" => Some(Self::EtcdSeen),
-                "EtcdUnseen" => Some(Self::EtcdUnseen),
+                "EtcdObserved" => Some(Self::EtcdObserved),
+                "EtcdUnreachable" => Some(Self::EtcdUnreachable),
                 "EtcdLearnerDropped" => Some(Self::EtcdLearnerDropped),
                 "EtcdMemberRemoval" => Some(Self::EtcdMemberRemoval),
                 "EtcdMemberRemoved" => Some(Self::EtcdMemberRemoved),
-                "EtcdMemberKept" => Some(Self::EtcdMemberKept),
+                "EtcdMemberRemovalAborted" => Some(Self::EtcdMemberRemovalAborted),
                 "TokenCreated" => Some(Self::TokenCreated),
                 "TokenUsed" => Some(Self::TokenUsed),
                 "TokenRevoked" => Some(Self::TokenRevoked),
                 "TokenMisused" => Some(Self::TokenMisused),
-                "TokenDiffers" => Some(Self::TokenDiffers),
-                "TokenAgrees" => Some(Self::TokenAgrees),
+                "TokenDrifted" => Some(Self::TokenDrifted),
+                "TokenInSync" => Some(Self::TokenInSync),
                 "RbacInstalled" => Some(Self::RbacInstalled),
-                "JoinLineStolen" => Some(Self::JoinLineStolen),
-                "FleetFounded" => Some(Self::FleetFounded),
+                "JoinCommandMisused" => Some(Self::JoinCommandMisused),
+                "FleetCreated" => Some(Self::FleetCreated),
                 "FleetRestored" => Some(Self::FleetRestored),
-                "DataWentBack" => Some(Self::DataWentBack),
-                "BackupReleased" => Some(Self::BackupReleased),
-                "UpgradeFinished" => Some(Self::UpgradeFinished),
-                "StatesDiffer" => Some(Self::StatesDiffer),
-                "AuthoritiesRotated" => Some(Self::AuthoritiesRotated),
-                "RotationFinished" => Some(Self::RotationFinished),
+                "DataRolledBack" => Some(Self::DataRolledBack),
+                "BackupExported" => Some(Self::BackupExported),
+                "ServerUpgradeFinished" => Some(Self::ServerUpgradeFinished),
+                "StateDiverged" => Some(Self::StateDiverged),
+                "CaRotated" => Some(Self::CaRotated),
+                "CaRotationFinished" => Some(Self::CaRotationFinished),
                 "EpochStarted" => Some(Self::EpochStarted),
                 "EpochEnded" => Some(Self::EpochEnded),
-                "DataKeysHanded" => Some(Self::DataKeysHanded),
+                "DataKeysDistributed" => Some(Self::DataKeysDistributed),
                 "ServerTokenCreated" => Some(Self::ServerTokenCreated),
                 "ServerRequested" => Some(Self::ServerRequested),
                 "ServerRequestExpired" => Some(Self::ServerRequestExpired),
@@ -2397,23 +2397,23 @@ pub mod event {
                 "ServerStarted" => Some(Self::ServerStarted),
                 "ServerCopied" => Some(Self::ServerCopied),
                 "ServerRemoved" => Some(Self::ServerRemoved),
-                "OperatorAdded" => Some(Self::OperatorAdded),
-                "OperatorRenewed" => Some(Self::OperatorRenewed),
-                "OperatorRevoked" => Some(Self::OperatorRevoked),
-                "OperatorKept" => Some(Self::OperatorKept),
-                "VersionFollowed" => Some(Self::VersionFollowed),
-                "SetAgain" => Some(Self::SetAgain),
-                "ClusterUpgradeBegun" => Some(Self::ClusterUpgradeBegun),
+                "UserAdded" => Some(Self::UserAdded),
+                "UserRenewed" => Some(Self::UserRenewed),
+                "UserRevoked" => Some(Self::UserRevoked),
+                "LastAdminRetained" => Some(Self::LastAdminRetained),
+                "VersionChangeDetected" => Some(Self::VersionChangeDetected),
+                "DriftCorrected" => Some(Self::DriftCorrected),
+                "ClusterUpgradeStarted" => Some(Self::ClusterUpgradeStarted),
                 "ClusterUpgradeAdvanced" => Some(Self::ClusterUpgradeAdvanced),
                 "ClusterUpgradeEnded" => Some(Self::ClusterUpgradeEnded),
                 "MaintenancePaused" => Some(Self::MaintenancePaused),
                 "MaintenanceResumed" => Some(Self::MaintenanceResumed),
-                "MaintenanceAsked" => Some(Self::MaintenanceAsked),
-                "MaintenanceBegun" => Some(Self::MaintenanceBegun),
-                "MaintenanceWaits" => Some(Self::MaintenanceWaits),
+                "MaintenanceRequested" => Some(Self::MaintenanceRequested),
+                "MaintenanceStarted" => Some(Self::MaintenanceStarted),
+                "MaintenanceWaiting" => Some(Self::MaintenanceWaiting),
                 "MaintenanceFailed" => Some(Self::MaintenanceFailed),
                 "MaintenanceEnded" => Some(Self::MaintenanceEnded),
-                "JobOrdered" => Some(Self::JobOrdered),
+                "JobSubmitted" => Some(Self::JobSubmitted),
                 "JobDone" => Some(Self::JobDone),
                 "JobCancelled" => Some(Self::JobCancelled),
                 _ => None,
@@ -2507,7 +2507,7 @@ pub struct Server {
     pub lag_entries: ::core::option::Option<u64>,
     /// The time since the server's last response to the leader, in milliseconds.
     #[prost(uint64, optional, tag = "10")]
-    pub silence_ms: ::core::option::Option<u64>,
+    pub last_contact_age_ms: ::core::option::Option<u64>,
     #[prost(string, tag = "11")]
     pub version: ::prost::alloc::string::String,
     /// The full key fingerprint, which the approver compares with the server's console.
@@ -2537,7 +2537,7 @@ pub struct Server {
     #[prost(string, repeated, tag = "21")]
     pub node_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, repeated, tag = "22")]
-    pub operator_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    pub user_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The suggested next command. Empty if no action is needed.
     #[prost(string, tag = "23")]
     pub next: ::prost::alloc::string::String,
@@ -2547,7 +2547,7 @@ pub struct Server {
     pub clock_offset_ms: ::core::option::Option<i64>,
     /// The newest state version that the server's binary supports.
     #[prost(uint32, tag = "25")]
-    pub knows_state: u32,
+    pub max_state_version: u32,
 }
 /// Nested message and enum types in `Server`.
 pub mod server {
@@ -2685,17 +2685,17 @@ pub struct TransferLeaderResponse {
     pub raft_term: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct FinishUpgradeRequest {
+pub struct FinishServerUpgradeRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct TakeSnapshotRequest {
+pub struct TakeRaftSnapshotRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct TakeSnapshotResponse {
+pub struct TakeRaftSnapshotResponse {
     /// The server that took the Raft snapshot.
     #[prost(uint64, tag = "1")]
     pub server_id: u64,
@@ -2712,7 +2712,7 @@ pub struct EtcdSnapshots {
     /// The start of the wait for the next hourly snapshot: the time of the newest stored snapshot, or
     /// else of the first control plane node's join. Absent if no snapshots are expected.
     #[prost(message, optional, tag = "2")]
-    pub waited_since: ::core::option::Option<crate::Timestamp>,
+    pub pending_since: ::core::option::Option<crate::Timestamp>,
     /// The reason why snapshots are not being taken or the last one failed. It may quote text from a
     /// machine. Empty if there is no problem.
     #[prost(string, tag = "3")]
@@ -2739,7 +2739,7 @@ pub struct EtcdSnapshot {
     pub servers: ::prost::alloc::vec::Vec<u64>,
     /// Whether the snapshot comes from a simulated machine and cannot be restored.
     #[prost(bool, tag = "7")]
-    pub rehearsed: bool,
+    pub simulated: bool,
     /// The stored PKI files, such as "ca.crt", whose keys the control plane node no longer had. An
     /// export contains the stored files, so a restore needs the current ones from another source.
     #[prost(string, repeated, tag = "80")]
@@ -2815,14 +2815,14 @@ pub struct AuditLine {
     pub line: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct GetAuthoritiesRequest {}
+pub struct GetCaStatusRequest {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RotateAuthoritiesRequest {
+pub struct RotateCaRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct FinishRotationRequest {
+pub struct FinishCaRotationRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
     /// Finish even if servers or machines lose access.
@@ -2830,13 +2830,13 @@ pub struct FinishRotationRequest {
     pub force: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Authorities {
+pub struct CaStatus {
     /// The `sha256:…` pin of the fleet's root CA.
     #[prost(string, tag = "1")]
     pub pin: ::prost::alloc::string::String,
     /// The pin of the previous root CA while it is still trusted. Empty otherwise.
     #[prost(string, tag = "2")]
-    pub former_pin: ::prost::alloc::string::String,
+    pub previous_pin: ::prost::alloc::string::String,
     /// The start time of the rotation.
     #[prost(message, optional, tag = "3")]
     pub since: ::core::option::Option<crate::Timestamp>,
@@ -2878,10 +2878,10 @@ pub struct DataKey {
     pub servers: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Operator {
+pub struct User {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    #[prost(enumeration = "OperatorRole", tag = "2")]
+    #[prost(enumeration = "UserRole", tag = "2")]
     pub role: i32,
     /// The `sha256:…` fingerprint of the public key.
     #[prost(string, tag = "3")]
@@ -2904,7 +2904,7 @@ pub struct Operator {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LiveCertificate {
     #[prost(string, tag = "1")]
-    pub operator: ::prost::alloc::string::String,
+    pub user: ::prost::alloc::string::String,
     /// The cluster name.
     #[prost(string, tag = "2")]
     pub cluster: ::prost::alloc::string::String,
@@ -2914,60 +2914,60 @@ pub struct LiveCertificate {
 /// Access that remains valid after the user who created it is revoked.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Grant {
-    /// One of operator, token, server-token, join-line, server or backups.
+    /// One of user, token, server-token, join-line, server or backups.
     #[prost(string, tag = "1")]
     pub kind: ::prost::alloc::string::String,
     /// The name or ID. For backups, their count.
     #[prost(string, tag = "2")]
     pub id: ::prost::alloc::string::String,
     #[prost(string, tag = "3")]
-    pub made_by: ::prost::alloc::string::String,
+    pub created_by: ::prost::alloc::string::String,
     /// The command or action that removes this access, for display.
     #[prost(string, tag = "4")]
     pub next: ::prost::alloc::string::String,
-    /// Whether a revocation with `with_all` removes this access.
+    /// Whether a revocation with `with_grants` removes this access.
     #[prost(bool, tag = "5")]
     pub revocable: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ListOperatorsRequest {
+pub struct ListUsersRequest {
     /// The name of the user whose grants should be included.
     #[prost(string, tag = "1")]
     pub grants_of: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct OperatorList {
+pub struct UserList {
     #[prost(message, repeated, tag = "1")]
-    pub items: ::prost::alloc::vec::Vec<Operator>,
+    pub items: ::prost::alloc::vec::Vec<User>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct AddOperatorRequest {
+pub struct AddUserRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
     /// The user name, a DNS-1123 label.
     #[prost(string, tag = "2")]
     pub name: ::prost::alloc::string::String,
-    #[prost(enumeration = "OperatorRole", tag = "3")]
+    #[prost(enumeration = "UserRole", tag = "3")]
     pub role: i32,
     /// A PKCS#10 request for the user's key, with an empty subject.
     #[prost(bytes = "vec", tag = "4")]
     pub csr_der: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RevokeOperatorRequest {
+pub struct RevokeUserRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub name: ::prost::alloc::string::String,
     /// Also revoke the user's revocable grants.
     #[prost(bool, tag = "3")]
-    pub with_all: bool,
+    pub with_grants: bool,
     /// Allow callers to revoke themselves.
     #[prost(bool, tag = "4")]
     pub force: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RenewOperatorRequest {
+pub struct RenewUserRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
     /// A PKCS#10 request for the key to certify. Its subject must be empty or name the caller.
@@ -2975,7 +2975,7 @@ pub struct RenewOperatorRequest {
     pub csr_der: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct OperatorCertificate {
+pub struct UserCertificate {
     /// The user certificate, its intermediate CA and the fleet's root CA.
     #[prost(bytes = "vec", repeated, tag = "1")]
     pub chain_der: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
@@ -3001,9 +3001,9 @@ pub enum Kind {
     Node = 1,
     Cluster = 2,
     Token = 3,
-    Permit = 4,
+    Lock = 4,
     Server = 5,
-    Operator = 6,
+    User = 6,
     /// The called server's Status, a singleton with an empty ID.
     Status = 7,
 }
@@ -3018,9 +3018,9 @@ impl Kind {
             Self::Node => "KIND_NODE",
             Self::Cluster => "KIND_CLUSTER",
             Self::Token => "KIND_TOKEN",
-            Self::Permit => "KIND_PERMIT",
+            Self::Lock => "KIND_LOCK",
             Self::Server => "KIND_SERVER",
-            Self::Operator => "KIND_OPERATOR",
+            Self::User => "KIND_USER",
             Self::Status => "KIND_STATUS",
         }
     }
@@ -3031,9 +3031,9 @@ impl Kind {
             "KIND_NODE" => Some(Self::Node),
             "KIND_CLUSTER" => Some(Self::Cluster),
             "KIND_TOKEN" => Some(Self::Token),
-            "KIND_PERMIT" => Some(Self::Permit),
+            "KIND_LOCK" => Some(Self::Lock),
             "KIND_SERVER" => Some(Self::Server),
-            "KIND_OPERATOR" => Some(Self::Operator),
+            "KIND_USER" => Some(Self::User),
             "KIND_STATUS" => Some(Self::Status),
             _ => None,
         }
@@ -3042,34 +3042,34 @@ impl Kind {
 /// A user's role. Each role includes the permissions of the preceding ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
-pub enum OperatorRole {
+pub enum UserRole {
     Unspecified = 0,
     /// May read and watch.
-    Look = 1,
+    Viewer = 1,
     /// May also approve and manage machines.
-    Approve = 2,
-    Administer = 3,
+    Approver = 2,
+    Admin = 3,
 }
-impl OperatorRole {
+impl UserRole {
     /// String value of the enum field names used in the ProtoBuf definition.
     ///
     /// The values are not transformed in any way and thus are considered stable
     /// (if the ProtoBuf definition does not change) and safe for programmatic use.
     pub fn as_str_name(&self) -> &'static str {
         match self {
-            Self::Unspecified => "OPERATOR_ROLE_UNSPECIFIED",
-            Self::Look => "OPERATOR_ROLE_LOOK",
-            Self::Approve => "OPERATOR_ROLE_APPROVE",
-            Self::Administer => "OPERATOR_ROLE_ADMINISTER",
+            Self::Unspecified => "USER_ROLE_UNSPECIFIED",
+            Self::Viewer => "USER_ROLE_VIEWER",
+            Self::Approver => "USER_ROLE_APPROVER",
+            Self::Admin => "USER_ROLE_ADMIN",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
     pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
         match value {
-            "OPERATOR_ROLE_UNSPECIFIED" => Some(Self::Unspecified),
-            "OPERATOR_ROLE_LOOK" => Some(Self::Look),
-            "OPERATOR_ROLE_APPROVE" => Some(Self::Approve),
-            "OPERATOR_ROLE_ADMINISTER" => Some(Self::Administer),
+            "USER_ROLE_UNSPECIFIED" => Some(Self::Unspecified),
+            "USER_ROLE_VIEWER" => Some(Self::Viewer),
+            "USER_ROLE_APPROVER" => Some(Self::Approver),
+            "USER_ROLE_ADMIN" => Some(Self::Admin),
             _ => None,
         }
     }
@@ -3572,11 +3572,11 @@ pub mod admin_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Removes machines from the approval queue. Skips machines that are no longer waiting.
-        pub async fn remove_waiting(
+        pub async fn remove_pending_nodes(
             &mut self,
-            request: impl tonic::IntoRequest<super::RemoveWaitingRequest>,
+            request: impl tonic::IntoRequest<super::RemovePendingNodesRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::RemoveWaitingResponse>,
+            tonic::Response<super::RemovePendingNodesResponse>,
             tonic::Status,
         > {
             self.inner
@@ -3589,12 +3589,12 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/RemoveWaiting",
+                "/muster.admin.v1.AdminService/RemovePendingNodes",
             );
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "RemoveWaiting"),
+                    GrpcMethod::new("muster.admin.v1.AdminService", "RemovePendingNodes"),
                 );
             self.inner.unary(req, path, codec).await
         }
@@ -3771,10 +3771,10 @@ pub mod admin_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        pub async fn list_permits(
+        pub async fn list_locks(
             &mut self,
-            request: impl tonic::IntoRequest<super::ListPermitsRequest>,
-        ) -> std::result::Result<tonic::Response<super::PermitList>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::ListLocksRequest>,
+        ) -> std::result::Result<tonic::Response<super::LockList>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -3785,20 +3785,20 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/ListPermits",
+                "/muster.admin.v1.AdminService/ListLocks",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "ListPermits"));
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "ListLocks"));
             self.inner.unary(req, path, codec).await
         }
-        /// Force-releases a permit whose holder will never report back. Fails while the holder's agent is
+        /// Force-releases a lock whose holder will never report back. Fails while the holder's agent is
         /// connected.
-        pub async fn free_permit(
+        pub async fn release_lock(
             &mut self,
-            request: impl tonic::IntoRequest<super::FreePermitRequest>,
+            request: impl tonic::IntoRequest<super::ReleaseLockRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::FreePermitResponse>,
+            tonic::Response<super::ReleaseLockResponse>,
             tonic::Status,
         > {
             self.inner
@@ -3811,18 +3811,18 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/FreePermit",
+                "/muster.admin.v1.AdminService/ReleaseLock",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "FreePermit"));
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "ReleaseLock"));
             self.inner.unary(req, path, codec).await
         }
         /// Creates a job on a joined node. The job kind determines the required role. Jobs on control
         /// plane nodes always require an administrator.
-        pub async fn order_job(
+        pub async fn submit_job(
             &mut self,
-            request: impl tonic::IntoRequest<super::OrderJobRequest>,
+            request: impl tonic::IntoRequest<super::SubmitJobRequest>,
         ) -> std::result::Result<tonic::Response<super::Job>, tonic::Status> {
             self.inner
                 .ready()
@@ -3834,11 +3834,11 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/OrderJob",
+                "/muster.admin.v1.AdminService/SubmitJob",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "OrderJob"));
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "SubmitJob"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn list_jobs(
@@ -4277,9 +4277,9 @@ pub mod admin_service_client {
         }
         /// Completes an upgrade of Muster by activating the newest state version that all servers support.
         /// Servers cannot be downgraded afterwards.
-        pub async fn finish_upgrade(
+        pub async fn finish_server_upgrade(
             &mut self,
-            request: impl tonic::IntoRequest<super::FinishUpgradeRequest>,
+            request: impl tonic::IntoRequest<super::FinishServerUpgradeRequest>,
         ) -> std::result::Result<tonic::Response<super::ServerList>, tonic::Status> {
             self.inner
                 .ready()
@@ -4291,21 +4291,24 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/FinishUpgrade",
+                "/muster.admin.v1.AdminService/FinishServerUpgrade",
             );
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "FinishUpgrade"),
+                    GrpcMethod::new(
+                        "muster.admin.v1.AdminService",
+                        "FinishServerUpgrade",
+                    ),
                 );
             self.inner.unary(req, path, codec).await
         }
         /// Takes a Raft snapshot on the called server, which compacts its log.
-        pub async fn take_snapshot(
+        pub async fn take_raft_snapshot(
             &mut self,
-            request: impl tonic::IntoRequest<super::TakeSnapshotRequest>,
+            request: impl tonic::IntoRequest<super::TakeRaftSnapshotRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::TakeSnapshotResponse>,
+            tonic::Response<super::TakeRaftSnapshotResponse>,
             tonic::Status,
         > {
             self.inner
@@ -4318,11 +4321,13 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/TakeSnapshot",
+                "/muster.admin.v1.AdminService/TakeRaftSnapshot",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "TakeSnapshot"));
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.AdminService", "TakeRaftSnapshot"),
+                );
             self.inner.unary(req, path, codec).await
         }
         /// Streams a backup from which the fleet can be restored, encrypted to the caller's key. Served by
@@ -4378,10 +4383,10 @@ pub mod admin_service_client {
             self.inner.server_streaming(req, path, codec).await
         }
         /// Returns the fleet's root CA and the progress of any CA rotation.
-        pub async fn get_authorities(
+        pub async fn get_ca_status(
             &mut self,
-            request: impl tonic::IntoRequest<super::GetAuthoritiesRequest>,
-        ) -> std::result::Result<tonic::Response<super::Authorities>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::GetCaStatusRequest>,
+        ) -> std::result::Result<tonic::Response<super::CaStatus>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -4392,21 +4397,19 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/GetAuthorities",
+                "/muster.admin.v1.AdminService/GetCaStatus",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "GetAuthorities"),
-                );
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "GetCaStatus"));
             self.inner.unary(req, path, codec).await
         }
         /// Starts a rotation of the fleet's root and intermediate CAs. The old CAs stay trusted until
-        /// FinishRotation, so no client loses access.
-        pub async fn rotate_authorities(
+        /// FinishCaRotation, so no client loses access.
+        pub async fn rotate_ca(
             &mut self,
-            request: impl tonic::IntoRequest<super::RotateAuthoritiesRequest>,
-        ) -> std::result::Result<tonic::Response<super::Authorities>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::RotateCaRequest>,
+        ) -> std::result::Result<tonic::Response<super::CaStatus>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -4417,21 +4420,19 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/RotateAuthorities",
+                "/muster.admin.v1.AdminService/RotateCa",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "RotateAuthorities"),
-                );
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "RotateCa"));
             self.inner.unary(req, path, codec).await
         }
         /// Completes a CA rotation, which invalidates all certificates issued by the old CAs. Fails if a
         /// server or machine would lose access.
-        pub async fn finish_rotation(
+        pub async fn finish_ca_rotation(
             &mut self,
-            request: impl tonic::IntoRequest<super::FinishRotationRequest>,
-        ) -> std::result::Result<tonic::Response<super::Authorities>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::FinishCaRotationRequest>,
+        ) -> std::result::Result<tonic::Response<super::CaStatus>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -4442,12 +4443,12 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/FinishRotation",
+                "/muster.admin.v1.AdminService/FinishCaRotation",
             );
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "FinishRotation"),
+                    GrpcMethod::new("muster.admin.v1.AdminService", "FinishCaRotation"),
                 );
             self.inner.unary(req, path, codec).await
         }
@@ -4499,10 +4500,10 @@ pub mod admin_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Lists active and revoked users.
-        pub async fn list_operators(
+        pub async fn list_users(
             &mut self,
-            request: impl tonic::IntoRequest<super::ListOperatorsRequest>,
-        ) -> std::result::Result<tonic::Response<super::OperatorList>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::ListUsersRequest>,
+        ) -> std::result::Result<tonic::Response<super::UserList>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -4513,21 +4514,19 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/ListOperators",
+                "/muster.admin.v1.AdminService/ListUsers",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "ListOperators"),
-                );
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "ListUsers"));
             self.inner.unary(req, path, codec).await
         }
         /// Adds a user with a name, key and role. Served by voters only.
-        pub async fn add_operator(
+        pub async fn add_user(
             &mut self,
-            request: impl tonic::IntoRequest<super::AddOperatorRequest>,
+            request: impl tonic::IntoRequest<super::AddUserRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::OperatorCertificate>,
+            tonic::Response<super::UserCertificate>,
             tonic::Status,
         > {
             self.inner
@@ -4540,19 +4539,19 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/AddOperator",
+                "/muster.admin.v1.AdminService/AddUser",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "AddOperator"));
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "AddUser"));
             self.inner.unary(req, path, codec).await
         }
         /// Permanently revokes a user. This takes effect on all servers within seconds and closes the
         /// user's streams.
-        pub async fn revoke_operator(
+        pub async fn revoke_user(
             &mut self,
-            request: impl tonic::IntoRequest<super::RevokeOperatorRequest>,
-        ) -> std::result::Result<tonic::Response<super::Operator>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::RevokeUserRequest>,
+        ) -> std::result::Result<tonic::Response<super::User>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -4563,21 +4562,19 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/RevokeOperator",
+                "/muster.admin.v1.AdminService/RevokeUser",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "RevokeOperator"),
-                );
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "RevokeUser"));
             self.inner.unary(req, path, codec).await
         }
         /// Issues a new certificate to the calling user. Served by voters only.
-        pub async fn renew_operator(
+        pub async fn renew_user(
             &mut self,
-            request: impl tonic::IntoRequest<super::RenewOperatorRequest>,
+            request: impl tonic::IntoRequest<super::RenewUserRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::OperatorCertificate>,
+            tonic::Response<super::UserCertificate>,
             tonic::Status,
         > {
             self.inner
@@ -4590,13 +4587,11 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/RenewOperator",
+                "/muster.admin.v1.AdminService/RenewUser",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "RenewOperator"),
-                );
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "RenewUser"));
             self.inner.unary(req, path, codec).await
         }
         /// Creates a link that signs the caller in to the called server's dashboard on another device.
@@ -4753,11 +4748,11 @@ pub mod admin_service_server {
             request: tonic::Request<super::NodeRequest>,
         ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status>;
         /// Removes machines from the approval queue. Skips machines that are no longer waiting.
-        async fn remove_waiting(
+        async fn remove_pending_nodes(
             &self,
-            request: tonic::Request<super::RemoveWaitingRequest>,
+            request: tonic::Request<super::RemovePendingNodesRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::RemoveWaitingResponse>,
+            tonic::Response<super::RemovePendingNodesResponse>,
             tonic::Status,
         >;
         async fn lock_node(
@@ -4795,24 +4790,24 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<super::CreateJoinCommandRequest>,
         ) -> std::result::Result<tonic::Response<super::JoinCommand>, tonic::Status>;
-        async fn list_permits(
+        async fn list_locks(
             &self,
-            request: tonic::Request<super::ListPermitsRequest>,
-        ) -> std::result::Result<tonic::Response<super::PermitList>, tonic::Status>;
-        /// Force-releases a permit whose holder will never report back. Fails while the holder's agent is
+            request: tonic::Request<super::ListLocksRequest>,
+        ) -> std::result::Result<tonic::Response<super::LockList>, tonic::Status>;
+        /// Force-releases a lock whose holder will never report back. Fails while the holder's agent is
         /// connected.
-        async fn free_permit(
+        async fn release_lock(
             &self,
-            request: tonic::Request<super::FreePermitRequest>,
+            request: tonic::Request<super::ReleaseLockRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::FreePermitResponse>,
+            tonic::Response<super::ReleaseLockResponse>,
             tonic::Status,
         >;
         /// Creates a job on a joined node. The job kind determines the required role. Jobs on control
         /// plane nodes always require an administrator.
-        async fn order_job(
+        async fn submit_job(
             &self,
-            request: tonic::Request<super::OrderJobRequest>,
+            request: tonic::Request<super::SubmitJobRequest>,
         ) -> std::result::Result<tonic::Response<super::Job>, tonic::Status>;
         async fn list_jobs(
             &self,
@@ -4939,16 +4934,16 @@ pub mod admin_service_server {
         >;
         /// Completes an upgrade of Muster by activating the newest state version that all servers support.
         /// Servers cannot be downgraded afterwards.
-        async fn finish_upgrade(
+        async fn finish_server_upgrade(
             &self,
-            request: tonic::Request<super::FinishUpgradeRequest>,
+            request: tonic::Request<super::FinishServerUpgradeRequest>,
         ) -> std::result::Result<tonic::Response<super::ServerList>, tonic::Status>;
         /// Takes a Raft snapshot on the called server, which compacts its log.
-        async fn take_snapshot(
+        async fn take_raft_snapshot(
             &self,
-            request: tonic::Request<super::TakeSnapshotRequest>,
+            request: tonic::Request<super::TakeRaftSnapshotRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::TakeSnapshotResponse>,
+            tonic::Response<super::TakeRaftSnapshotResponse>,
             tonic::Status,
         >;
         /// Server streaming response type for the TakeBackup method.
@@ -4979,22 +4974,22 @@ pub mod admin_service_server {
             tonic::Status,
         >;
         /// Returns the fleet's root CA and the progress of any CA rotation.
-        async fn get_authorities(
+        async fn get_ca_status(
             &self,
-            request: tonic::Request<super::GetAuthoritiesRequest>,
-        ) -> std::result::Result<tonic::Response<super::Authorities>, tonic::Status>;
+            request: tonic::Request<super::GetCaStatusRequest>,
+        ) -> std::result::Result<tonic::Response<super::CaStatus>, tonic::Status>;
         /// Starts a rotation of the fleet's root and intermediate CAs. The old CAs stay trusted until
-        /// FinishRotation, so no client loses access.
-        async fn rotate_authorities(
+        /// FinishCaRotation, so no client loses access.
+        async fn rotate_ca(
             &self,
-            request: tonic::Request<super::RotateAuthoritiesRequest>,
-        ) -> std::result::Result<tonic::Response<super::Authorities>, tonic::Status>;
+            request: tonic::Request<super::RotateCaRequest>,
+        ) -> std::result::Result<tonic::Response<super::CaStatus>, tonic::Status>;
         /// Completes a CA rotation, which invalidates all certificates issued by the old CAs. Fails if a
         /// server or machine would lose access.
-        async fn finish_rotation(
+        async fn finish_ca_rotation(
             &self,
-            request: tonic::Request<super::FinishRotationRequest>,
-        ) -> std::result::Result<tonic::Response<super::Authorities>, tonic::Status>;
+            request: tonic::Request<super::FinishCaRotationRequest>,
+        ) -> std::result::Result<tonic::Response<super::CaStatus>, tonic::Status>;
         /// Lists the data keys and the number of secrets that each one encrypts.
         async fn get_seal(
             &self,
@@ -5007,32 +5002,26 @@ pub mod admin_service_server {
             request: tonic::Request<super::RotateDataKeyRequest>,
         ) -> std::result::Result<tonic::Response<super::Seal>, tonic::Status>;
         /// Lists active and revoked users.
-        async fn list_operators(
+        async fn list_users(
             &self,
-            request: tonic::Request<super::ListOperatorsRequest>,
-        ) -> std::result::Result<tonic::Response<super::OperatorList>, tonic::Status>;
+            request: tonic::Request<super::ListUsersRequest>,
+        ) -> std::result::Result<tonic::Response<super::UserList>, tonic::Status>;
         /// Adds a user with a name, key and role. Served by voters only.
-        async fn add_operator(
+        async fn add_user(
             &self,
-            request: tonic::Request<super::AddOperatorRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::OperatorCertificate>,
-            tonic::Status,
-        >;
+            request: tonic::Request<super::AddUserRequest>,
+        ) -> std::result::Result<tonic::Response<super::UserCertificate>, tonic::Status>;
         /// Permanently revokes a user. This takes effect on all servers within seconds and closes the
         /// user's streams.
-        async fn revoke_operator(
+        async fn revoke_user(
             &self,
-            request: tonic::Request<super::RevokeOperatorRequest>,
-        ) -> std::result::Result<tonic::Response<super::Operator>, tonic::Status>;
+            request: tonic::Request<super::RevokeUserRequest>,
+        ) -> std::result::Result<tonic::Response<super::User>, tonic::Status>;
         /// Issues a new certificate to the calling user. Served by voters only.
-        async fn renew_operator(
+        async fn renew_user(
             &self,
-            request: tonic::Request<super::RenewOperatorRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::OperatorCertificate>,
-            tonic::Status,
-        >;
+            request: tonic::Request<super::RenewUserRequest>,
+        ) -> std::result::Result<tonic::Response<super::UserCertificate>, tonic::Status>;
         /// Creates a link that signs the caller in to the called server's dashboard on another device.
         /// Fails if that server has no dashboard.
         async fn create_dashboard_link(
@@ -5893,25 +5882,26 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/RemoveWaiting" => {
+                "/muster.admin.v1.AdminService/RemovePendingNodes" => {
                     #[allow(non_camel_case_types)]
-                    struct RemoveWaitingSvc<T: AdminService>(pub Arc<T>);
+                    struct RemovePendingNodesSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::RemoveWaitingRequest>
-                    for RemoveWaitingSvc<T> {
-                        type Response = super::RemoveWaitingResponse;
+                    > tonic::server::UnaryService<super::RemovePendingNodesRequest>
+                    for RemovePendingNodesSvc<T> {
+                        type Response = super::RemovePendingNodesResponse;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::RemoveWaitingRequest>,
+                            request: tonic::Request<super::RemovePendingNodesRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::remove_waiting(&inner, request).await
+                                <T as AdminService>::remove_pending_nodes(&inner, request)
+                                    .await
                             };
                             Box::pin(fut)
                         }
@@ -5922,7 +5912,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = RemoveWaitingSvc(inner);
+                        let method = RemovePendingNodesSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -6293,25 +6283,25 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/ListPermits" => {
+                "/muster.admin.v1.AdminService/ListLocks" => {
                     #[allow(non_camel_case_types)]
-                    struct ListPermitsSvc<T: AdminService>(pub Arc<T>);
+                    struct ListLocksSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::ListPermitsRequest>
-                    for ListPermitsSvc<T> {
-                        type Response = super::PermitList;
+                    > tonic::server::UnaryService<super::ListLocksRequest>
+                    for ListLocksSvc<T> {
+                        type Response = super::LockList;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::ListPermitsRequest>,
+                            request: tonic::Request<super::ListLocksRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::list_permits(&inner, request).await
+                                <T as AdminService>::list_locks(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -6322,7 +6312,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = ListPermitsSvc(inner);
+                        let method = ListLocksSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -6338,25 +6328,25 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/FreePermit" => {
+                "/muster.admin.v1.AdminService/ReleaseLock" => {
                     #[allow(non_camel_case_types)]
-                    struct FreePermitSvc<T: AdminService>(pub Arc<T>);
+                    struct ReleaseLockSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::FreePermitRequest>
-                    for FreePermitSvc<T> {
-                        type Response = super::FreePermitResponse;
+                    > tonic::server::UnaryService<super::ReleaseLockRequest>
+                    for ReleaseLockSvc<T> {
+                        type Response = super::ReleaseLockResponse;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::FreePermitRequest>,
+                            request: tonic::Request<super::ReleaseLockRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::free_permit(&inner, request).await
+                                <T as AdminService>::release_lock(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -6367,7 +6357,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = FreePermitSvc(inner);
+                        let method = ReleaseLockSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -6383,13 +6373,13 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/OrderJob" => {
+                "/muster.admin.v1.AdminService/SubmitJob" => {
                     #[allow(non_camel_case_types)]
-                    struct OrderJobSvc<T: AdminService>(pub Arc<T>);
+                    struct SubmitJobSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::OrderJobRequest>
-                    for OrderJobSvc<T> {
+                    > tonic::server::UnaryService<super::SubmitJobRequest>
+                    for SubmitJobSvc<T> {
                         type Response = super::Job;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
@@ -6397,11 +6387,11 @@ pub mod admin_service_server {
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::OrderJobRequest>,
+                            request: tonic::Request<super::SubmitJobRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::order_job(&inner, request).await
+                                <T as AdminService>::submit_job(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -6412,7 +6402,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = OrderJobSvc(inner);
+                        let method = SubmitJobSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -7245,13 +7235,13 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/FinishUpgrade" => {
+                "/muster.admin.v1.AdminService/FinishServerUpgrade" => {
                     #[allow(non_camel_case_types)]
-                    struct FinishUpgradeSvc<T: AdminService>(pub Arc<T>);
+                    struct FinishServerUpgradeSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::FinishUpgradeRequest>
-                    for FinishUpgradeSvc<T> {
+                    > tonic::server::UnaryService<super::FinishServerUpgradeRequest>
+                    for FinishServerUpgradeSvc<T> {
                         type Response = super::ServerList;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
@@ -7259,11 +7249,12 @@ pub mod admin_service_server {
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::FinishUpgradeRequest>,
+                            request: tonic::Request<super::FinishServerUpgradeRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::finish_upgrade(&inner, request).await
+                                <T as AdminService>::finish_server_upgrade(&inner, request)
+                                    .await
                             };
                             Box::pin(fut)
                         }
@@ -7274,7 +7265,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = FinishUpgradeSvc(inner);
+                        let method = FinishServerUpgradeSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -7290,25 +7281,26 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/TakeSnapshot" => {
+                "/muster.admin.v1.AdminService/TakeRaftSnapshot" => {
                     #[allow(non_camel_case_types)]
-                    struct TakeSnapshotSvc<T: AdminService>(pub Arc<T>);
+                    struct TakeRaftSnapshotSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::TakeSnapshotRequest>
-                    for TakeSnapshotSvc<T> {
-                        type Response = super::TakeSnapshotResponse;
+                    > tonic::server::UnaryService<super::TakeRaftSnapshotRequest>
+                    for TakeRaftSnapshotSvc<T> {
+                        type Response = super::TakeRaftSnapshotResponse;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::TakeSnapshotRequest>,
+                            request: tonic::Request<super::TakeRaftSnapshotRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::take_snapshot(&inner, request).await
+                                <T as AdminService>::take_raft_snapshot(&inner, request)
+                                    .await
                             };
                             Box::pin(fut)
                         }
@@ -7319,7 +7311,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = TakeSnapshotSvc(inner);
+                        let method = TakeRaftSnapshotSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -7427,25 +7419,25 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/GetAuthorities" => {
+                "/muster.admin.v1.AdminService/GetCaStatus" => {
                     #[allow(non_camel_case_types)]
-                    struct GetAuthoritiesSvc<T: AdminService>(pub Arc<T>);
+                    struct GetCaStatusSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::GetAuthoritiesRequest>
-                    for GetAuthoritiesSvc<T> {
-                        type Response = super::Authorities;
+                    > tonic::server::UnaryService<super::GetCaStatusRequest>
+                    for GetCaStatusSvc<T> {
+                        type Response = super::CaStatus;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::GetAuthoritiesRequest>,
+                            request: tonic::Request<super::GetCaStatusRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::get_authorities(&inner, request).await
+                                <T as AdminService>::get_ca_status(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -7456,7 +7448,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = GetAuthoritiesSvc(inner);
+                        let method = GetCaStatusSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -7472,25 +7464,70 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/RotateAuthorities" => {
+                "/muster.admin.v1.AdminService/RotateCa" => {
                     #[allow(non_camel_case_types)]
-                    struct RotateAuthoritiesSvc<T: AdminService>(pub Arc<T>);
+                    struct RotateCaSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::RotateAuthoritiesRequest>
-                    for RotateAuthoritiesSvc<T> {
-                        type Response = super::Authorities;
+                    > tonic::server::UnaryService<super::RotateCaRequest>
+                    for RotateCaSvc<T> {
+                        type Response = super::CaStatus;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::RotateAuthoritiesRequest>,
+                            request: tonic::Request<super::RotateCaRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::rotate_authorities(&inner, request)
+                                <T as AdminService>::rotate_ca(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RotateCaSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.AdminService/FinishCaRotation" => {
+                    #[allow(non_camel_case_types)]
+                    struct FinishCaRotationSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::UnaryService<super::FinishCaRotationRequest>
+                    for FinishCaRotationSvc<T> {
+                        type Response = super::CaStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FinishCaRotationRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::finish_ca_rotation(&inner, request)
                                     .await
                             };
                             Box::pin(fut)
@@ -7502,52 +7539,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = RotateAuthoritiesSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/muster.admin.v1.AdminService/FinishRotation" => {
-                    #[allow(non_camel_case_types)]
-                    struct FinishRotationSvc<T: AdminService>(pub Arc<T>);
-                    impl<
-                        T: AdminService,
-                    > tonic::server::UnaryService<super::FinishRotationRequest>
-                    for FinishRotationSvc<T> {
-                        type Response = super::Authorities;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::FinishRotationRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as AdminService>::finish_rotation(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = FinishRotationSvc(inner);
+                        let method = FinishCaRotationSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -7653,25 +7645,25 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/ListOperators" => {
+                "/muster.admin.v1.AdminService/ListUsers" => {
                     #[allow(non_camel_case_types)]
-                    struct ListOperatorsSvc<T: AdminService>(pub Arc<T>);
+                    struct ListUsersSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::ListOperatorsRequest>
-                    for ListOperatorsSvc<T> {
-                        type Response = super::OperatorList;
+                    > tonic::server::UnaryService<super::ListUsersRequest>
+                    for ListUsersSvc<T> {
+                        type Response = super::UserList;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::ListOperatorsRequest>,
+                            request: tonic::Request<super::ListUsersRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::list_operators(&inner, request).await
+                                <T as AdminService>::list_users(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -7682,7 +7674,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = ListOperatorsSvc(inner);
+                        let method = ListUsersSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -7698,25 +7690,25 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/AddOperator" => {
+                "/muster.admin.v1.AdminService/AddUser" => {
                     #[allow(non_camel_case_types)]
-                    struct AddOperatorSvc<T: AdminService>(pub Arc<T>);
+                    struct AddUserSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::AddOperatorRequest>
-                    for AddOperatorSvc<T> {
-                        type Response = super::OperatorCertificate;
+                    > tonic::server::UnaryService<super::AddUserRequest>
+                    for AddUserSvc<T> {
+                        type Response = super::UserCertificate;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::AddOperatorRequest>,
+                            request: tonic::Request<super::AddUserRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::add_operator(&inner, request).await
+                                <T as AdminService>::add_user(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -7727,7 +7719,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = AddOperatorSvc(inner);
+                        let method = AddUserSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -7743,25 +7735,25 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/RevokeOperator" => {
+                "/muster.admin.v1.AdminService/RevokeUser" => {
                     #[allow(non_camel_case_types)]
-                    struct RevokeOperatorSvc<T: AdminService>(pub Arc<T>);
+                    struct RevokeUserSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::RevokeOperatorRequest>
-                    for RevokeOperatorSvc<T> {
-                        type Response = super::Operator;
+                    > tonic::server::UnaryService<super::RevokeUserRequest>
+                    for RevokeUserSvc<T> {
+                        type Response = super::User;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::RevokeOperatorRequest>,
+                            request: tonic::Request<super::RevokeUserRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::revoke_operator(&inner, request).await
+                                <T as AdminService>::revoke_user(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -7772,7 +7764,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = RevokeOperatorSvc(inner);
+                        let method = RevokeUserSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -7788,25 +7780,25 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/RenewOperator" => {
+                "/muster.admin.v1.AdminService/RenewUser" => {
                     #[allow(non_camel_case_types)]
-                    struct RenewOperatorSvc<T: AdminService>(pub Arc<T>);
+                    struct RenewUserSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
-                    > tonic::server::UnaryService<super::RenewOperatorRequest>
-                    for RenewOperatorSvc<T> {
-                        type Response = super::OperatorCertificate;
+                    > tonic::server::UnaryService<super::RenewUserRequest>
+                    for RenewUserSvc<T> {
+                        type Response = super::UserCertificate;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::RenewOperatorRequest>,
+                            request: tonic::Request<super::RenewUserRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::renew_operator(&inner, request).await
+                                <T as AdminService>::renew_user(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -7817,7 +7809,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = RenewOperatorSvc(inner);
+                        let method = RenewUserSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,4 +1,4 @@
-impl serde::Serialize for AddOperatorRequest {
+impl serde::Serialize for AddUserRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
@@ -18,7 +18,7 @@ impl serde::Serialize for AddOperatorRequest {
         if !self.csr_der.is_empty() {
             len += 1;
         }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.AddOperatorRequest", len)?;
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.AddUserRequest", len)?;
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
@@ -26,7 +26,7 @@ impl serde::Serialize for AddOperatorRequest {
             struct_ser.serialize_field("name", &self.name)?;
         }
         if self.role != 0 {
-            let v = OperatorRole::try_from(self.role)
+            let v = UserRole::try_from(self.role)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.role)))?;
             struct_ser.serialize_field("role", &v)?;
         }
@@ -38,7 +38,7 @@ impl serde::Serialize for AddOperatorRequest {
         struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for AddOperatorRequest {
+impl<'de> serde::Deserialize<'de> for AddUserRequest {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
@@ -93,13 +93,13 @@ impl<'de> serde::Deserialize<'de> for AddOperatorRequest {
         }
         struct GeneratedVisitor;
         impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = AddOperatorRequest;
+            type Value = AddUserRequest;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.AddOperatorRequest")
+                formatter.write_str("struct muster.admin.v1.AddUserRequest")
             }
 
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<AddOperatorRequest, V::Error>
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<AddUserRequest, V::Error>
                 where
                     V: serde::de::MapAccess<'de>,
             {
@@ -125,7 +125,7 @@ impl<'de> serde::Deserialize<'de> for AddOperatorRequest {
                             if role__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("role"));
                             }
-                            role__ = Some(map_.next_value::<OperatorRole>()? as i32);
+                            role__ = Some(map_.next_value::<UserRole>()? as i32);
                         }
                         GeneratedField::CsrDer => {
                             if csr_der__.is_some() {
@@ -137,7 +137,7 @@ impl<'de> serde::Deserialize<'de> for AddOperatorRequest {
                         }
                     }
                 }
-                Ok(AddOperatorRequest {
+                Ok(AddUserRequest {
                     request_id: request_id__.unwrap_or_default(),
                     name: name__.unwrap_or_default(),
                     role: role__.unwrap_or_default(),
@@ -145,7 +145,7 @@ impl<'de> serde::Deserialize<'de> for AddOperatorRequest {
                 })
             }
         }
-        deserializer.deserialize_struct("muster.admin.v1.AddOperatorRequest", FIELDS, GeneratedVisitor)
+        deserializer.deserialize_struct("muster.admin.v1.AddUserRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for ApplyClusterRequest {
@@ -578,7 +578,7 @@ impl serde::Serialize for ApproveNodeRequest {
         if self.replace {
             len += 1;
         }
-        if self.beside {
+        if self.alongside {
             len += 1;
         }
         if self.undo {
@@ -614,8 +614,8 @@ impl serde::Serialize for ApproveNodeRequest {
         if self.replace {
             struct_ser.serialize_field("replace", &self.replace)?;
         }
-        if self.beside {
-            struct_ser.serialize_field("beside", &self.beside)?;
+        if self.alongside {
+            struct_ser.serialize_field("alongside", &self.alongside)?;
         }
         if self.undo {
             struct_ser.serialize_field("undo", &self.undo)?;
@@ -644,7 +644,7 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
             "pool",
             "name",
             "replace",
-            "beside",
+            "alongside",
             "undo",
             "force",
         ];
@@ -659,7 +659,7 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
             Pool,
             Name,
             Replace,
-            Beside,
+            Alongside,
             Undo,
             Force,
         }
@@ -691,7 +691,7 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
                             "pool" => Ok(GeneratedField::Pool),
                             "name" => Ok(GeneratedField::Name),
                             "replace" => Ok(GeneratedField::Replace),
-                            "beside" => Ok(GeneratedField::Beside),
+                            "alongside" => Ok(GeneratedField::Alongside),
                             "undo" => Ok(GeneratedField::Undo),
                             "force" => Ok(GeneratedField::Force),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -721,7 +721,7 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
                 let mut pool__ = None;
                 let mut name__ = None;
                 let mut replace__ = None;
-                let mut beside__ = None;
+                let mut alongside__ = None;
                 let mut undo__ = None;
                 let mut force__ = None;
                 while let Some(k) = map_.next_key()? {
@@ -776,11 +776,11 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
                             }
                             replace__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Beside => {
-                            if beside__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("beside"));
+                        GeneratedField::Alongside => {
+                            if alongside__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("alongside"));
                             }
-                            beside__ = Some(map_.next_value()?);
+                            alongside__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Undo => {
                             if undo__.is_some() {
@@ -805,7 +805,7 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
                     pool: pool__.unwrap_or_default(),
                     name: name__.unwrap_or_default(),
                     replace: replace__.unwrap_or_default(),
-                    beside: beside__.unwrap_or_default(),
+                    alongside: alongside__.unwrap_or_default(),
                     undo: undo__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
                 })
@@ -1034,380 +1034,6 @@ impl<'de> serde::Deserialize<'de> for AuditLine {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.AuditLine", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for Authorities {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.pin.is_empty() {
-            len += 1;
-        }
-        if !self.former_pin.is_empty() {
-            len += 1;
-        }
-        if self.since.is_some() {
-            len += 1;
-        }
-        if !self.servers_behind.is_empty() {
-            len += 1;
-        }
-        if self.nodes_behind != 0 {
-            len += 1;
-        }
-        if !self.node_names.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Authorities", len)?;
-        if !self.pin.is_empty() {
-            struct_ser.serialize_field("pin", &self.pin)?;
-        }
-        if !self.former_pin.is_empty() {
-            struct_ser.serialize_field("formerPin", &self.former_pin)?;
-        }
-        if let Some(v) = self.since.as_ref() {
-            struct_ser.serialize_field("since", v)?;
-        }
-        if !self.servers_behind.is_empty() {
-            struct_ser.serialize_field("serversBehind", &self.servers_behind.iter().map(ToString::to_string).collect::<Vec<_>>())?;
-        }
-        if self.nodes_behind != 0 {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("nodesBehind", ToString::to_string(&self.nodes_behind).as_str())?;
-        }
-        if !self.node_names.is_empty() {
-            struct_ser.serialize_field("nodeNames", &self.node_names)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for Authorities {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "pin",
-            "former_pin",
-            "formerPin",
-            "since",
-            "servers_behind",
-            "serversBehind",
-            "nodes_behind",
-            "nodesBehind",
-            "node_names",
-            "nodeNames",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Pin,
-            FormerPin,
-            Since,
-            ServersBehind,
-            NodesBehind,
-            NodeNames,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "pin" => Ok(GeneratedField::Pin),
-                            "formerPin" | "former_pin" => Ok(GeneratedField::FormerPin),
-                            "since" => Ok(GeneratedField::Since),
-                            "serversBehind" | "servers_behind" => Ok(GeneratedField::ServersBehind),
-                            "nodesBehind" | "nodes_behind" => Ok(GeneratedField::NodesBehind),
-                            "nodeNames" | "node_names" => Ok(GeneratedField::NodeNames),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = Authorities;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.Authorities")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Authorities, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut pin__ = None;
-                let mut former_pin__ = None;
-                let mut since__ = None;
-                let mut servers_behind__ = None;
-                let mut nodes_behind__ = None;
-                let mut node_names__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Pin => {
-                            if pin__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("pin"));
-                            }
-                            pin__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::FormerPin => {
-                            if former_pin__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("formerPin"));
-                            }
-                            former_pin__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Since => {
-                            if since__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("since"));
-                            }
-                            since__ = map_.next_value()?;
-                        }
-                        GeneratedField::ServersBehind => {
-                            if servers_behind__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("serversBehind"));
-                            }
-                            servers_behind__ = 
-                                Some(map_.next_value::<Vec<::pbjson::private::NumberDeserialize<_>>>()?
-                                    .into_iter().map(|x| x.0).collect())
-                            ;
-                        }
-                        GeneratedField::NodesBehind => {
-                            if nodes_behind__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("nodesBehind"));
-                            }
-                            nodes_behind__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::NodeNames => {
-                            if node_names__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("nodeNames"));
-                            }
-                            node_names__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(Authorities {
-                    pin: pin__.unwrap_or_default(),
-                    former_pin: former_pin__.unwrap_or_default(),
-                    since: since__,
-                    servers_behind: servers_behind__.unwrap_or_default(),
-                    nodes_behind: nodes_behind__.unwrap_or_default(),
-                    node_names: node_names__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.Authorities", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for Away {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if self.how != 0 {
-            len += 1;
-        }
-        if self.since.is_some() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Away", len)?;
-        if self.how != 0 {
-            let v = away::How::try_from(self.how)
-                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.how)))?;
-            struct_ser.serialize_field("how", &v)?;
-        }
-        if let Some(v) = self.since.as_ref() {
-            struct_ser.serialize_field("since", v)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for Away {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "how",
-            "since",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            How,
-            Since,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "how" => Ok(GeneratedField::How),
-                            "since" => Ok(GeneratedField::Since),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = Away;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.Away")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Away, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut how__ = None;
-                let mut since__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::How => {
-                            if how__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("how"));
-                            }
-                            how__ = Some(map_.next_value::<away::How>()? as i32);
-                        }
-                        GeneratedField::Since => {
-                            if since__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("since"));
-                            }
-                            since__ = map_.next_value()?;
-                        }
-                    }
-                }
-                Ok(Away {
-                    how: how__.unwrap_or_default(),
-                    since: since__,
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.Away", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for away::How {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        let variant = match self {
-            Self::Unseen => "Unseen",
-            Self::Silent => "Silent",
-            Self::Closed => "Closed",
-            Self::Stopped => "Stopped",
-        };
-        serializer.serialize_str(variant)
-    }
-}
-impl<'de> serde::Deserialize<'de> for away::How {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "Unseen",
-            "Silent",
-            "Closed",
-            "Stopped",
-        ];
-
-        struct GeneratedVisitor;
-
-        impl serde::de::Visitor<'_> for GeneratedVisitor {
-            type Value = away::How;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                write!(formatter, "expected one of: {:?}", &FIELDS)
-            }
-
-            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
-                    })
-            }
-
-            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
-                    })
-            }
-
-            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                match value {
-                    "Unseen" => Ok(away::How::Unseen),
-                    "Silent" => Ok(away::How::Silent),
-                    "Closed" => Ok(away::How::Closed),
-                    "Stopped" => Ok(away::How::Stopped),
-                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
-                }
-            }
-        }
-        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for BackupPart {
@@ -1736,6 +1362,193 @@ impl<'de> serde::Deserialize<'de> for BootRelease {
         deserializer.deserialize_struct("muster.admin.v1.BootRelease", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for CaStatus {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.pin.is_empty() {
+            len += 1;
+        }
+        if !self.previous_pin.is_empty() {
+            len += 1;
+        }
+        if self.since.is_some() {
+            len += 1;
+        }
+        if !self.servers_behind.is_empty() {
+            len += 1;
+        }
+        if self.nodes_behind != 0 {
+            len += 1;
+        }
+        if !self.node_names.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CaStatus", len)?;
+        if !self.pin.is_empty() {
+            struct_ser.serialize_field("pin", &self.pin)?;
+        }
+        if !self.previous_pin.is_empty() {
+            struct_ser.serialize_field("previousPin", &self.previous_pin)?;
+        }
+        if let Some(v) = self.since.as_ref() {
+            struct_ser.serialize_field("since", v)?;
+        }
+        if !self.servers_behind.is_empty() {
+            struct_ser.serialize_field("serversBehind", &self.servers_behind.iter().map(ToString::to_string).collect::<Vec<_>>())?;
+        }
+        if self.nodes_behind != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("nodesBehind", ToString::to_string(&self.nodes_behind).as_str())?;
+        }
+        if !self.node_names.is_empty() {
+            struct_ser.serialize_field("nodeNames", &self.node_names)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for CaStatus {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "pin",
+            "previous_pin",
+            "previousPin",
+            "since",
+            "servers_behind",
+            "serversBehind",
+            "nodes_behind",
+            "nodesBehind",
+            "node_names",
+            "nodeNames",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Pin,
+            PreviousPin,
+            Since,
+            ServersBehind,
+            NodesBehind,
+            NodeNames,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "pin" => Ok(GeneratedField::Pin),
+                            "previousPin" | "previous_pin" => Ok(GeneratedField::PreviousPin),
+                            "since" => Ok(GeneratedField::Since),
+                            "serversBehind" | "servers_behind" => Ok(GeneratedField::ServersBehind),
+                            "nodesBehind" | "nodes_behind" => Ok(GeneratedField::NodesBehind),
+                            "nodeNames" | "node_names" => Ok(GeneratedField::NodeNames),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = CaStatus;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.CaStatus")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<CaStatus, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut pin__ = None;
+                let mut previous_pin__ = None;
+                let mut since__ = None;
+                let mut servers_behind__ = None;
+                let mut nodes_behind__ = None;
+                let mut node_names__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Pin => {
+                            if pin__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pin"));
+                            }
+                            pin__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PreviousPin => {
+                            if previous_pin__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("previousPin"));
+                            }
+                            previous_pin__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Since => {
+                            if since__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("since"));
+                            }
+                            since__ = map_.next_value()?;
+                        }
+                        GeneratedField::ServersBehind => {
+                            if servers_behind__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("serversBehind"));
+                            }
+                            servers_behind__ = 
+                                Some(map_.next_value::<Vec<::pbjson::private::NumberDeserialize<_>>>()?
+                                    .into_iter().map(|x| x.0).collect())
+                            ;
+                        }
+                        GeneratedField::NodesBehind => {
+                            if nodes_behind__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodesBehind"));
+                            }
+                            nodes_behind__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::NodeNames => {
+                            if node_names__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeNames"));
+                            }
+                            node_names__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(CaStatus {
+                    pin: pin__.unwrap_or_default(),
+                    previous_pin: previous_pin__.unwrap_or_default(),
+                    since: since__,
+                    servers_behind: servers_behind__.unwrap_or_default(),
+                    nodes_behind: nodes_behind__.unwrap_or_default(),
+                    node_names: node_names__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.CaStatus", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for CancelJobRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -1995,22 +1808,22 @@ impl serde::Serialize for Cluster {
         if self.initialised {
             len += 1;
         }
-        if self.control_planes_away != 0 {
+        if self.control_planes_disconnected != 0 {
             len += 1;
         }
-        if self.workers_away != 0 {
+        if self.workers_disconnected != 0 {
             len += 1;
         }
         if self.control_planes_ready != 0 {
             len += 1;
         }
-        if self.control_planes_wanted != 0 {
+        if self.control_planes_desired != 0 {
             len += 1;
         }
         if self.workers_ready != 0 {
             len += 1;
         }
-        if self.workers_wanted != 0 {
+        if self.workers_desired != 0 {
             len += 1;
         }
         if !self.warnings.is_empty() {
@@ -2088,23 +1901,23 @@ impl serde::Serialize for Cluster {
         if self.initialised {
             struct_ser.serialize_field("initialised", &self.initialised)?;
         }
-        if self.control_planes_away != 0 {
-            struct_ser.serialize_field("controlPlanesAway", &self.control_planes_away)?;
+        if self.control_planes_disconnected != 0 {
+            struct_ser.serialize_field("controlPlanesDisconnected", &self.control_planes_disconnected)?;
         }
-        if self.workers_away != 0 {
-            struct_ser.serialize_field("workersAway", &self.workers_away)?;
+        if self.workers_disconnected != 0 {
+            struct_ser.serialize_field("workersDisconnected", &self.workers_disconnected)?;
         }
         if self.control_planes_ready != 0 {
             struct_ser.serialize_field("controlPlanesReady", &self.control_planes_ready)?;
         }
-        if self.control_planes_wanted != 0 {
-            struct_ser.serialize_field("controlPlanesWanted", &self.control_planes_wanted)?;
+        if self.control_planes_desired != 0 {
+            struct_ser.serialize_field("controlPlanesDesired", &self.control_planes_desired)?;
         }
         if self.workers_ready != 0 {
             struct_ser.serialize_field("workersReady", &self.workers_ready)?;
         }
-        if self.workers_wanted != 0 {
-            struct_ser.serialize_field("workersWanted", &self.workers_wanted)?;
+        if self.workers_desired != 0 {
+            struct_ser.serialize_field("workersDesired", &self.workers_desired)?;
         }
         if !self.warnings.is_empty() {
             struct_ser.serialize_field("warnings", &self.warnings)?;
@@ -2169,18 +1982,18 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "api_server_versions",
             "apiServerVersions",
             "initialised",
-            "control_planes_away",
-            "controlPlanesAway",
-            "workers_away",
-            "workersAway",
+            "control_planes_disconnected",
+            "controlPlanesDisconnected",
+            "workers_disconnected",
+            "workersDisconnected",
             "control_planes_ready",
             "controlPlanesReady",
-            "control_planes_wanted",
-            "controlPlanesWanted",
+            "control_planes_desired",
+            "controlPlanesDesired",
             "workers_ready",
             "workersReady",
-            "workers_wanted",
-            "workersWanted",
+            "workers_desired",
+            "workersDesired",
             "warnings",
             "cluster_info",
             "clusterInfo",
@@ -2216,12 +2029,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             Conditions,
             ApiServerVersions,
             Initialised,
-            ControlPlanesAway,
-            WorkersAway,
+            ControlPlanesDisconnected,
+            WorkersDisconnected,
             ControlPlanesReady,
-            ControlPlanesWanted,
+            ControlPlanesDesired,
             WorkersReady,
-            WorkersWanted,
+            WorkersDesired,
             Warnings,
             ClusterInfo,
             Credentials,
@@ -2267,12 +2080,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "conditions" => Ok(GeneratedField::Conditions),
                             "apiServerVersions" | "api_server_versions" => Ok(GeneratedField::ApiServerVersions),
                             "initialised" => Ok(GeneratedField::Initialised),
-                            "controlPlanesAway" | "control_planes_away" => Ok(GeneratedField::ControlPlanesAway),
-                            "workersAway" | "workers_away" => Ok(GeneratedField::WorkersAway),
+                            "controlPlanesDisconnected" | "control_planes_disconnected" => Ok(GeneratedField::ControlPlanesDisconnected),
+                            "workersDisconnected" | "workers_disconnected" => Ok(GeneratedField::WorkersDisconnected),
                             "controlPlanesReady" | "control_planes_ready" => Ok(GeneratedField::ControlPlanesReady),
-                            "controlPlanesWanted" | "control_planes_wanted" => Ok(GeneratedField::ControlPlanesWanted),
+                            "controlPlanesDesired" | "control_planes_desired" => Ok(GeneratedField::ControlPlanesDesired),
                             "workersReady" | "workers_ready" => Ok(GeneratedField::WorkersReady),
-                            "workersWanted" | "workers_wanted" => Ok(GeneratedField::WorkersWanted),
+                            "workersDesired" | "workers_desired" => Ok(GeneratedField::WorkersDesired),
                             "warnings" => Ok(GeneratedField::Warnings),
                             "clusterInfo" | "cluster_info" => Ok(GeneratedField::ClusterInfo),
                             "credentials" => Ok(GeneratedField::Credentials),
@@ -2316,12 +2129,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut conditions__ = None;
                 let mut api_server_versions__ = None;
                 let mut initialised__ = None;
-                let mut control_planes_away__ = None;
-                let mut workers_away__ = None;
+                let mut control_planes_disconnected__ = None;
+                let mut workers_disconnected__ = None;
                 let mut control_planes_ready__ = None;
-                let mut control_planes_wanted__ = None;
+                let mut control_planes_desired__ = None;
                 let mut workers_ready__ = None;
-                let mut workers_wanted__ = None;
+                let mut workers_desired__ = None;
                 let mut warnings__ = None;
                 let mut cluster_info__ = None;
                 let mut credentials__ = None;
@@ -2407,19 +2220,19 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             initialised__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::ControlPlanesAway => {
-                            if control_planes_away__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("controlPlanesAway"));
+                        GeneratedField::ControlPlanesDisconnected => {
+                            if control_planes_disconnected__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("controlPlanesDisconnected"));
                             }
-                            control_planes_away__ = 
+                            control_planes_disconnected__ = 
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::WorkersAway => {
-                            if workers_away__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("workersAway"));
+                        GeneratedField::WorkersDisconnected => {
+                            if workers_disconnected__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("workersDisconnected"));
                             }
-                            workers_away__ = 
+                            workers_disconnected__ = 
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
@@ -2431,11 +2244,11 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::ControlPlanesWanted => {
-                            if control_planes_wanted__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("controlPlanesWanted"));
+                        GeneratedField::ControlPlanesDesired => {
+                            if control_planes_desired__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("controlPlanesDesired"));
                             }
-                            control_planes_wanted__ = 
+                            control_planes_desired__ = 
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
@@ -2447,11 +2260,11 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::WorkersWanted => {
-                            if workers_wanted__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("workersWanted"));
+                        GeneratedField::WorkersDesired => {
+                            if workers_desired__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("workersDesired"));
                             }
-                            workers_wanted__ = 
+                            workers_desired__ = 
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
@@ -2547,12 +2360,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     conditions: conditions__.unwrap_or_default(),
                     api_server_versions: api_server_versions__.unwrap_or_default(),
                     initialised: initialised__.unwrap_or_default(),
-                    control_planes_away: control_planes_away__.unwrap_or_default(),
-                    workers_away: workers_away__.unwrap_or_default(),
+                    control_planes_disconnected: control_planes_disconnected__.unwrap_or_default(),
+                    workers_disconnected: workers_disconnected__.unwrap_or_default(),
                     control_planes_ready: control_planes_ready__.unwrap_or_default(),
-                    control_planes_wanted: control_planes_wanted__.unwrap_or_default(),
+                    control_planes_desired: control_planes_desired__.unwrap_or_default(),
                     workers_ready: workers_ready__.unwrap_or_default(),
-                    workers_wanted: workers_wanted__.unwrap_or_default(),
+                    workers_desired: workers_desired__.unwrap_or_default(),
                     warnings: warnings__.unwrap_or_default(),
                     cluster_info: cluster_info__.unwrap_or_default(),
                     credentials: credentials__,
@@ -2985,6 +2798,204 @@ impl<'de> serde::Deserialize<'de> for ClusterList {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.ClusterList", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ClusterLock {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.cluster.is_empty() {
+            len += 1;
+        }
+        if !self.kind.is_empty() {
+            len += 1;
+        }
+        if !self.holder.is_empty() {
+            len += 1;
+        }
+        if !self.holder_name.is_empty() {
+            len += 1;
+        }
+        if self.since.is_some() {
+            len += 1;
+        }
+        if !self.waiting.is_empty() {
+            len += 1;
+        }
+        if self.grants != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterLock", len)?;
+        if !self.cluster.is_empty() {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if !self.kind.is_empty() {
+            struct_ser.serialize_field("kind", &self.kind)?;
+        }
+        if !self.holder.is_empty() {
+            struct_ser.serialize_field("holder", &self.holder)?;
+        }
+        if !self.holder_name.is_empty() {
+            struct_ser.serialize_field("holderName", &self.holder_name)?;
+        }
+        if let Some(v) = self.since.as_ref() {
+            struct_ser.serialize_field("since", v)?;
+        }
+        if !self.waiting.is_empty() {
+            struct_ser.serialize_field("waiting", &self.waiting)?;
+        }
+        if self.grants != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("grants", ToString::to_string(&self.grants).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ClusterLock {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "cluster",
+            "kind",
+            "holder",
+            "holder_name",
+            "holderName",
+            "since",
+            "waiting",
+            "grants",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Cluster,
+            Kind,
+            Holder,
+            HolderName,
+            Since,
+            Waiting,
+            Grants,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "kind" => Ok(GeneratedField::Kind),
+                            "holder" => Ok(GeneratedField::Holder),
+                            "holderName" | "holder_name" => Ok(GeneratedField::HolderName),
+                            "since" => Ok(GeneratedField::Since),
+                            "waiting" => Ok(GeneratedField::Waiting),
+                            "grants" => Ok(GeneratedField::Grants),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ClusterLock;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ClusterLock")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ClusterLock, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut cluster__ = None;
+                let mut kind__ = None;
+                let mut holder__ = None;
+                let mut holder_name__ = None;
+                let mut since__ = None;
+                let mut waiting__ = None;
+                let mut grants__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Kind => {
+                            if kind__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kind"));
+                            }
+                            kind__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Holder => {
+                            if holder__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("holder"));
+                            }
+                            holder__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::HolderName => {
+                            if holder_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("holderName"));
+                            }
+                            holder_name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Since => {
+                            if since__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("since"));
+                            }
+                            since__ = map_.next_value()?;
+                        }
+                        GeneratedField::Waiting => {
+                            if waiting__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("waiting"));
+                            }
+                            waiting__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Grants => {
+                            if grants__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("grants"));
+                            }
+                            grants__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(ClusterLock {
+                    cluster: cluster__.unwrap_or_default(),
+                    kind: kind__.unwrap_or_default(),
+                    holder: holder__.unwrap_or_default(),
+                    holder_name: holder_name__.unwrap_or_default(),
+                    since: since__,
+                    waiting: waiting__.unwrap_or_default(),
+                    grants: grants__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ClusterLock", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for ClusterMaintenance {
@@ -3831,7 +3842,7 @@ impl serde::Serialize for ControlPlaneCertificates {
         if self.external_due.is_some() {
             len += 1;
         }
-        if !self.authorities.is_empty() {
+        if !self.cas.is_empty() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ControlPlaneCertificates", len)?;
@@ -3864,8 +3875,8 @@ impl serde::Serialize for ControlPlaneCertificates {
         if let Some(v) = self.external_due.as_ref() {
             struct_ser.serialize_field("externalDue", v)?;
         }
-        if !self.authorities.is_empty() {
-            struct_ser.serialize_field("authorities", &self.authorities)?;
+        if !self.cas.is_empty() {
+            struct_ser.serialize_field("cas", &self.cas)?;
         }
         struct_ser.end()
     }
@@ -3889,7 +3900,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
             "firstExternal",
             "external_due",
             "externalDue",
-            "authorities",
+            "cas",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -3903,7 +3914,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
             Next,
             FirstExternal,
             ExternalDue,
-            Authorities,
+            Cas,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -3934,7 +3945,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
                             "next" => Ok(GeneratedField::Next),
                             "firstExternal" | "first_external" => Ok(GeneratedField::FirstExternal),
                             "externalDue" | "external_due" => Ok(GeneratedField::ExternalDue),
-                            "authorities" => Ok(GeneratedField::Authorities),
+                            "cas" => Ok(GeneratedField::Cas),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -3963,7 +3974,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
                 let mut next__ = None;
                 let mut first_external__ = None;
                 let mut external_due__ = None;
-                let mut authorities__ = None;
+                let mut cas__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Node => {
@@ -4020,11 +4031,11 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
                             }
                             external_due__ = map_.next_value()?;
                         }
-                        GeneratedField::Authorities => {
-                            if authorities__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("authorities"));
+                        GeneratedField::Cas => {
+                            if cas__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cas"));
                             }
-                            authorities__ = Some(map_.next_value()?);
+                            cas__ = Some(map_.next_value()?);
                         }
                     }
                 }
@@ -4038,7 +4049,7 @@ impl<'de> serde::Deserialize<'de> for ControlPlaneCertificates {
                     next: next__.unwrap_or_default(),
                     first_external: first_external__,
                     external_due: external_due__,
-                    authorities: authorities__.unwrap_or_default(),
+                    cas: cas__.unwrap_or_default(),
                 })
             }
         }
@@ -4902,6 +4913,218 @@ impl<'de> serde::Deserialize<'de> for CreateTokenRequest {
         deserializer.deserialize_struct("muster.admin.v1.CreateTokenRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for CsrRecord {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if !self.uid.is_empty() {
+            len += 1;
+        }
+        if !self.digest.is_empty() {
+            len += 1;
+        }
+        if !self.bootstrap_token_id.is_empty() {
+            len += 1;
+        }
+        if self.approved {
+            len += 1;
+        }
+        if self.at.is_some() {
+            len += 1;
+        }
+        if self.held {
+            len += 1;
+        }
+        if self.held_until.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CsrRecord", len)?;
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if !self.uid.is_empty() {
+            struct_ser.serialize_field("uid", &self.uid)?;
+        }
+        if !self.digest.is_empty() {
+            struct_ser.serialize_field("digest", &self.digest)?;
+        }
+        if !self.bootstrap_token_id.is_empty() {
+            struct_ser.serialize_field("bootstrapTokenId", &self.bootstrap_token_id)?;
+        }
+        if self.approved {
+            struct_ser.serialize_field("approved", &self.approved)?;
+        }
+        if let Some(v) = self.at.as_ref() {
+            struct_ser.serialize_field("at", v)?;
+        }
+        if self.held {
+            struct_ser.serialize_field("held", &self.held)?;
+        }
+        if let Some(v) = self.held_until.as_ref() {
+            struct_ser.serialize_field("heldUntil", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for CsrRecord {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "uid",
+            "digest",
+            "bootstrap_token_id",
+            "bootstrapTokenId",
+            "approved",
+            "at",
+            "held",
+            "held_until",
+            "heldUntil",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Uid,
+            Digest,
+            BootstrapTokenId,
+            Approved,
+            At,
+            Held,
+            HeldUntil,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "uid" => Ok(GeneratedField::Uid),
+                            "digest" => Ok(GeneratedField::Digest),
+                            "bootstrapTokenId" | "bootstrap_token_id" => Ok(GeneratedField::BootstrapTokenId),
+                            "approved" => Ok(GeneratedField::Approved),
+                            "at" => Ok(GeneratedField::At),
+                            "held" => Ok(GeneratedField::Held),
+                            "heldUntil" | "held_until" => Ok(GeneratedField::HeldUntil),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = CsrRecord;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.CsrRecord")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<CsrRecord, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut uid__ = None;
+                let mut digest__ = None;
+                let mut bootstrap_token_id__ = None;
+                let mut approved__ = None;
+                let mut at__ = None;
+                let mut held__ = None;
+                let mut held_until__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Uid => {
+                            if uid__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("uid"));
+                            }
+                            uid__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Digest => {
+                            if digest__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("digest"));
+                            }
+                            digest__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::BootstrapTokenId => {
+                            if bootstrap_token_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("bootstrapTokenId"));
+                            }
+                            bootstrap_token_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Approved => {
+                            if approved__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("approved"));
+                            }
+                            approved__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::At => {
+                            if at__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("at"));
+                            }
+                            at__ = map_.next_value()?;
+                        }
+                        GeneratedField::Held => {
+                            if held__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("held"));
+                            }
+                            held__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::HeldUntil => {
+                            if held_until__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("heldUntil"));
+                            }
+                            held_until__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(CsrRecord {
+                    name: name__.unwrap_or_default(),
+                    uid: uid__.unwrap_or_default(),
+                    digest: digest__.unwrap_or_default(),
+                    bootstrap_token_id: bootstrap_token_id__.unwrap_or_default(),
+                    approved: approved__.unwrap_or_default(),
+                    at: at__,
+                    held: held__.unwrap_or_default(),
+                    held_until: held_until__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.CsrRecord", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for DashboardLink {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -5287,6 +5510,193 @@ impl<'de> serde::Deserialize<'de> for DeleteClusterRequest {
         deserializer.deserialize_struct("muster.admin.v1.DeleteClusterRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for Disconnection {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.how != 0 {
+            len += 1;
+        }
+        if self.since.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Disconnection", len)?;
+        if self.how != 0 {
+            let v = disconnection::Cause::try_from(self.how)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.how)))?;
+            struct_ser.serialize_field("how", &v)?;
+        }
+        if let Some(v) = self.since.as_ref() {
+            struct_ser.serialize_field("since", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Disconnection {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "how",
+            "since",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            How,
+            Since,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "how" => Ok(GeneratedField::How),
+                            "since" => Ok(GeneratedField::Since),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Disconnection;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Disconnection")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Disconnection, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut how__ = None;
+                let mut since__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::How => {
+                            if how__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("how"));
+                            }
+                            how__ = Some(map_.next_value::<disconnection::Cause>()? as i32);
+                        }
+                        GeneratedField::Since => {
+                            if since__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("since"));
+                            }
+                            since__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(Disconnection {
+                    how: how__.unwrap_or_default(),
+                    since: since__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Disconnection", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for disconnection::Cause {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unseen => "Unseen",
+            Self::Silent => "Silent",
+            Self::Closed => "Closed",
+            Self::Stopped => "Stopped",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for disconnection::Cause {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unseen",
+            "Silent",
+            "Closed",
+            "Stopped",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = disconnection::Cause;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unseen" => Ok(disconnection::Cause::Unseen),
+                    "Silent" => Ok(disconnection::Cause::Silent),
+                    "Closed" => Ok(disconnection::Cause::Closed),
+                    "Stopped" => Ok(disconnection::Cause::Stopped),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Etcd {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -5667,7 +6077,7 @@ impl serde::Serialize for EtcdSnapshot {
         if !self.servers.is_empty() {
             len += 1;
         }
-        if self.rehearsed {
+        if self.simulated {
             len += 1;
         }
         if !self.stale_pki.is_empty() {
@@ -5698,8 +6108,8 @@ impl serde::Serialize for EtcdSnapshot {
         if !self.servers.is_empty() {
             struct_ser.serialize_field("servers", &self.servers.iter().map(ToString::to_string).collect::<Vec<_>>())?;
         }
-        if self.rehearsed {
-            struct_ser.serialize_field("rehearsed", &self.rehearsed)?;
+        if self.simulated {
+            struct_ser.serialize_field("simulated", &self.simulated)?;
         }
         if !self.stale_pki.is_empty() {
             struct_ser.serialize_field("stalePki", &self.stale_pki)?;
@@ -5721,7 +6131,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             "revision",
             "bytes",
             "servers",
-            "rehearsed",
+            "simulated",
             "stale_pki",
             "stalePki",
         ];
@@ -5734,7 +6144,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             Revision,
             Bytes,
             Servers,
-            Rehearsed,
+            Simulated,
             StalePki,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -5763,7 +6173,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                             "revision" => Ok(GeneratedField::Revision),
                             "bytes" => Ok(GeneratedField::Bytes),
                             "servers" => Ok(GeneratedField::Servers),
-                            "rehearsed" => Ok(GeneratedField::Rehearsed),
+                            "simulated" => Ok(GeneratedField::Simulated),
                             "stalePki" | "stale_pki" => Ok(GeneratedField::StalePki),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -5790,7 +6200,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                 let mut revision__ = None;
                 let mut bytes__ = None;
                 let mut servers__ = None;
-                let mut rehearsed__ = None;
+                let mut simulated__ = None;
                 let mut stale_pki__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -5839,11 +6249,11 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                                     .into_iter().map(|x| x.0).collect())
                             ;
                         }
-                        GeneratedField::Rehearsed => {
-                            if rehearsed__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("rehearsed"));
+                        GeneratedField::Simulated => {
+                            if simulated__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("simulated"));
                             }
-                            rehearsed__ = Some(map_.next_value()?);
+                            simulated__ = Some(map_.next_value()?);
                         }
                         GeneratedField::StalePki => {
                             if stale_pki__.is_some() {
@@ -5860,7 +6270,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                     revision: revision__.unwrap_or_default(),
                     bytes: bytes__.unwrap_or_default(),
                     servers: servers__.unwrap_or_default(),
-                    rehearsed: rehearsed__.unwrap_or_default(),
+                    simulated: simulated__.unwrap_or_default(),
                     stale_pki: stale_pki__.unwrap_or_default(),
                 })
             }
@@ -5991,7 +6401,7 @@ impl serde::Serialize for EtcdSnapshots {
         if !self.items.is_empty() {
             len += 1;
         }
-        if self.waited_since.is_some() {
+        if self.pending_since.is_some() {
             len += 1;
         }
         if !self.problem.is_empty() {
@@ -6001,8 +6411,8 @@ impl serde::Serialize for EtcdSnapshots {
         if !self.items.is_empty() {
             struct_ser.serialize_field("items", &self.items)?;
         }
-        if let Some(v) = self.waited_since.as_ref() {
-            struct_ser.serialize_field("waitedSince", v)?;
+        if let Some(v) = self.pending_since.as_ref() {
+            struct_ser.serialize_field("pendingSince", v)?;
         }
         if !self.problem.is_empty() {
             struct_ser.serialize_field("problem", &self.problem)?;
@@ -6018,15 +6428,15 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshots {
     {
         const FIELDS: &[&str] = &[
             "items",
-            "waited_since",
-            "waitedSince",
+            "pending_since",
+            "pendingSince",
             "problem",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Items,
-            WaitedSince,
+            PendingSince,
             Problem,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -6050,7 +6460,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshots {
                     {
                         match value {
                             "items" => Ok(GeneratedField::Items),
-                            "waitedSince" | "waited_since" => Ok(GeneratedField::WaitedSince),
+                            "pendingSince" | "pending_since" => Ok(GeneratedField::PendingSince),
                             "problem" => Ok(GeneratedField::Problem),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -6072,7 +6482,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshots {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut items__ = None;
-                let mut waited_since__ = None;
+                let mut pending_since__ = None;
                 let mut problem__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -6082,11 +6492,11 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshots {
                             }
                             items__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::WaitedSince => {
-                            if waited_since__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("waitedSince"));
+                        GeneratedField::PendingSince => {
+                            if pending_since__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pendingSince"));
                             }
-                            waited_since__ = map_.next_value()?;
+                            pending_since__ = map_.next_value()?;
                         }
                         GeneratedField::Problem => {
                             if problem__.is_some() {
@@ -6098,7 +6508,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshots {
                 }
                 Ok(EtcdSnapshots {
                     items: items__.unwrap_or_default(),
-                    waited_since: waited_since__,
+                    pending_since: pending_since__,
                     problem: problem__.unwrap_or_default(),
                 })
             }
@@ -6377,74 +6787,74 @@ impl serde::Serialize for event::Reason {
             Self::PhaseChanged => "PhaseChanged",
             Self::NodeApproved => "NodeApproved",
             Self::NodeDenied => "NodeDenied",
-            Self::NodeCameBack => "NodeCameBack",
+            Self::NodeResumed => "NodeResumed",
             Self::NodeLocked => "NodeLocked",
             Self::NodeUnlocked => "NodeUnlocked",
             Self::NodeRemoved => "NodeRemoved",
             Self::NodeRebooted => "NodeRebooted",
             Self::NodeRetried => "NodeRetried",
-            Self::WaitingRemoved => "WaitingRemoved",
+            Self::PendingNodesRemoved => "PendingNodesRemoved",
             Self::QueueEntryExpired => "QueueEntryExpired",
             Self::QueueEventsOmitted => "QueueEventsOmitted",
             Self::DuplicateHardware => "DuplicateHardware",
-            Self::DiskOfAnother => "DiskOfAnother",
-            Self::AgentsCollide => "AgentsCollide",
-            Self::IdentityProved => "IdentityProved",
+            Self::DiskMoved => "DiskMoved",
+            Self::DuplicateAgent => "DuplicateAgent",
+            Self::IdentityVerified => "IdentityVerified",
             Self::IdentityRenewed => "IdentityRenewed",
             Self::PreflightPassed => "PreflightPassed",
             Self::PreflightFailed => "PreflightFailed",
-            Self::Instructed => "Instructed",
+            Self::JoinStarted => "JoinStarted",
             Self::StepDone => "StepDone",
             Self::StepFailed => "StepFailed",
             Self::JobFailed => "JobFailed",
             Self::ConditionChanged => "ConditionChanged",
             Self::SecretsReleased => "SecretsReleased",
-            Self::PermitGranted => "PermitGranted",
-            Self::PermitReleased => "PermitReleased",
-            Self::PermitFreed => "PermitFreed",
-            Self::EvidenceWanted => "EvidenceWanted",
-            Self::EvidenceMissing => "EvidenceMissing",
+            Self::LockGranted => "LockGranted",
+            Self::LockReleased => "LockReleased",
+            Self::LockForceReleased => "LockForceReleased",
+            Self::EtcdCheckRequested => "EtcdCheckRequested",
+            Self::EtcdCheckFailed => "EtcdCheckFailed",
             Self::ClusterCreated => "ClusterCreated",
             Self::ClusterConfigured => "ClusterConfigured",
             Self::ClusterInitialised => "ClusterInitialised",
             Self::ClusterDeleted => "ClusterDeleted",
             Self::CredentialsReplaced => "CredentialsReplaced",
-            Self::AuthoritiesRenewed => "AuthoritiesRenewed",
+            Self::CaCertificatesRenewed => "CaCertificatesRenewed",
             Self::CertificateKeyReplaced => "CertificateKeyReplaced",
-            Self::CertificatesMoved => "CertificatesMoved",
-            Self::CertificateDoubted => "CertificateDoubted",
-            Self::LinkUp => "LinkUp",
-            Self::LinkDown => "LinkDown",
+            Self::CertsSecretChanged => "CertsSecretChanged",
+            Self::CertificateSuspicious => "CertificateSuspicious",
+            Self::ApiAvailable => "ApiAvailable",
+            Self::ApiUnavailable => "ApiUnavailable",
             Self::CsrApproved => "CsrApproved",
             Self::CsrDenied => "CsrDenied",
             Self::CsrHeld => "CsrHeld",
             Self::CsrWaiting => "CsrWaiting",
             Self::CsrFlood => "CsrFlood",
-            Self::EtcdSeen => "EtcdSeen",
-            Self::EtcdUnseen => "EtcdUnseen",
+            Self::EtcdObserved => "EtcdObserved",
+            Self::EtcdUnreachable => "EtcdUnreachable",
             Self::EtcdLearnerDropped => "EtcdLearnerDropped",
             Self::EtcdMemberRemoval => "EtcdMemberRemoval",
             Self::EtcdMemberRemoved => "EtcdMemberRemoved",
-            Self::EtcdMemberKept => "EtcdMemberKept",
+            Self::EtcdMemberRemovalAborted => "EtcdMemberRemovalAborted",
             Self::TokenCreated => "TokenCreated",
             Self::TokenUsed => "TokenUsed",
             Self::TokenRevoked => "TokenRevoked",
             Self::TokenMisused => "TokenMisused",
-            Self::TokenDiffers => "TokenDiffers",
-            Self::TokenAgrees => "TokenAgrees",
+            Self::TokenDrifted => "TokenDrifted",
+            Self::TokenInSync => "TokenInSync",
             Self::RbacInstalled => "RbacInstalled",
-            Self::JoinLineStolen => "JoinLineStolen",
-            Self::FleetFounded => "FleetFounded",
+            Self::JoinCommandMisused => "JoinCommandMisused",
+            Self::FleetCreated => "FleetCreated",
             Self::FleetRestored => "FleetRestored",
-            Self::DataWentBack => "DataWentBack",
-            Self::BackupReleased => "BackupReleased",
-            Self::UpgradeFinished => "UpgradeFinished",
-            Self::StatesDiffer => "StatesDiffer",
-            Self::AuthoritiesRotated => "AuthoritiesRotated",
-            Self::RotationFinished => "RotationFinished",
+            Self::DataRolledBack => "DataRolledBack",
+            Self::BackupExported => "BackupExported",
+            Self::ServerUpgradeFinished => "ServerUpgradeFinished",
+            Self::StateDiverged => "StateDiverged",
+            Self::CaRotated => "CaRotated",
+            Self::CaRotationFinished => "CaRotationFinished",
             Self::EpochStarted => "EpochStarted",
             Self::EpochEnded => "EpochEnded",
-            Self::DataKeysHanded => "DataKeysHanded",
+            Self::DataKeysDistributed => "DataKeysDistributed",
             Self::ServerTokenCreated => "ServerTokenCreated",
             Self::ServerRequested => "ServerRequested",
             Self::ServerRequestExpired => "ServerRequestExpired",
@@ -6453,23 +6863,23 @@ impl serde::Serialize for event::Reason {
             Self::ServerStarted => "ServerStarted",
             Self::ServerCopied => "ServerCopied",
             Self::ServerRemoved => "ServerRemoved",
-            Self::OperatorAdded => "OperatorAdded",
-            Self::OperatorRenewed => "OperatorRenewed",
-            Self::OperatorRevoked => "OperatorRevoked",
-            Self::OperatorKept => "OperatorKept",
-            Self::VersionFollowed => "VersionFollowed",
-            Self::SetAgain => "SetAgain",
-            Self::ClusterUpgradeBegun => "ClusterUpgradeBegun",
+            Self::UserAdded => "UserAdded",
+            Self::UserRenewed => "UserRenewed",
+            Self::UserRevoked => "UserRevoked",
+            Self::LastAdminRetained => "LastAdminRetained",
+            Self::VersionChangeDetected => "VersionChangeDetected",
+            Self::DriftCorrected => "DriftCorrected",
+            Self::ClusterUpgradeStarted => "ClusterUpgradeStarted",
             Self::ClusterUpgradeAdvanced => "ClusterUpgradeAdvanced",
             Self::ClusterUpgradeEnded => "ClusterUpgradeEnded",
             Self::MaintenancePaused => "MaintenancePaused",
             Self::MaintenanceResumed => "MaintenanceResumed",
-            Self::MaintenanceAsked => "MaintenanceAsked",
-            Self::MaintenanceBegun => "MaintenanceBegun",
-            Self::MaintenanceWaits => "MaintenanceWaits",
+            Self::MaintenanceRequested => "MaintenanceRequested",
+            Self::MaintenanceStarted => "MaintenanceStarted",
+            Self::MaintenanceWaiting => "MaintenanceWaiting",
             Self::MaintenanceFailed => "MaintenanceFailed",
             Self::MaintenanceEnded => "MaintenanceEnded",
-            Self::JobOrdered => "JobOrdered",
+            Self::JobSubmitted => "JobSubmitted",
             Self::JobDone => "JobDone",
             Self::JobCancelled => "JobCancelled",
         };
@@ -6487,74 +6897,74 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
             "PhaseChanged",
             "NodeApproved",
             "NodeDenied",
-            "NodeCameBack",
+            "NodeResumed",
             "NodeLocked",
             "NodeUnlocked",
             "NodeRemoved",
             "NodeRebooted",
             "NodeRetried",
-            "WaitingRemoved",
+            "PendingNodesRemoved",
             "QueueEntryExpired",
             "QueueEventsOmitted",
             "DuplicateHardware",
-            "DiskOfAnother",
-            "AgentsCollide",
-            "IdentityProved",
+            "DiskMoved",
+            "DuplicateAgent",
+            "IdentityVerified",
             "IdentityRenewed",
             "PreflightPassed",
             "PreflightFailed",
-            "Instructed",
+            "JoinStarted",
             "StepDone",
             "StepFailed",
             "JobFailed",
             "ConditionChanged",
             "SecretsReleased",
-            "PermitGranted",
-            "PermitReleased",
-            "PermitFreed",
-            "EvidenceWanted",
-            "EvidenceMissing",
+            "LockGranted",
+            "LockReleased",
+            "LockForceReleased",
+            "EtcdCheckRequested",
+            "EtcdCheckFailed",
             "ClusterCreated",
             "ClusterConfigured",
             "ClusterInitialised",
             "ClusterDeleted",
             "CredentialsReplaced",
-            "AuthoritiesRenewed",
+            "CaCertificatesRenewed",
             "CertificateKeyReplaced",
-            "CertificatesMoved",
-            "CertificateDoubted",
-            "LinkUp",
-            "LinkDown",
+            "CertsSecretChanged",
+            "CertificateSuspicious",
+            "ApiAvailable",
+            "ApiUnavailable",
             "CsrApproved",
             "CsrDenied",
             "CsrHeld",
             "CsrWaiting",
             "CsrFlood",
-            "EtcdSeen",
-            "EtcdUnseen",
+            "EtcdObserved",
+            "EtcdUnreachable",
             "EtcdLearnerDropped",
             "EtcdMemberRemoval",
             "EtcdMemberRemoved",
-            "EtcdMemberKept",
+            "EtcdMemberRemovalAborted",
             "TokenCreated",
             "TokenUsed",
             "TokenRevoked",
             "TokenMisused",
-            "TokenDiffers",
-            "TokenAgrees",
+            "TokenDrifted",
+            "TokenInSync",
             "RbacInstalled",
-            "JoinLineStolen",
-            "FleetFounded",
+            "JoinCommandMisused",
+            "FleetCreated",
             "FleetRestored",
-            "DataWentBack",
-            "BackupReleased",
-            "UpgradeFinished",
-            "StatesDiffer",
-            "AuthoritiesRotated",
-            "RotationFinished",
+            "DataRolledBack",
+            "BackupExported",
+            "ServerUpgradeFinished",
+            "StateDiverged",
+            "CaRotated",
+            "CaRotationFinished",
             "EpochStarted",
             "EpochEnded",
-            "DataKeysHanded",
+            "DataKeysDistributed",
             "ServerTokenCreated",
             "ServerRequested",
             "ServerRequestExpired",
@@ -6563,23 +6973,23 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
             "ServerStarted",
             "ServerCopied",
             "ServerRemoved",
-            "OperatorAdded",
-            "OperatorRenewed",
-            "OperatorRevoked",
-            "OperatorKept",
-            "VersionFollowed",
-            "SetAgain",
-            "ClusterUpgradeBegun",
+            "UserAdded",
+            "UserRenewed",
+            "UserRevoked",
+            "LastAdminRetained",
+            "VersionChangeDetected",
+            "DriftCorrected",
+            "ClusterUpgradeStarted",
             "ClusterUpgradeAdvanced",
             "ClusterUpgradeEnded",
             "MaintenancePaused",
             "MaintenanceResumed",
-            "MaintenanceAsked",
-            "MaintenanceBegun",
-            "MaintenanceWaits",
+            "MaintenanceRequested",
+            "MaintenanceStarted",
+            "MaintenanceWaiting",
             "MaintenanceFailed",
             "MaintenanceEnded",
-            "JobOrdered",
+            "JobSubmitted",
             "JobDone",
             "JobCancelled",
         ];
@@ -6626,74 +7036,74 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
                     "PhaseChanged" => Ok(event::Reason::PhaseChanged),
                     "NodeApproved" => Ok(event::Reason::NodeApproved),
                     "NodeDenied" => Ok(event::Reason::NodeDenied),
-                    "NodeCameBack" => Ok(event::Reason::NodeCameBack),
+                    "NodeResumed" => Ok(event::Reason::NodeResumed),
                     "NodeLocked" => Ok(event::Reason::NodeLocked),
                     "NodeUnlocked" => Ok(event::Reason::NodeUnlocked),
                     "NodeRemoved" => Ok(event::Reason::NodeRemoved),
                     "NodeRebooted" => Ok(event::Reason::NodeRebooted),
                     "NodeRetried" => Ok(event::Reason::NodeRetried),
-                    "WaitingRemoved" => Ok(event::Reason::WaitingRemoved),
+                    "PendingNodesRemoved" => Ok(event::Reason::PendingNodesRemoved),
                     "QueueEntryExpired" => Ok(event::Reason::QueueEntryExpired),
                     "QueueEventsOmitted" => Ok(event::Reason::QueueEventsOmitted),
                     "DuplicateHardware" => Ok(event::Reason::DuplicateHardware),
-                    "DiskOfAnother" => Ok(event::Reason::DiskOfAnother),
-                    "AgentsCollide" => Ok(event::Reason::AgentsCollide),
-                    "IdentityProved" => Ok(event::Reason::IdentityProved),
+                    "DiskMoved" => Ok(event::Reason::DiskMoved),
+                    "DuplicateAgent" => Ok(event::Reason::DuplicateAgent),
+                    "IdentityVerified" => Ok(event::Reason::IdentityVerified),
                     "IdentityRenewed" => Ok(event::Reason::IdentityRenewed),
                     "PreflightPassed" => Ok(event::Reason::PreflightPassed),
                     "PreflightFailed" => Ok(event::Reason::PreflightFailed),
-                    "Instructed" => Ok(event::Reason::Instructed),
+                    "JoinStarted" => Ok(event::Reason::JoinStarted),
                     "StepDone" => Ok(event::Reason::StepDone),
                     "StepFailed" => Ok(event::Reason::StepFailed),
                     "JobFailed" => Ok(event::Reason::JobFailed),
                     "ConditionChanged" => Ok(event::Reason::ConditionChanged),
                     "SecretsReleased" => Ok(event::Reason::SecretsReleased),
-                    "PermitGranted" => Ok(event::Reason::PermitGranted),
-                    "PermitReleased" => Ok(event::Reason::PermitReleased),
-                    "PermitFreed" => Ok(event::Reason::PermitFreed),
-                    "EvidenceWanted" => Ok(event::Reason::EvidenceWanted),
-                    "EvidenceMissing" => Ok(event::Reason::EvidenceMissing),
+                    "LockGranted" => Ok(event::Reason::LockGranted),
+                    "LockReleased" => Ok(event::Reason::LockReleased),
+                    "LockForceReleased" => Ok(event::Reason::LockForceReleased),
+                    "EtcdCheckRequested" => Ok(event::Reason::EtcdCheckRequested),
+                    "EtcdCheckFailed" => Ok(event::Reason::EtcdCheckFailed),
                     "ClusterCreated" => Ok(event::Reason::ClusterCreated),
                     "ClusterConfigured" => Ok(event::Reason::ClusterConfigured),
                     "ClusterInitialised" => Ok(event::Reason::ClusterInitialised),
                     "ClusterDeleted" => Ok(event::Reason::ClusterDeleted),
                     "CredentialsReplaced" => Ok(event::Reason::CredentialsReplaced),
-                    "AuthoritiesRenewed" => Ok(event::Reason::AuthoritiesRenewed),
+                    "CaCertificatesRenewed" => Ok(event::Reason::CaCertificatesRenewed),
                     "CertificateKeyReplaced" => Ok(event::Reason::CertificateKeyReplaced),
-                    "CertificatesMoved" => Ok(event::Reason::CertificatesMoved),
-                    "CertificateDoubted" => Ok(event::Reason::CertificateDoubted),
-                    "LinkUp" => Ok(event::Reason::LinkUp),
-                    "LinkDown" => Ok(event::Reason::LinkDown),
+                    "CertsSecretChanged" => Ok(event::Reason::CertsSecretChanged),
+                    "CertificateSuspicious" => Ok(event::Reason::CertificateSuspicious),
+                    "ApiAvailable" => Ok(event::Reason::ApiAvailable),
+                    "ApiUnavailable" => Ok(event::Reason::ApiUnavailable),
                     "CsrApproved" => Ok(event::Reason::CsrApproved),
                     "CsrDenied" => Ok(event::Reason::CsrDenied),
                     "CsrHeld" => Ok(event::Reason::CsrHeld),
                     "CsrWaiting" => Ok(event::Reason::CsrWaiting),
                     "CsrFlood" => Ok(event::Reason::CsrFlood),
-                    "EtcdSeen" => Ok(event::Reason::EtcdSeen),
-                    "EtcdUnseen" => Ok(event::Reason::EtcdUnseen),
+                    "EtcdObserved" => Ok(event::Reason::EtcdObserved),
+                    "EtcdUnreachable" => Ok(event::Reason::EtcdUnreachable),
                     "EtcdLearnerDropped" => Ok(event::Reason::EtcdLearnerDropped),
                     "EtcdMemberRemoval" => Ok(event::Reason::EtcdMemberRemoval),
                     "EtcdMemberRemoved" => Ok(event::Reason::EtcdMemberRemoved),
-                    "EtcdMemberKept" => Ok(event::Reason::EtcdMemberKept),
+                    "EtcdMemberRemovalAborted" => Ok(event::Reason::EtcdMemberRemovalAborted),
                     "TokenCreated" => Ok(event::Reason::TokenCreated),
                     "TokenUsed" => Ok(event::Reason::TokenUsed),
                     "TokenRevoked" => Ok(event::Reason::TokenRevoked),
                     "TokenMisused" => Ok(event::Reason::TokenMisused),
-                    "TokenDiffers" => Ok(event::Reason::TokenDiffers),
-                    "TokenAgrees" => Ok(event::Reason::TokenAgrees),
+                    "TokenDrifted" => Ok(event::Reason::TokenDrifted),
+                    "TokenInSync" => Ok(event::Reason::TokenInSync),
                     "RbacInstalled" => Ok(event::Reason::RbacInstalled),
-                    "JoinLineStolen" => Ok(event::Reason::JoinLineStolen),
-                    "FleetFounded" => Ok(event::Reason::FleetFounded),
+                    "JoinCommandMisused" => Ok(event::Reason::JoinCommandMisused),
+                    "FleetCreated" => Ok(event::Reason::FleetCreated),
                     "FleetRestored" => Ok(event::Reason::FleetRestored),
-                    "DataWentBack" => Ok(event::Reason::DataWentBack),
-                    "BackupReleased" => Ok(event::Reason::BackupReleased),
-                    "UpgradeFinished" => Ok(event::Reason::UpgradeFinished),
-                    "StatesDiffer" => Ok(event::Reason::StatesDiffer),
-                    "AuthoritiesRotated" => Ok(event::Reason::AuthoritiesRotated),
-                    "RotationFinished" => Ok(event::Reason::RotationFinished),
+                    "DataRolledBack" => Ok(event::Reason::DataRolledBack),
+                    "BackupExported" => Ok(event::Reason::BackupExported),
+                    "ServerUpgradeFinished" => Ok(event::Reason::ServerUpgradeFinished),
+                    "StateDiverged" => Ok(event::Reason::StateDiverged),
+                    "CaRotated" => Ok(event::Reason::CaRotated),
+                    "CaRotationFinished" => Ok(event::Reason::CaRotationFinished),
                     "EpochStarted" => Ok(event::Reason::EpochStarted),
                     "EpochEnded" => Ok(event::Reason::EpochEnded),
-                    "DataKeysHanded" => Ok(event::Reason::DataKeysHanded),
+                    "DataKeysDistributed" => Ok(event::Reason::DataKeysDistributed),
                     "ServerTokenCreated" => Ok(event::Reason::ServerTokenCreated),
                     "ServerRequested" => Ok(event::Reason::ServerRequested),
                     "ServerRequestExpired" => Ok(event::Reason::ServerRequestExpired),
@@ -6702,23 +7112,23 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
                     "ServerStarted" => Ok(event::Reason::ServerStarted),
                     "ServerCopied" => Ok(event::Reason::ServerCopied),
                     "ServerRemoved" => Ok(event::Reason::ServerRemoved),
-                    "OperatorAdded" => Ok(event::Reason::OperatorAdded),
-                    "OperatorRenewed" => Ok(event::Reason::OperatorRenewed),
-                    "OperatorRevoked" => Ok(event::Reason::OperatorRevoked),
-                    "OperatorKept" => Ok(event::Reason::OperatorKept),
-                    "VersionFollowed" => Ok(event::Reason::VersionFollowed),
-                    "SetAgain" => Ok(event::Reason::SetAgain),
-                    "ClusterUpgradeBegun" => Ok(event::Reason::ClusterUpgradeBegun),
+                    "UserAdded" => Ok(event::Reason::UserAdded),
+                    "UserRenewed" => Ok(event::Reason::UserRenewed),
+                    "UserRevoked" => Ok(event::Reason::UserRevoked),
+                    "LastAdminRetained" => Ok(event::Reason::LastAdminRetained),
+                    "VersionChangeDetected" => Ok(event::Reason::VersionChangeDetected),
+                    "DriftCorrected" => Ok(event::Reason::DriftCorrected),
+                    "ClusterUpgradeStarted" => Ok(event::Reason::ClusterUpgradeStarted),
                     "ClusterUpgradeAdvanced" => Ok(event::Reason::ClusterUpgradeAdvanced),
                     "ClusterUpgradeEnded" => Ok(event::Reason::ClusterUpgradeEnded),
                     "MaintenancePaused" => Ok(event::Reason::MaintenancePaused),
                     "MaintenanceResumed" => Ok(event::Reason::MaintenanceResumed),
-                    "MaintenanceAsked" => Ok(event::Reason::MaintenanceAsked),
-                    "MaintenanceBegun" => Ok(event::Reason::MaintenanceBegun),
-                    "MaintenanceWaits" => Ok(event::Reason::MaintenanceWaits),
+                    "MaintenanceRequested" => Ok(event::Reason::MaintenanceRequested),
+                    "MaintenanceStarted" => Ok(event::Reason::MaintenanceStarted),
+                    "MaintenanceWaiting" => Ok(event::Reason::MaintenanceWaiting),
                     "MaintenanceFailed" => Ok(event::Reason::MaintenanceFailed),
                     "MaintenanceEnded" => Ok(event::Reason::MaintenanceEnded),
-                    "JobOrdered" => Ok(event::Reason::JobOrdered),
+                    "JobSubmitted" => Ok(event::Reason::JobSubmitted),
                     "JobDone" => Ok(event::Reason::JobDone),
                     "JobCancelled" => Ok(event::Reason::JobCancelled),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
@@ -7096,7 +7506,7 @@ impl<'de> serde::Deserialize<'de> for ExportEtcdSnapshotRequest {
         deserializer.deserialize_struct("muster.admin.v1.ExportEtcdSnapshotRequest", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for FinishRotationRequest {
+impl serde::Serialize for FinishCaRotationRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
@@ -7110,7 +7520,7 @@ impl serde::Serialize for FinishRotationRequest {
         if self.force {
             len += 1;
         }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FinishRotationRequest", len)?;
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FinishCaRotationRequest", len)?;
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
@@ -7120,7 +7530,7 @@ impl serde::Serialize for FinishRotationRequest {
         struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for FinishRotationRequest {
+impl<'de> serde::Deserialize<'de> for FinishCaRotationRequest {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
@@ -7168,13 +7578,13 @@ impl<'de> serde::Deserialize<'de> for FinishRotationRequest {
         }
         struct GeneratedVisitor;
         impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = FinishRotationRequest;
+            type Value = FinishCaRotationRequest;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.FinishRotationRequest")
+                formatter.write_str("struct muster.admin.v1.FinishCaRotationRequest")
             }
 
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<FinishRotationRequest, V::Error>
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<FinishCaRotationRequest, V::Error>
                 where
                     V: serde::de::MapAccess<'de>,
             {
@@ -7196,16 +7606,16 @@ impl<'de> serde::Deserialize<'de> for FinishRotationRequest {
                         }
                     }
                 }
-                Ok(FinishRotationRequest {
+                Ok(FinishCaRotationRequest {
                     request_id: request_id__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
                 })
             }
         }
-        deserializer.deserialize_struct("muster.admin.v1.FinishRotationRequest", FIELDS, GeneratedVisitor)
+        deserializer.deserialize_struct("muster.admin.v1.FinishCaRotationRequest", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for FinishUpgradeRequest {
+impl serde::Serialize for FinishServerUpgradeRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
@@ -7216,14 +7626,14 @@ impl serde::Serialize for FinishUpgradeRequest {
         if !self.request_id.is_empty() {
             len += 1;
         }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FinishUpgradeRequest", len)?;
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FinishServerUpgradeRequest", len)?;
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for FinishUpgradeRequest {
+impl<'de> serde::Deserialize<'de> for FinishServerUpgradeRequest {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
@@ -7268,13 +7678,13 @@ impl<'de> serde::Deserialize<'de> for FinishUpgradeRequest {
         }
         struct GeneratedVisitor;
         impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = FinishUpgradeRequest;
+            type Value = FinishServerUpgradeRequest;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.FinishUpgradeRequest")
+                formatter.write_str("struct muster.admin.v1.FinishServerUpgradeRequest")
             }
 
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<FinishUpgradeRequest, V::Error>
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<FinishServerUpgradeRequest, V::Error>
                 where
                     V: serde::de::MapAccess<'de>,
             {
@@ -7289,12 +7699,12 @@ impl<'de> serde::Deserialize<'de> for FinishUpgradeRequest {
                         }
                     }
                 }
-                Ok(FinishUpgradeRequest {
+                Ok(FinishServerUpgradeRequest {
                     request_id: request_id__.unwrap_or_default(),
                 })
             }
         }
-        deserializer.deserialize_struct("muster.admin.v1.FinishUpgradeRequest", FIELDS, GeneratedVisitor)
+        deserializer.deserialize_struct("muster.admin.v1.FinishServerUpgradeRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for FollowLogsRequest {
@@ -7406,293 +7816,7 @@ impl<'de> serde::Deserialize<'de> for FollowLogsRequest {
         deserializer.deserialize_struct("muster.admin.v1.FollowLogsRequest", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for FreePermitRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.request_id.is_empty() {
-            len += 1;
-        }
-        if !self.cluster.is_empty() {
-            len += 1;
-        }
-        if !self.kind.is_empty() {
-            len += 1;
-        }
-        if !self.holder.is_empty() {
-            len += 1;
-        }
-        if !self.reason.is_empty() {
-            len += 1;
-        }
-        if self.dry_run {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FreePermitRequest", len)?;
-        if !self.request_id.is_empty() {
-            struct_ser.serialize_field("requestId", &self.request_id)?;
-        }
-        if !self.cluster.is_empty() {
-            struct_ser.serialize_field("cluster", &self.cluster)?;
-        }
-        if !self.kind.is_empty() {
-            struct_ser.serialize_field("kind", &self.kind)?;
-        }
-        if !self.holder.is_empty() {
-            struct_ser.serialize_field("holder", &self.holder)?;
-        }
-        if !self.reason.is_empty() {
-            struct_ser.serialize_field("reason", &self.reason)?;
-        }
-        if self.dry_run {
-            struct_ser.serialize_field("dryRun", &self.dry_run)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for FreePermitRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "request_id",
-            "requestId",
-            "cluster",
-            "kind",
-            "holder",
-            "reason",
-            "dry_run",
-            "dryRun",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            RequestId,
-            Cluster,
-            Kind,
-            Holder,
-            Reason,
-            DryRun,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
-                            "cluster" => Ok(GeneratedField::Cluster),
-                            "kind" => Ok(GeneratedField::Kind),
-                            "holder" => Ok(GeneratedField::Holder),
-                            "reason" => Ok(GeneratedField::Reason),
-                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = FreePermitRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.FreePermitRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<FreePermitRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut request_id__ = None;
-                let mut cluster__ = None;
-                let mut kind__ = None;
-                let mut holder__ = None;
-                let mut reason__ = None;
-                let mut dry_run__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::RequestId => {
-                            if request_id__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requestId"));
-                            }
-                            request_id__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Cluster => {
-                            if cluster__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("cluster"));
-                            }
-                            cluster__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Kind => {
-                            if kind__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("kind"));
-                            }
-                            kind__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Holder => {
-                            if holder__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("holder"));
-                            }
-                            holder__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Reason => {
-                            if reason__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("reason"));
-                            }
-                            reason__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::DryRun => {
-                            if dry_run__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("dryRun"));
-                            }
-                            dry_run__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(FreePermitRequest {
-                    request_id: request_id__.unwrap_or_default(),
-                    cluster: cluster__.unwrap_or_default(),
-                    kind: kind__.unwrap_or_default(),
-                    holder: holder__.unwrap_or_default(),
-                    reason: reason__.unwrap_or_default(),
-                    dry_run: dry_run__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.FreePermitRequest", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for FreePermitResponse {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if self.permit.is_some() {
-            len += 1;
-        }
-        if self.etcd.is_some() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FreePermitResponse", len)?;
-        if let Some(v) = self.permit.as_ref() {
-            struct_ser.serialize_field("permit", v)?;
-        }
-        if let Some(v) = self.etcd.as_ref() {
-            struct_ser.serialize_field("etcd", v)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for FreePermitResponse {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "permit",
-            "etcd",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Permit,
-            Etcd,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "permit" => Ok(GeneratedField::Permit),
-                            "etcd" => Ok(GeneratedField::Etcd),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = FreePermitResponse;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.FreePermitResponse")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<FreePermitResponse, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut permit__ = None;
-                let mut etcd__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Permit => {
-                            if permit__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("permit"));
-                            }
-                            permit__ = map_.next_value()?;
-                        }
-                        GeneratedField::Etcd => {
-                            if etcd__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("etcd"));
-                            }
-                            etcd__ = map_.next_value()?;
-                        }
-                    }
-                }
-                Ok(FreePermitResponse {
-                    permit: permit__,
-                    etcd: etcd__,
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.FreePermitResponse", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for GetAuthoritiesRequest {
+impl serde::Serialize for GetCaStatusRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
@@ -7700,11 +7824,11 @@ impl serde::Serialize for GetAuthoritiesRequest {
     {
         use serde::ser::SerializeStruct;
         let len = 0;
-        let struct_ser = serializer.serialize_struct("muster.admin.v1.GetAuthoritiesRequest", len)?;
+        let struct_ser = serializer.serialize_struct("muster.admin.v1.GetCaStatusRequest", len)?;
         struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for GetAuthoritiesRequest {
+impl<'de> serde::Deserialize<'de> for GetCaStatusRequest {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
@@ -7743,24 +7867,24 @@ impl<'de> serde::Deserialize<'de> for GetAuthoritiesRequest {
         }
         struct GeneratedVisitor;
         impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = GetAuthoritiesRequest;
+            type Value = GetCaStatusRequest;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.GetAuthoritiesRequest")
+                formatter.write_str("struct muster.admin.v1.GetCaStatusRequest")
             }
 
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<GetAuthoritiesRequest, V::Error>
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<GetCaStatusRequest, V::Error>
                 where
                     V: serde::de::MapAccess<'de>,
             {
                 while map_.next_key::<GeneratedField>()?.is_some() {
                     let _ = map_.next_value::<serde::de::IgnoredAny>()?;
                 }
-                Ok(GetAuthoritiesRequest {
+                Ok(GetCaStatusRequest {
                 })
             }
         }
-        deserializer.deserialize_struct("muster.admin.v1.GetAuthoritiesRequest", FIELDS, GeneratedVisitor)
+        deserializer.deserialize_struct("muster.admin.v1.GetCaStatusRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for GetSealRequest {
@@ -7956,7 +8080,7 @@ impl serde::Serialize for Grant {
         if !self.id.is_empty() {
             len += 1;
         }
-        if !self.made_by.is_empty() {
+        if !self.created_by.is_empty() {
             len += 1;
         }
         if !self.next.is_empty() {
@@ -7972,8 +8096,8 @@ impl serde::Serialize for Grant {
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.made_by.is_empty() {
-            struct_ser.serialize_field("madeBy", &self.made_by)?;
+        if !self.created_by.is_empty() {
+            struct_ser.serialize_field("createdBy", &self.created_by)?;
         }
         if !self.next.is_empty() {
             struct_ser.serialize_field("next", &self.next)?;
@@ -7993,8 +8117,8 @@ impl<'de> serde::Deserialize<'de> for Grant {
         const FIELDS: &[&str] = &[
             "kind",
             "id",
-            "made_by",
-            "madeBy",
+            "created_by",
+            "createdBy",
             "next",
             "revocable",
         ];
@@ -8003,7 +8127,7 @@ impl<'de> serde::Deserialize<'de> for Grant {
         enum GeneratedField {
             Kind,
             Id,
-            MadeBy,
+            CreatedBy,
             Next,
             Revocable,
         }
@@ -8029,7 +8153,7 @@ impl<'de> serde::Deserialize<'de> for Grant {
                         match value {
                             "kind" => Ok(GeneratedField::Kind),
                             "id" => Ok(GeneratedField::Id),
-                            "madeBy" | "made_by" => Ok(GeneratedField::MadeBy),
+                            "createdBy" | "created_by" => Ok(GeneratedField::CreatedBy),
                             "next" => Ok(GeneratedField::Next),
                             "revocable" => Ok(GeneratedField::Revocable),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -8053,7 +8177,7 @@ impl<'de> serde::Deserialize<'de> for Grant {
             {
                 let mut kind__ = None;
                 let mut id__ = None;
-                let mut made_by__ = None;
+                let mut created_by__ = None;
                 let mut next__ = None;
                 let mut revocable__ = None;
                 while let Some(k) = map_.next_key()? {
@@ -8070,11 +8194,11 @@ impl<'de> serde::Deserialize<'de> for Grant {
                             }
                             id__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::MadeBy => {
-                            if made_by__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("madeBy"));
+                        GeneratedField::CreatedBy => {
+                            if created_by__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("createdBy"));
                             }
-                            made_by__ = Some(map_.next_value()?);
+                            created_by__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Next => {
                             if next__.is_some() {
@@ -8093,7 +8217,7 @@ impl<'de> serde::Deserialize<'de> for Grant {
                 Ok(Grant {
                     kind: kind__.unwrap_or_default(),
                     id: id__.unwrap_or_default(),
-                    made_by: made_by__.unwrap_or_default(),
+                    created_by: created_by__.unwrap_or_default(),
                     next: next__.unwrap_or_default(),
                     revocable: revocable__.unwrap_or_default(),
                 })
@@ -8497,7 +8621,7 @@ impl serde::Serialize for Job {
         if !self.after.is_empty() {
             len += 1;
         }
-        if !self.permit.is_empty() {
+        if !self.lock.is_empty() {
             len += 1;
         }
         if self.state != 0 {
@@ -8534,8 +8658,8 @@ impl serde::Serialize for Job {
         if !self.after.is_empty() {
             struct_ser.serialize_field("after", &self.after)?;
         }
-        if !self.permit.is_empty() {
-            struct_ser.serialize_field("permit", &self.permit)?;
+        if !self.lock.is_empty() {
+            struct_ser.serialize_field("lock", &self.lock)?;
         }
         if self.state != 0 {
             let v = job::State::try_from(self.state)
@@ -8571,7 +8695,7 @@ impl<'de> serde::Deserialize<'de> for Job {
             "kind",
             "argument",
             "after",
-            "permit",
+            "lock",
             "state",
             "evidence",
             "created",
@@ -8587,7 +8711,7 @@ impl<'de> serde::Deserialize<'de> for Job {
             Kind,
             Argument,
             After,
-            Permit,
+            Lock,
             State,
             Evidence,
             Created,
@@ -8620,7 +8744,7 @@ impl<'de> serde::Deserialize<'de> for Job {
                             "kind" => Ok(GeneratedField::Kind),
                             "argument" => Ok(GeneratedField::Argument),
                             "after" => Ok(GeneratedField::After),
-                            "permit" => Ok(GeneratedField::Permit),
+                            "lock" => Ok(GeneratedField::Lock),
                             "state" => Ok(GeneratedField::State),
                             "evidence" => Ok(GeneratedField::Evidence),
                             "created" => Ok(GeneratedField::Created),
@@ -8651,7 +8775,7 @@ impl<'de> serde::Deserialize<'de> for Job {
                 let mut kind__ = None;
                 let mut argument__ = None;
                 let mut after__ = None;
-                let mut permit__ = None;
+                let mut lock__ = None;
                 let mut state__ = None;
                 let mut evidence__ = None;
                 let mut created__ = None;
@@ -8695,11 +8819,11 @@ impl<'de> serde::Deserialize<'de> for Job {
                             }
                             after__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Permit => {
-                            if permit__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("permit"));
+                        GeneratedField::Lock => {
+                            if lock__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("lock"));
                             }
-                            permit__ = Some(map_.next_value()?);
+                            lock__ = Some(map_.next_value()?);
                         }
                         GeneratedField::State => {
                             if state__.is_some() {
@@ -8740,7 +8864,7 @@ impl<'de> serde::Deserialize<'de> for Job {
                     kind: kind__.unwrap_or_default(),
                     argument: argument__.unwrap_or_default(),
                     after: after__.unwrap_or_default(),
-                    permit: permit__.unwrap_or_default(),
+                    lock: lock__.unwrap_or_default(),
                     state: state__.unwrap_or_default(),
                     evidence: evidence__.unwrap_or_default(),
                     created: created__,
@@ -8952,7 +9076,7 @@ impl serde::Serialize for JoinCommand {
         if !self.replaced_token_ids.is_empty() {
             len += 1;
         }
-        if self.brings_root {
+        if self.embeds_root_ca {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.JoinCommand", len)?;
@@ -8976,8 +9100,8 @@ impl serde::Serialize for JoinCommand {
         if !self.replaced_token_ids.is_empty() {
             struct_ser.serialize_field("replacedTokenIds", &self.replaced_token_ids)?;
         }
-        if self.brings_root {
-            struct_ser.serialize_field("bringsRoot", &self.brings_root)?;
+        if self.embeds_root_ca {
+            struct_ser.serialize_field("embedsRootCa", &self.embeds_root_ca)?;
         }
         struct_ser.end()
     }
@@ -8998,8 +9122,8 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
             "ttlSeconds",
             "replaced_token_ids",
             "replacedTokenIds",
-            "brings_root",
-            "bringsRoot",
+            "embeds_root_ca",
+            "embedsRootCa",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -9010,7 +9134,7 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
             Approval,
             TtlSeconds,
             ReplacedTokenIds,
-            BringsRoot,
+            EmbedsRootCa,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -9038,7 +9162,7 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
                             "approval" => Ok(GeneratedField::Approval),
                             "ttlSeconds" | "ttl_seconds" => Ok(GeneratedField::TtlSeconds),
                             "replacedTokenIds" | "replaced_token_ids" => Ok(GeneratedField::ReplacedTokenIds),
-                            "bringsRoot" | "brings_root" => Ok(GeneratedField::BringsRoot),
+                            "embedsRootCa" | "embeds_root_ca" => Ok(GeneratedField::EmbedsRootCa),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -9064,7 +9188,7 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
                 let mut approval__ = None;
                 let mut ttl_seconds__ = None;
                 let mut replaced_token_ids__ = None;
-                let mut brings_root__ = None;
+                let mut embeds_root_ca__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Line => {
@@ -9105,11 +9229,11 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
                             }
                             replaced_token_ids__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::BringsRoot => {
-                            if brings_root__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("bringsRoot"));
+                        GeneratedField::EmbedsRootCa => {
+                            if embeds_root_ca__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("embedsRootCa"));
                             }
-                            brings_root__ = Some(map_.next_value()?);
+                            embeds_root_ca__ = Some(map_.next_value()?);
                         }
                     }
                 }
@@ -9120,223 +9244,11 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
                     approval: approval__.unwrap_or_default(),
                     ttl_seconds: ttl_seconds__.unwrap_or_default(),
                     replaced_token_ids: replaced_token_ids__.unwrap_or_default(),
-                    brings_root: brings_root__.unwrap_or_default(),
+                    embeds_root_ca: embeds_root_ca__.unwrap_or_default(),
                 })
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.JoinCommand", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for JudgedRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.name.is_empty() {
-            len += 1;
-        }
-        if !self.uid.is_empty() {
-            len += 1;
-        }
-        if !self.digest.is_empty() {
-            len += 1;
-        }
-        if !self.bootstrap_token_id.is_empty() {
-            len += 1;
-        }
-        if self.approved {
-            len += 1;
-        }
-        if self.at.is_some() {
-            len += 1;
-        }
-        if self.held {
-            len += 1;
-        }
-        if self.held_until.is_some() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.JudgedRequest", len)?;
-        if !self.name.is_empty() {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if !self.uid.is_empty() {
-            struct_ser.serialize_field("uid", &self.uid)?;
-        }
-        if !self.digest.is_empty() {
-            struct_ser.serialize_field("digest", &self.digest)?;
-        }
-        if !self.bootstrap_token_id.is_empty() {
-            struct_ser.serialize_field("bootstrapTokenId", &self.bootstrap_token_id)?;
-        }
-        if self.approved {
-            struct_ser.serialize_field("approved", &self.approved)?;
-        }
-        if let Some(v) = self.at.as_ref() {
-            struct_ser.serialize_field("at", v)?;
-        }
-        if self.held {
-            struct_ser.serialize_field("held", &self.held)?;
-        }
-        if let Some(v) = self.held_until.as_ref() {
-            struct_ser.serialize_field("heldUntil", v)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for JudgedRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "name",
-            "uid",
-            "digest",
-            "bootstrap_token_id",
-            "bootstrapTokenId",
-            "approved",
-            "at",
-            "held",
-            "held_until",
-            "heldUntil",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Name,
-            Uid,
-            Digest,
-            BootstrapTokenId,
-            Approved,
-            At,
-            Held,
-            HeldUntil,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "name" => Ok(GeneratedField::Name),
-                            "uid" => Ok(GeneratedField::Uid),
-                            "digest" => Ok(GeneratedField::Digest),
-                            "bootstrapTokenId" | "bootstrap_token_id" => Ok(GeneratedField::BootstrapTokenId),
-                            "approved" => Ok(GeneratedField::Approved),
-                            "at" => Ok(GeneratedField::At),
-                            "held" => Ok(GeneratedField::Held),
-                            "heldUntil" | "held_until" => Ok(GeneratedField::HeldUntil),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = JudgedRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.JudgedRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<JudgedRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut name__ = None;
-                let mut uid__ = None;
-                let mut digest__ = None;
-                let mut bootstrap_token_id__ = None;
-                let mut approved__ = None;
-                let mut at__ = None;
-                let mut held__ = None;
-                let mut held_until__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Uid => {
-                            if uid__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("uid"));
-                            }
-                            uid__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Digest => {
-                            if digest__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("digest"));
-                            }
-                            digest__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::BootstrapTokenId => {
-                            if bootstrap_token_id__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("bootstrapTokenId"));
-                            }
-                            bootstrap_token_id__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Approved => {
-                            if approved__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("approved"));
-                            }
-                            approved__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::At => {
-                            if at__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("at"));
-                            }
-                            at__ = map_.next_value()?;
-                        }
-                        GeneratedField::Held => {
-                            if held__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("held"));
-                            }
-                            held__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::HeldUntil => {
-                            if held_until__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("heldUntil"));
-                            }
-                            held_until__ = map_.next_value()?;
-                        }
-                    }
-                }
-                Ok(JudgedRequest {
-                    name: name__.unwrap_or_default(),
-                    uid: uid__.unwrap_or_default(),
-                    digest: digest__.unwrap_or_default(),
-                    bootstrap_token_id: bootstrap_token_id__.unwrap_or_default(),
-                    approved: approved__.unwrap_or_default(),
-                    at: at__,
-                    held: held__.unwrap_or_default(),
-                    held_until: held_until__,
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.JudgedRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Kind {
@@ -9350,9 +9262,9 @@ impl serde::Serialize for Kind {
             Self::Node => "KIND_NODE",
             Self::Cluster => "KIND_CLUSTER",
             Self::Token => "KIND_TOKEN",
-            Self::Permit => "KIND_PERMIT",
+            Self::Lock => "KIND_LOCK",
             Self::Server => "KIND_SERVER",
-            Self::Operator => "KIND_OPERATOR",
+            Self::User => "KIND_USER",
             Self::Status => "KIND_STATUS",
         };
         serializer.serialize_str(variant)
@@ -9369,9 +9281,9 @@ impl<'de> serde::Deserialize<'de> for Kind {
             "KIND_NODE",
             "KIND_CLUSTER",
             "KIND_TOKEN",
-            "KIND_PERMIT",
+            "KIND_LOCK",
             "KIND_SERVER",
-            "KIND_OPERATOR",
+            "KIND_USER",
             "KIND_STATUS",
         ];
 
@@ -9417,9 +9329,9 @@ impl<'de> serde::Deserialize<'de> for Kind {
                     "KIND_NODE" => Ok(Kind::Node),
                     "KIND_CLUSTER" => Ok(Kind::Cluster),
                     "KIND_TOKEN" => Ok(Kind::Token),
-                    "KIND_PERMIT" => Ok(Kind::Permit),
+                    "KIND_LOCK" => Ok(Kind::Lock),
                     "KIND_SERVER" => Ok(Kind::Server),
-                    "KIND_OPERATOR" => Ok(Kind::Operator),
+                    "KIND_USER" => Ok(Kind::User),
                     "KIND_STATUS" => Ok(Kind::Status),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
@@ -9990,6 +9902,97 @@ impl<'de> serde::Deserialize<'de> for ListJobsRequest {
         deserializer.deserialize_struct("muster.admin.v1.ListJobsRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for ListLocksRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.cluster.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListLocksRequest", len)?;
+        if !self.cluster.is_empty() {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ListLocksRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "cluster",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Cluster,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ListLocksRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ListLocksRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ListLocksRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut cluster__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ListLocksRequest {
+                    cluster: cluster__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ListLocksRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for ListNodesRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -10013,7 +10016,7 @@ impl serde::Serialize for ListNodesRequest {
         if !self.role.is_empty() {
             len += 1;
         }
-        if !self.offer_for.is_empty() {
+        if !self.suggest_name_for.is_empty() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListNodesRequest", len)?;
@@ -10034,8 +10037,8 @@ impl serde::Serialize for ListNodesRequest {
         if !self.role.is_empty() {
             struct_ser.serialize_field("role", &self.role)?;
         }
-        if !self.offer_for.is_empty() {
-            struct_ser.serialize_field("offerFor", &self.offer_for)?;
+        if !self.suggest_name_for.is_empty() {
+            struct_ser.serialize_field("suggestNameFor", &self.suggest_name_for)?;
         }
         struct_ser.end()
     }
@@ -10052,8 +10055,8 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
             "phase",
             "pool",
             "role",
-            "offer_for",
-            "offerFor",
+            "suggest_name_for",
+            "suggestNameFor",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -10063,7 +10066,7 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
             Phase,
             Pool,
             Role,
-            OfferFor,
+            SuggestNameFor,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10090,7 +10093,7 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                             "phase" => Ok(GeneratedField::Phase),
                             "pool" => Ok(GeneratedField::Pool),
                             "role" => Ok(GeneratedField::Role),
-                            "offerFor" | "offer_for" => Ok(GeneratedField::OfferFor),
+                            "suggestNameFor" | "suggest_name_for" => Ok(GeneratedField::SuggestNameFor),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10115,7 +10118,7 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                 let mut phase__ = None;
                 let mut pool__ = None;
                 let mut role__ = None;
-                let mut offer_for__ = None;
+                let mut suggest_name_for__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Node => {
@@ -10148,11 +10151,11 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                             }
                             role__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::OfferFor => {
-                            if offer_for__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("offerFor"));
+                        GeneratedField::SuggestNameFor => {
+                            if suggest_name_for__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("suggestNameFor"));
                             }
-                            offer_for__ = Some(map_.next_value()?);
+                            suggest_name_for__ = Some(map_.next_value()?);
                         }
                     }
                 }
@@ -10162,194 +10165,11 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                     phase: phase__.unwrap_or_default(),
                     pool: pool__.unwrap_or_default(),
                     role: role__.unwrap_or_default(),
-                    offer_for: offer_for__.unwrap_or_default(),
+                    suggest_name_for: suggest_name_for__.unwrap_or_default(),
                 })
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.ListNodesRequest", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for ListOperatorsRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.grants_of.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListOperatorsRequest", len)?;
-        if !self.grants_of.is_empty() {
-            struct_ser.serialize_field("grantsOf", &self.grants_of)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for ListOperatorsRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "grants_of",
-            "grantsOf",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            GrantsOf,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "grantsOf" | "grants_of" => Ok(GeneratedField::GrantsOf),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = ListOperatorsRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.ListOperatorsRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ListOperatorsRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut grants_of__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::GrantsOf => {
-                            if grants_of__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("grantsOf"));
-                            }
-                            grants_of__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(ListOperatorsRequest {
-                    grants_of: grants_of__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.ListOperatorsRequest", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for ListPermitsRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.cluster.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListPermitsRequest", len)?;
-        if !self.cluster.is_empty() {
-            struct_ser.serialize_field("cluster", &self.cluster)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for ListPermitsRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "cluster",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Cluster,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "cluster" => Ok(GeneratedField::Cluster),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = ListPermitsRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.ListPermitsRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ListPermitsRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut cluster__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Cluster => {
-                            if cluster__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("cluster"));
-                            }
-                            cluster__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(ListPermitsRequest {
-                    cluster: cluster__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.ListPermitsRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for ListServersRequest {
@@ -10572,6 +10392,98 @@ impl<'de> serde::Deserialize<'de> for ListTokensRequest {
         deserializer.deserialize_struct("muster.admin.v1.ListTokensRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for ListUsersRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.grants_of.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListUsersRequest", len)?;
+        if !self.grants_of.is_empty() {
+            struct_ser.serialize_field("grantsOf", &self.grants_of)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ListUsersRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "grants_of",
+            "grantsOf",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            GrantsOf,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "grantsOf" | "grants_of" => Ok(GeneratedField::GrantsOf),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ListUsersRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ListUsersRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ListUsersRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut grants_of__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::GrantsOf => {
+                            if grants_of__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("grantsOf"));
+                            }
+                            grants_of__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ListUsersRequest {
+                    grants_of: grants_of__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ListUsersRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for LiveCertificate {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -10580,7 +10492,7 @@ impl serde::Serialize for LiveCertificate {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.operator.is_empty() {
+        if !self.user.is_empty() {
             len += 1;
         }
         if !self.cluster.is_empty() {
@@ -10590,8 +10502,8 @@ impl serde::Serialize for LiveCertificate {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LiveCertificate", len)?;
-        if !self.operator.is_empty() {
-            struct_ser.serialize_field("operator", &self.operator)?;
+        if !self.user.is_empty() {
+            struct_ser.serialize_field("user", &self.user)?;
         }
         if !self.cluster.is_empty() {
             struct_ser.serialize_field("cluster", &self.cluster)?;
@@ -10609,7 +10521,7 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
         D: serde::Deserializer<'de>,
     {
         const FIELDS: &[&str] = &[
-            "operator",
+            "user",
             "cluster",
             "not_after",
             "notAfter",
@@ -10617,7 +10529,7 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
-            Operator,
+            User,
             Cluster,
             NotAfter,
         }
@@ -10641,7 +10553,7 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
                         E: serde::de::Error,
                     {
                         match value {
-                            "operator" => Ok(GeneratedField::Operator),
+                            "user" => Ok(GeneratedField::User),
                             "cluster" => Ok(GeneratedField::Cluster),
                             "notAfter" | "not_after" => Ok(GeneratedField::NotAfter),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -10663,16 +10575,16 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
                 where
                     V: serde::de::MapAccess<'de>,
             {
-                let mut operator__ = None;
+                let mut user__ = None;
                 let mut cluster__ = None;
                 let mut not_after__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
-                        GeneratedField::Operator => {
-                            if operator__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("operator"));
+                        GeneratedField::User => {
+                            if user__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("user"));
                             }
-                            operator__ = Some(map_.next_value()?);
+                            user__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Cluster => {
                             if cluster__.is_some() {
@@ -10689,13 +10601,104 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
                     }
                 }
                 Ok(LiveCertificate {
-                    operator: operator__.unwrap_or_default(),
+                    user: user__.unwrap_or_default(),
                     cluster: cluster__.unwrap_or_default(),
                     not_after: not_after__,
                 })
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.LiveCertificate", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for LockList {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.items.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LockList", len)?;
+        if !self.items.is_empty() {
+            struct_ser.serialize_field("items", &self.items)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for LockList {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "items",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Items,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "items" => Ok(GeneratedField::Items),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = LockList;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.LockList")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<LockList, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut items__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Items => {
+                            if items__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("items"));
+                            }
+                            items__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(LockList {
+                    items: items__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.LockList", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for LogLine {
@@ -11684,7 +11687,7 @@ impl<'de> serde::Deserialize<'de> for manifests_status::State {
         deserializer.deserialize_any(GeneratedVisitor)
     }
 }
-impl serde::Serialize for NameOffer {
+impl serde::Serialize for NameSuggestion {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
@@ -11701,7 +11704,7 @@ impl serde::Serialize for NameOffer {
         if !self.note.is_empty() {
             len += 1;
         }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NameOffer", len)?;
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NameSuggestion", len)?;
         if !self.name.is_empty() {
             struct_ser.serialize_field("name", &self.name)?;
         }
@@ -11714,7 +11717,7 @@ impl serde::Serialize for NameOffer {
         struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for NameOffer {
+impl<'de> serde::Deserialize<'de> for NameSuggestion {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
@@ -11765,13 +11768,13 @@ impl<'de> serde::Deserialize<'de> for NameOffer {
         }
         struct GeneratedVisitor;
         impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = NameOffer;
+            type Value = NameSuggestion;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.NameOffer")
+                formatter.write_str("struct muster.admin.v1.NameSuggestion")
             }
 
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<NameOffer, V::Error>
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<NameSuggestion, V::Error>
                 where
                     V: serde::de::MapAccess<'de>,
             {
@@ -11800,14 +11803,14 @@ impl<'de> serde::Deserialize<'de> for NameOffer {
                         }
                     }
                 }
-                Ok(NameOffer {
+                Ok(NameSuggestion {
                     name: name__.unwrap_or_default(),
                     by_pool: by_pool__.unwrap_or_default(),
                     note: note__.unwrap_or_default(),
                 })
             }
         }
-        deserializer.deserialize_struct("muster.admin.v1.NameOffer", FIELDS, GeneratedVisitor)
+        deserializer.deserialize_struct("muster.admin.v1.NameSuggestion", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Node {
@@ -11860,13 +11863,13 @@ impl serde::Serialize for Node {
         if self.connected {
             len += 1;
         }
-        if self.away.is_some() {
+        if self.disconnected.is_some() {
             len += 1;
         }
-        if self.trouble != 0 {
+        if self.health_problem != 0 {
             len += 1;
         }
-        if self.rehearsed {
+        if self.simulated {
             len += 1;
         }
         if self.locked {
@@ -11920,10 +11923,10 @@ impl serde::Serialize for Node {
         if !self.suggested_name.is_empty() {
             len += 1;
         }
-        if !self.returns_as.is_empty() {
+        if !self.previous_name.is_empty() {
             len += 1;
         }
-        if self.has_twin {
+        if self.has_duplicate_hardware {
             len += 1;
         }
         if !self.from.is_empty() {
@@ -11935,31 +11938,31 @@ impl serde::Serialize for Node {
         if self.probed {
             len += 1;
         }
-        if !self.returns_from.is_empty() {
+        if !self.previous_cluster.is_empty() {
             len += 1;
         }
-        if !self.undo_as.is_empty() {
+        if !self.restorable_name.is_empty() {
             len += 1;
         }
         if self.only_control_plane {
             len += 1;
         }
-        if self.like_removed {
+        if self.matches_removed_node {
             len += 1;
         }
         if self.offer.is_some() {
             len += 1;
         }
-        if self.has_remark {
+        if self.has_caveat {
             len += 1;
         }
         if self.maintenance.is_some() {
             len += 1;
         }
-        if !self.lasting_key.is_empty() {
+        if !self.device_key.is_empty() {
             len += 1;
         }
-        if self.comes_back {
+        if self.rejoins_automatically {
             len += 1;
         }
         if !self.conditions.is_empty() {
@@ -12015,16 +12018,16 @@ impl serde::Serialize for Node {
         if self.connected {
             struct_ser.serialize_field("connected", &self.connected)?;
         }
-        if let Some(v) = self.away.as_ref() {
-            struct_ser.serialize_field("away", v)?;
+        if let Some(v) = self.disconnected.as_ref() {
+            struct_ser.serialize_field("disconnected", v)?;
         }
-        if self.trouble != 0 {
-            let v = node::Trouble::try_from(self.trouble)
-                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.trouble)))?;
-            struct_ser.serialize_field("trouble", &v)?;
+        if self.health_problem != 0 {
+            let v = node::HealthProblem::try_from(self.health_problem)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.health_problem)))?;
+            struct_ser.serialize_field("healthProblem", &v)?;
         }
-        if self.rehearsed {
-            struct_ser.serialize_field("rehearsed", &self.rehearsed)?;
+        if self.simulated {
+            struct_ser.serialize_field("simulated", &self.simulated)?;
         }
         if self.locked {
             struct_ser.serialize_field("locked", &self.locked)?;
@@ -12079,11 +12082,11 @@ impl serde::Serialize for Node {
         if !self.suggested_name.is_empty() {
             struct_ser.serialize_field("suggestedName", &self.suggested_name)?;
         }
-        if !self.returns_as.is_empty() {
-            struct_ser.serialize_field("returnsAs", &self.returns_as)?;
+        if !self.previous_name.is_empty() {
+            struct_ser.serialize_field("previousName", &self.previous_name)?;
         }
-        if self.has_twin {
-            struct_ser.serialize_field("hasTwin", &self.has_twin)?;
+        if self.has_duplicate_hardware {
+            struct_ser.serialize_field("hasDuplicateHardware", &self.has_duplicate_hardware)?;
         }
         if !self.from.is_empty() {
             struct_ser.serialize_field("from", &self.from)?;
@@ -12094,32 +12097,32 @@ impl serde::Serialize for Node {
         if self.probed {
             struct_ser.serialize_field("probed", &self.probed)?;
         }
-        if !self.returns_from.is_empty() {
-            struct_ser.serialize_field("returnsFrom", &self.returns_from)?;
+        if !self.previous_cluster.is_empty() {
+            struct_ser.serialize_field("previousCluster", &self.previous_cluster)?;
         }
-        if !self.undo_as.is_empty() {
-            struct_ser.serialize_field("undoAs", &self.undo_as)?;
+        if !self.restorable_name.is_empty() {
+            struct_ser.serialize_field("restorableName", &self.restorable_name)?;
         }
         if self.only_control_plane {
             struct_ser.serialize_field("onlyControlPlane", &self.only_control_plane)?;
         }
-        if self.like_removed {
-            struct_ser.serialize_field("likeRemoved", &self.like_removed)?;
+        if self.matches_removed_node {
+            struct_ser.serialize_field("matchesRemovedNode", &self.matches_removed_node)?;
         }
         if let Some(v) = self.offer.as_ref() {
             struct_ser.serialize_field("offer", v)?;
         }
-        if self.has_remark {
-            struct_ser.serialize_field("hasRemark", &self.has_remark)?;
+        if self.has_caveat {
+            struct_ser.serialize_field("hasCaveat", &self.has_caveat)?;
         }
         if let Some(v) = self.maintenance.as_ref() {
             struct_ser.serialize_field("maintenance", v)?;
         }
-        if !self.lasting_key.is_empty() {
-            struct_ser.serialize_field("lastingKey", &self.lasting_key)?;
+        if !self.device_key.is_empty() {
+            struct_ser.serialize_field("deviceKey", &self.device_key)?;
         }
-        if self.comes_back {
-            struct_ser.serialize_field("comesBack", &self.comes_back)?;
+        if self.rejoins_automatically {
+            struct_ser.serialize_field("rejoinsAutomatically", &self.rejoins_automatically)?;
         }
         if !self.conditions.is_empty() {
             struct_ser.serialize_field("conditions", &self.conditions)?;
@@ -12154,9 +12157,10 @@ impl<'de> serde::Deserialize<'de> for Node {
             "facts",
             "preflight",
             "connected",
-            "away",
-            "trouble",
-            "rehearsed",
+            "disconnected",
+            "health_problem",
+            "healthProblem",
+            "simulated",
             "locked",
             "attempt",
             "steps",
@@ -12182,30 +12186,30 @@ impl<'de> serde::Deserialize<'de> for Node {
             "requests",
             "suggested_name",
             "suggestedName",
-            "returns_as",
-            "returnsAs",
-            "has_twin",
-            "hasTwin",
+            "previous_name",
+            "previousName",
+            "has_duplicate_hardware",
+            "hasDuplicateHardware",
             "from",
             "has_own_token",
             "hasOwnToken",
             "probed",
-            "returns_from",
-            "returnsFrom",
-            "undo_as",
-            "undoAs",
+            "previous_cluster",
+            "previousCluster",
+            "restorable_name",
+            "restorableName",
             "only_control_plane",
             "onlyControlPlane",
-            "like_removed",
-            "likeRemoved",
+            "matches_removed_node",
+            "matchesRemovedNode",
             "offer",
-            "has_remark",
-            "hasRemark",
+            "has_caveat",
+            "hasCaveat",
             "maintenance",
-            "lasting_key",
-            "lastingKey",
-            "comes_back",
-            "comesBack",
+            "device_key",
+            "deviceKey",
+            "rejoins_automatically",
+            "rejoinsAutomatically",
             "conditions",
             "user_reasons",
             "userReasons",
@@ -12227,9 +12231,9 @@ impl<'de> serde::Deserialize<'de> for Node {
             Facts,
             Preflight,
             Connected,
-            Away,
-            Trouble,
-            Rehearsed,
+            Disconnected,
+            HealthProblem,
+            Simulated,
             Locked,
             Attempt,
             Steps,
@@ -12247,20 +12251,20 @@ impl<'de> serde::Deserialize<'de> for Node {
             NodeUid,
             Requests,
             SuggestedName,
-            ReturnsAs,
-            HasTwin,
+            PreviousName,
+            HasDuplicateHardware,
             From,
             HasOwnToken,
             Probed,
-            ReturnsFrom,
-            UndoAs,
+            PreviousCluster,
+            RestorableName,
             OnlyControlPlane,
-            LikeRemoved,
+            MatchesRemovedNode,
             Offer,
-            HasRemark,
+            HasCaveat,
             Maintenance,
-            LastingKey,
-            ComesBack,
+            DeviceKey,
+            RejoinsAutomatically,
             Conditions,
             UserReasons,
         }
@@ -12298,9 +12302,9 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "facts" => Ok(GeneratedField::Facts),
                             "preflight" => Ok(GeneratedField::Preflight),
                             "connected" => Ok(GeneratedField::Connected),
-                            "away" => Ok(GeneratedField::Away),
-                            "trouble" => Ok(GeneratedField::Trouble),
-                            "rehearsed" => Ok(GeneratedField::Rehearsed),
+                            "disconnected" => Ok(GeneratedField::Disconnected),
+                            "healthProblem" | "health_problem" => Ok(GeneratedField::HealthProblem),
+                            "simulated" => Ok(GeneratedField::Simulated),
                             "locked" => Ok(GeneratedField::Locked),
                             "attempt" => Ok(GeneratedField::Attempt),
                             "steps" => Ok(GeneratedField::Steps),
@@ -12318,20 +12322,20 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "nodeUid" | "node_uid" => Ok(GeneratedField::NodeUid),
                             "requests" => Ok(GeneratedField::Requests),
                             "suggestedName" | "suggested_name" => Ok(GeneratedField::SuggestedName),
-                            "returnsAs" | "returns_as" => Ok(GeneratedField::ReturnsAs),
-                            "hasTwin" | "has_twin" => Ok(GeneratedField::HasTwin),
+                            "previousName" | "previous_name" => Ok(GeneratedField::PreviousName),
+                            "hasDuplicateHardware" | "has_duplicate_hardware" => Ok(GeneratedField::HasDuplicateHardware),
                             "from" => Ok(GeneratedField::From),
                             "hasOwnToken" | "has_own_token" => Ok(GeneratedField::HasOwnToken),
                             "probed" => Ok(GeneratedField::Probed),
-                            "returnsFrom" | "returns_from" => Ok(GeneratedField::ReturnsFrom),
-                            "undoAs" | "undo_as" => Ok(GeneratedField::UndoAs),
+                            "previousCluster" | "previous_cluster" => Ok(GeneratedField::PreviousCluster),
+                            "restorableName" | "restorable_name" => Ok(GeneratedField::RestorableName),
                             "onlyControlPlane" | "only_control_plane" => Ok(GeneratedField::OnlyControlPlane),
-                            "likeRemoved" | "like_removed" => Ok(GeneratedField::LikeRemoved),
+                            "matchesRemovedNode" | "matches_removed_node" => Ok(GeneratedField::MatchesRemovedNode),
                             "offer" => Ok(GeneratedField::Offer),
-                            "hasRemark" | "has_remark" => Ok(GeneratedField::HasRemark),
+                            "hasCaveat" | "has_caveat" => Ok(GeneratedField::HasCaveat),
                             "maintenance" => Ok(GeneratedField::Maintenance),
-                            "lastingKey" | "lasting_key" => Ok(GeneratedField::LastingKey),
-                            "comesBack" | "comes_back" => Ok(GeneratedField::ComesBack),
+                            "deviceKey" | "device_key" => Ok(GeneratedField::DeviceKey),
+                            "rejoinsAutomatically" | "rejoins_automatically" => Ok(GeneratedField::RejoinsAutomatically),
                             "conditions" => Ok(GeneratedField::Conditions),
                             "userReasons" | "user_reasons" => Ok(GeneratedField::UserReasons),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -12367,9 +12371,9 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut facts__ = None;
                 let mut preflight__ = None;
                 let mut connected__ = None;
-                let mut away__ = None;
-                let mut trouble__ = None;
-                let mut rehearsed__ = None;
+                let mut disconnected__ = None;
+                let mut health_problem__ = None;
+                let mut simulated__ = None;
                 let mut locked__ = None;
                 let mut attempt__ = None;
                 let mut steps__ = None;
@@ -12387,20 +12391,20 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut node_uid__ = None;
                 let mut requests__ = None;
                 let mut suggested_name__ = None;
-                let mut returns_as__ = None;
-                let mut has_twin__ = None;
+                let mut previous_name__ = None;
+                let mut has_duplicate_hardware__ = None;
                 let mut from__ = None;
                 let mut has_own_token__ = None;
                 let mut probed__ = None;
-                let mut returns_from__ = None;
-                let mut undo_as__ = None;
+                let mut previous_cluster__ = None;
+                let mut restorable_name__ = None;
                 let mut only_control_plane__ = None;
-                let mut like_removed__ = None;
+                let mut matches_removed_node__ = None;
                 let mut offer__ = None;
-                let mut has_remark__ = None;
+                let mut has_caveat__ = None;
                 let mut maintenance__ = None;
-                let mut lasting_key__ = None;
-                let mut comes_back__ = None;
+                let mut device_key__ = None;
+                let mut rejoins_automatically__ = None;
                 let mut conditions__ = None;
                 let mut user_reasons__ = None;
                 while let Some(k) = map_.next_key()? {
@@ -12491,23 +12495,23 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             connected__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Away => {
-                            if away__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("away"));
+                        GeneratedField::Disconnected => {
+                            if disconnected__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disconnected"));
                             }
-                            away__ = map_.next_value()?;
+                            disconnected__ = map_.next_value()?;
                         }
-                        GeneratedField::Trouble => {
-                            if trouble__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("trouble"));
+                        GeneratedField::HealthProblem => {
+                            if health_problem__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("healthProblem"));
                             }
-                            trouble__ = Some(map_.next_value::<node::Trouble>()? as i32);
+                            health_problem__ = Some(map_.next_value::<node::HealthProblem>()? as i32);
                         }
-                        GeneratedField::Rehearsed => {
-                            if rehearsed__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("rehearsed"));
+                        GeneratedField::Simulated => {
+                            if simulated__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("simulated"));
                             }
-                            rehearsed__ = Some(map_.next_value()?);
+                            simulated__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Locked => {
                             if locked__.is_some() {
@@ -12615,17 +12619,17 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             suggested_name__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::ReturnsAs => {
-                            if returns_as__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("returnsAs"));
+                        GeneratedField::PreviousName => {
+                            if previous_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("previousName"));
                             }
-                            returns_as__ = Some(map_.next_value()?);
+                            previous_name__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::HasTwin => {
-                            if has_twin__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("hasTwin"));
+                        GeneratedField::HasDuplicateHardware => {
+                            if has_duplicate_hardware__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("hasDuplicateHardware"));
                             }
-                            has_twin__ = Some(map_.next_value()?);
+                            has_duplicate_hardware__ = Some(map_.next_value()?);
                         }
                         GeneratedField::From => {
                             if from__.is_some() {
@@ -12645,17 +12649,17 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             probed__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::ReturnsFrom => {
-                            if returns_from__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("returnsFrom"));
+                        GeneratedField::PreviousCluster => {
+                            if previous_cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("previousCluster"));
                             }
-                            returns_from__ = Some(map_.next_value()?);
+                            previous_cluster__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::UndoAs => {
-                            if undo_as__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("undoAs"));
+                        GeneratedField::RestorableName => {
+                            if restorable_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("restorableName"));
                             }
-                            undo_as__ = Some(map_.next_value()?);
+                            restorable_name__ = Some(map_.next_value()?);
                         }
                         GeneratedField::OnlyControlPlane => {
                             if only_control_plane__.is_some() {
@@ -12663,11 +12667,11 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             only_control_plane__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::LikeRemoved => {
-                            if like_removed__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("likeRemoved"));
+                        GeneratedField::MatchesRemovedNode => {
+                            if matches_removed_node__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("matchesRemovedNode"));
                             }
-                            like_removed__ = Some(map_.next_value()?);
+                            matches_removed_node__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Offer => {
                             if offer__.is_some() {
@@ -12675,11 +12679,11 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             offer__ = map_.next_value()?;
                         }
-                        GeneratedField::HasRemark => {
-                            if has_remark__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("hasRemark"));
+                        GeneratedField::HasCaveat => {
+                            if has_caveat__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("hasCaveat"));
                             }
-                            has_remark__ = Some(map_.next_value()?);
+                            has_caveat__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Maintenance => {
                             if maintenance__.is_some() {
@@ -12687,17 +12691,17 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             maintenance__ = map_.next_value()?;
                         }
-                        GeneratedField::LastingKey => {
-                            if lasting_key__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("lastingKey"));
+                        GeneratedField::DeviceKey => {
+                            if device_key__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("deviceKey"));
                             }
-                            lasting_key__ = Some(map_.next_value()?);
+                            device_key__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::ComesBack => {
-                            if comes_back__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("comesBack"));
+                        GeneratedField::RejoinsAutomatically => {
+                            if rejoins_automatically__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("rejoinsAutomatically"));
                             }
-                            comes_back__ = Some(map_.next_value()?);
+                            rejoins_automatically__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Conditions => {
                             if conditions__.is_some() {
@@ -12728,9 +12732,9 @@ impl<'de> serde::Deserialize<'de> for Node {
                     facts: facts__,
                     preflight: preflight__,
                     connected: connected__.unwrap_or_default(),
-                    away: away__,
-                    trouble: trouble__.unwrap_or_default(),
-                    rehearsed: rehearsed__.unwrap_or_default(),
+                    disconnected: disconnected__,
+                    health_problem: health_problem__.unwrap_or_default(),
+                    simulated: simulated__.unwrap_or_default(),
                     locked: locked__.unwrap_or_default(),
                     attempt: attempt__.unwrap_or_default(),
                     steps: steps__.unwrap_or_default(),
@@ -12748,20 +12752,20 @@ impl<'de> serde::Deserialize<'de> for Node {
                     node_uid: node_uid__.unwrap_or_default(),
                     requests: requests__.unwrap_or_default(),
                     suggested_name: suggested_name__.unwrap_or_default(),
-                    returns_as: returns_as__.unwrap_or_default(),
-                    has_twin: has_twin__.unwrap_or_default(),
+                    previous_name: previous_name__.unwrap_or_default(),
+                    has_duplicate_hardware: has_duplicate_hardware__.unwrap_or_default(),
                     from: from__.unwrap_or_default(),
                     has_own_token: has_own_token__.unwrap_or_default(),
                     probed: probed__.unwrap_or_default(),
-                    returns_from: returns_from__.unwrap_or_default(),
-                    undo_as: undo_as__.unwrap_or_default(),
+                    previous_cluster: previous_cluster__.unwrap_or_default(),
+                    restorable_name: restorable_name__.unwrap_or_default(),
                     only_control_plane: only_control_plane__.unwrap_or_default(),
-                    like_removed: like_removed__.unwrap_or_default(),
+                    matches_removed_node: matches_removed_node__.unwrap_or_default(),
                     offer: offer__,
-                    has_remark: has_remark__.unwrap_or_default(),
+                    has_caveat: has_caveat__.unwrap_or_default(),
                     maintenance: maintenance__,
-                    lasting_key: lasting_key__.unwrap_or_default(),
-                    comes_back: comes_back__.unwrap_or_default(),
+                    device_key: device_key__.unwrap_or_default(),
+                    rejoins_automatically: rejoins_automatically__.unwrap_or_default(),
                     conditions: conditions__.unwrap_or_default(),
                     user_reasons: user_reasons__.unwrap_or_default(),
                 })
@@ -12770,15 +12774,15 @@ impl<'de> serde::Deserialize<'de> for Node {
         deserializer.deserialize_struct("muster.admin.v1.Node", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for node::Trouble {
+impl serde::Serialize for node::HealthProblem {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
         S: serde::Serializer,
     {
         let variant = match self {
-            Self::NoTrouble => "NoTrouble",
-            Self::Unfit => "Unfit",
+            Self::Healthy => "Healthy",
+            Self::PreflightFailing => "PreflightFailing",
             Self::KubeletDown => "KubeletDown",
             Self::NotReady => "NotReady",
             Self::NoNetworkPlugin => "NoNetworkPlugin",
@@ -12786,15 +12790,15 @@ impl serde::Serialize for node::Trouble {
         serializer.serialize_str(variant)
     }
 }
-impl<'de> serde::Deserialize<'de> for node::Trouble {
+impl<'de> serde::Deserialize<'de> for node::HealthProblem {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
         D: serde::Deserializer<'de>,
     {
         const FIELDS: &[&str] = &[
-            "NoTrouble",
-            "Unfit",
+            "Healthy",
+            "PreflightFailing",
             "KubeletDown",
             "NotReady",
             "NoNetworkPlugin",
@@ -12803,7 +12807,7 @@ impl<'de> serde::Deserialize<'de> for node::Trouble {
         struct GeneratedVisitor;
 
         impl serde::de::Visitor<'_> for GeneratedVisitor {
-            type Value = node::Trouble;
+            type Value = node::HealthProblem;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 write!(formatter, "expected one of: {:?}", &FIELDS)
@@ -12838,11 +12842,11 @@ impl<'de> serde::Deserialize<'de> for node::Trouble {
                 E: serde::de::Error,
             {
                 match value {
-                    "NoTrouble" => Ok(node::Trouble::NoTrouble),
-                    "Unfit" => Ok(node::Trouble::Unfit),
-                    "KubeletDown" => Ok(node::Trouble::KubeletDown),
-                    "NotReady" => Ok(node::Trouble::NotReady),
-                    "NoNetworkPlugin" => Ok(node::Trouble::NoNetworkPlugin),
+                    "Healthy" => Ok(node::HealthProblem::Healthy),
+                    "PreflightFailing" => Ok(node::HealthProblem::PreflightFailing),
+                    "KubeletDown" => Ok(node::HealthProblem::KubeletDown),
+                    "NotReady" => Ok(node::HealthProblem::NotReady),
+                    "NoNetworkPlugin" => Ok(node::HealthProblem::NoNetworkPlugin),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -12967,7 +12971,7 @@ impl serde::Serialize for NodeMaintenance {
         if self.drained.is_some() {
             len += 1;
         }
-        if self.back_by.is_some() {
+        if self.reconnect_deadline.is_some() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NodeMaintenance", len)?;
@@ -12991,8 +12995,8 @@ impl serde::Serialize for NodeMaintenance {
         if let Some(v) = self.drained.as_ref() {
             struct_ser.serialize_field("drained", v)?;
         }
-        if let Some(v) = self.back_by.as_ref() {
-            struct_ser.serialize_field("backBy", v)?;
+        if let Some(v) = self.reconnect_deadline.as_ref() {
+            struct_ser.serialize_field("reconnectDeadline", v)?;
         }
         struct_ser.end()
     }
@@ -13010,8 +13014,8 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
             "began",
             "ended",
             "drained",
-            "back_by",
-            "backBy",
+            "reconnect_deadline",
+            "reconnectDeadline",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -13022,7 +13026,7 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
             Began,
             Ended,
             Drained,
-            BackBy,
+            ReconnectDeadline,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -13050,7 +13054,7 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
                             "began" => Ok(GeneratedField::Began),
                             "ended" => Ok(GeneratedField::Ended),
                             "drained" => Ok(GeneratedField::Drained),
-                            "backBy" | "back_by" => Ok(GeneratedField::BackBy),
+                            "reconnectDeadline" | "reconnect_deadline" => Ok(GeneratedField::ReconnectDeadline),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -13076,7 +13080,7 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
                 let mut began__ = None;
                 let mut ended__ = None;
                 let mut drained__ = None;
-                let mut back_by__ = None;
+                let mut reconnect_deadline__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Purpose => {
@@ -13115,11 +13119,11 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
                             }
                             drained__ = map_.next_value()?;
                         }
-                        GeneratedField::BackBy => {
-                            if back_by__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("backBy"));
+                        GeneratedField::ReconnectDeadline => {
+                            if reconnect_deadline__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("reconnectDeadline"));
                             }
-                            back_by__ = map_.next_value()?;
+                            reconnect_deadline__ = map_.next_value()?;
                         }
                     }
                 }
@@ -13130,7 +13134,7 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
                     began: began__,
                     ended: ended__,
                     drained: drained__,
-                    back_by: back_by__,
+                    reconnect_deadline: reconnect_deadline__,
                 })
             }
         }
@@ -13499,933 +13503,6 @@ impl<'de> serde::Deserialize<'de> for NodeToken {
         deserializer.deserialize_struct("muster.admin.v1.NodeToken", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for Operator {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.name.is_empty() {
-            len += 1;
-        }
-        if self.role != 0 {
-            len += 1;
-        }
-        if !self.key_fingerprint.is_empty() {
-            len += 1;
-        }
-        if self.added.is_some() {
-            len += 1;
-        }
-        if self.revoked.is_some() {
-            len += 1;
-        }
-        if !self.grants.is_empty() {
-            len += 1;
-        }
-        if !self.cluster_certificates.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Operator", len)?;
-        if !self.name.is_empty() {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if self.role != 0 {
-            let v = OperatorRole::try_from(self.role)
-                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.role)))?;
-            struct_ser.serialize_field("role", &v)?;
-        }
-        if !self.key_fingerprint.is_empty() {
-            struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
-        }
-        if let Some(v) = self.added.as_ref() {
-            struct_ser.serialize_field("added", v)?;
-        }
-        if let Some(v) = self.revoked.as_ref() {
-            struct_ser.serialize_field("revoked", v)?;
-        }
-        if !self.grants.is_empty() {
-            struct_ser.serialize_field("grants", &self.grants)?;
-        }
-        if !self.cluster_certificates.is_empty() {
-            struct_ser.serialize_field("clusterCertificates", &self.cluster_certificates)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for Operator {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "name",
-            "role",
-            "key_fingerprint",
-            "keyFingerprint",
-            "added",
-            "revoked",
-            "grants",
-            "cluster_certificates",
-            "clusterCertificates",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Name,
-            Role,
-            KeyFingerprint,
-            Added,
-            Revoked,
-            Grants,
-            ClusterCertificates,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "name" => Ok(GeneratedField::Name),
-                            "role" => Ok(GeneratedField::Role),
-                            "keyFingerprint" | "key_fingerprint" => Ok(GeneratedField::KeyFingerprint),
-                            "added" => Ok(GeneratedField::Added),
-                            "revoked" => Ok(GeneratedField::Revoked),
-                            "grants" => Ok(GeneratedField::Grants),
-                            "clusterCertificates" | "cluster_certificates" => Ok(GeneratedField::ClusterCertificates),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = Operator;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.Operator")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Operator, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut name__ = None;
-                let mut role__ = None;
-                let mut key_fingerprint__ = None;
-                let mut added__ = None;
-                let mut revoked__ = None;
-                let mut grants__ = None;
-                let mut cluster_certificates__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Role => {
-                            if role__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("role"));
-                            }
-                            role__ = Some(map_.next_value::<OperatorRole>()? as i32);
-                        }
-                        GeneratedField::KeyFingerprint => {
-                            if key_fingerprint__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("keyFingerprint"));
-                            }
-                            key_fingerprint__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Added => {
-                            if added__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("added"));
-                            }
-                            added__ = map_.next_value()?;
-                        }
-                        GeneratedField::Revoked => {
-                            if revoked__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("revoked"));
-                            }
-                            revoked__ = map_.next_value()?;
-                        }
-                        GeneratedField::Grants => {
-                            if grants__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("grants"));
-                            }
-                            grants__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::ClusterCertificates => {
-                            if cluster_certificates__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("clusterCertificates"));
-                            }
-                            cluster_certificates__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(Operator {
-                    name: name__.unwrap_or_default(),
-                    role: role__.unwrap_or_default(),
-                    key_fingerprint: key_fingerprint__.unwrap_or_default(),
-                    added: added__,
-                    revoked: revoked__,
-                    grants: grants__.unwrap_or_default(),
-                    cluster_certificates: cluster_certificates__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.Operator", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for OperatorCertificate {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.chain_der.is_empty() {
-            len += 1;
-        }
-        if self.not_after.is_some() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.OperatorCertificate", len)?;
-        if !self.chain_der.is_empty() {
-            struct_ser.serialize_field("chainDer", &self.chain_der.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
-        }
-        if let Some(v) = self.not_after.as_ref() {
-            struct_ser.serialize_field("notAfter", v)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for OperatorCertificate {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "chain_der",
-            "chainDer",
-            "not_after",
-            "notAfter",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            ChainDer,
-            NotAfter,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "chainDer" | "chain_der" => Ok(GeneratedField::ChainDer),
-                            "notAfter" | "not_after" => Ok(GeneratedField::NotAfter),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = OperatorCertificate;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.OperatorCertificate")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<OperatorCertificate, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut chain_der__ = None;
-                let mut not_after__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::ChainDer => {
-                            if chain_der__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("chainDer"));
-                            }
-                            chain_der__ = 
-                                Some(map_.next_value::<Vec<::pbjson::private::BytesDeserialize<_>>>()?
-                                    .into_iter().map(|x| x.0).collect())
-                            ;
-                        }
-                        GeneratedField::NotAfter => {
-                            if not_after__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("notAfter"));
-                            }
-                            not_after__ = map_.next_value()?;
-                        }
-                    }
-                }
-                Ok(OperatorCertificate {
-                    chain_der: chain_der__.unwrap_or_default(),
-                    not_after: not_after__,
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.OperatorCertificate", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for OperatorList {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.items.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.OperatorList", len)?;
-        if !self.items.is_empty() {
-            struct_ser.serialize_field("items", &self.items)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for OperatorList {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "items",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Items,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "items" => Ok(GeneratedField::Items),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = OperatorList;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.OperatorList")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<OperatorList, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut items__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Items => {
-                            if items__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("items"));
-                            }
-                            items__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(OperatorList {
-                    items: items__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.OperatorList", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for OperatorRole {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        let variant = match self {
-            Self::Unspecified => "OPERATOR_ROLE_UNSPECIFIED",
-            Self::Look => "OPERATOR_ROLE_LOOK",
-            Self::Approve => "OPERATOR_ROLE_APPROVE",
-            Self::Administer => "OPERATOR_ROLE_ADMINISTER",
-        };
-        serializer.serialize_str(variant)
-    }
-}
-impl<'de> serde::Deserialize<'de> for OperatorRole {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "OPERATOR_ROLE_UNSPECIFIED",
-            "OPERATOR_ROLE_LOOK",
-            "OPERATOR_ROLE_APPROVE",
-            "OPERATOR_ROLE_ADMINISTER",
-        ];
-
-        struct GeneratedVisitor;
-
-        impl serde::de::Visitor<'_> for GeneratedVisitor {
-            type Value = OperatorRole;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                write!(formatter, "expected one of: {:?}", &FIELDS)
-            }
-
-            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
-                    })
-            }
-
-            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
-                    })
-            }
-
-            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                match value {
-                    "OPERATOR_ROLE_UNSPECIFIED" => Ok(OperatorRole::Unspecified),
-                    "OPERATOR_ROLE_LOOK" => Ok(OperatorRole::Look),
-                    "OPERATOR_ROLE_APPROVE" => Ok(OperatorRole::Approve),
-                    "OPERATOR_ROLE_ADMINISTER" => Ok(OperatorRole::Administer),
-                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
-                }
-            }
-        }
-        deserializer.deserialize_any(GeneratedVisitor)
-    }
-}
-impl serde::Serialize for OrderJobRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.request_id.is_empty() {
-            len += 1;
-        }
-        if !self.node.is_empty() {
-            len += 1;
-        }
-        if !self.kind.is_empty() {
-            len += 1;
-        }
-        if !self.argument.is_empty() {
-            len += 1;
-        }
-        if !self.after.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.OrderJobRequest", len)?;
-        if !self.request_id.is_empty() {
-            struct_ser.serialize_field("requestId", &self.request_id)?;
-        }
-        if !self.node.is_empty() {
-            struct_ser.serialize_field("node", &self.node)?;
-        }
-        if !self.kind.is_empty() {
-            struct_ser.serialize_field("kind", &self.kind)?;
-        }
-        if !self.argument.is_empty() {
-            struct_ser.serialize_field("argument", &self.argument)?;
-        }
-        if !self.after.is_empty() {
-            struct_ser.serialize_field("after", &self.after)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for OrderJobRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "request_id",
-            "requestId",
-            "node",
-            "kind",
-            "argument",
-            "after",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            RequestId,
-            Node,
-            Kind,
-            Argument,
-            After,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
-                            "node" => Ok(GeneratedField::Node),
-                            "kind" => Ok(GeneratedField::Kind),
-                            "argument" => Ok(GeneratedField::Argument),
-                            "after" => Ok(GeneratedField::After),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = OrderJobRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.OrderJobRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<OrderJobRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut request_id__ = None;
-                let mut node__ = None;
-                let mut kind__ = None;
-                let mut argument__ = None;
-                let mut after__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::RequestId => {
-                            if request_id__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requestId"));
-                            }
-                            request_id__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Node => {
-                            if node__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("node"));
-                            }
-                            node__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Kind => {
-                            if kind__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("kind"));
-                            }
-                            kind__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Argument => {
-                            if argument__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("argument"));
-                            }
-                            argument__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::After => {
-                            if after__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("after"));
-                            }
-                            after__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(OrderJobRequest {
-                    request_id: request_id__.unwrap_or_default(),
-                    node: node__.unwrap_or_default(),
-                    kind: kind__.unwrap_or_default(),
-                    argument: argument__.unwrap_or_default(),
-                    after: after__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.OrderJobRequest", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for Permit {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.cluster.is_empty() {
-            len += 1;
-        }
-        if !self.kind.is_empty() {
-            len += 1;
-        }
-        if !self.holder.is_empty() {
-            len += 1;
-        }
-        if !self.holder_name.is_empty() {
-            len += 1;
-        }
-        if self.since.is_some() {
-            len += 1;
-        }
-        if !self.waiting.is_empty() {
-            len += 1;
-        }
-        if self.grants != 0 {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Permit", len)?;
-        if !self.cluster.is_empty() {
-            struct_ser.serialize_field("cluster", &self.cluster)?;
-        }
-        if !self.kind.is_empty() {
-            struct_ser.serialize_field("kind", &self.kind)?;
-        }
-        if !self.holder.is_empty() {
-            struct_ser.serialize_field("holder", &self.holder)?;
-        }
-        if !self.holder_name.is_empty() {
-            struct_ser.serialize_field("holderName", &self.holder_name)?;
-        }
-        if let Some(v) = self.since.as_ref() {
-            struct_ser.serialize_field("since", v)?;
-        }
-        if !self.waiting.is_empty() {
-            struct_ser.serialize_field("waiting", &self.waiting)?;
-        }
-        if self.grants != 0 {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("grants", ToString::to_string(&self.grants).as_str())?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for Permit {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "cluster",
-            "kind",
-            "holder",
-            "holder_name",
-            "holderName",
-            "since",
-            "waiting",
-            "grants",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Cluster,
-            Kind,
-            Holder,
-            HolderName,
-            Since,
-            Waiting,
-            Grants,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "cluster" => Ok(GeneratedField::Cluster),
-                            "kind" => Ok(GeneratedField::Kind),
-                            "holder" => Ok(GeneratedField::Holder),
-                            "holderName" | "holder_name" => Ok(GeneratedField::HolderName),
-                            "since" => Ok(GeneratedField::Since),
-                            "waiting" => Ok(GeneratedField::Waiting),
-                            "grants" => Ok(GeneratedField::Grants),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = Permit;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.Permit")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Permit, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut cluster__ = None;
-                let mut kind__ = None;
-                let mut holder__ = None;
-                let mut holder_name__ = None;
-                let mut since__ = None;
-                let mut waiting__ = None;
-                let mut grants__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Cluster => {
-                            if cluster__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("cluster"));
-                            }
-                            cluster__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Kind => {
-                            if kind__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("kind"));
-                            }
-                            kind__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Holder => {
-                            if holder__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("holder"));
-                            }
-                            holder__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::HolderName => {
-                            if holder_name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("holderName"));
-                            }
-                            holder_name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Since => {
-                            if since__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("since"));
-                            }
-                            since__ = map_.next_value()?;
-                        }
-                        GeneratedField::Waiting => {
-                            if waiting__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("waiting"));
-                            }
-                            waiting__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Grants => {
-                            if grants__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("grants"));
-                            }
-                            grants__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                    }
-                }
-                Ok(Permit {
-                    cluster: cluster__.unwrap_or_default(),
-                    kind: kind__.unwrap_or_default(),
-                    holder: holder__.unwrap_or_default(),
-                    holder_name: holder_name__.unwrap_or_default(),
-                    since: since__,
-                    waiting: waiting__.unwrap_or_default(),
-                    grants: grants__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.Permit", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for PermitList {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.items.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PermitList", len)?;
-        if !self.items.is_empty() {
-            struct_ser.serialize_field("items", &self.items)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for PermitList {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "items",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Items,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "items" => Ok(GeneratedField::Items),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = PermitList;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.PermitList")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<PermitList, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut items__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Items => {
-                            if items__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("items"));
-                            }
-                            items__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(PermitList {
-                    items: items__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.PermitList", FIELDS, GeneratedVisitor)
-    }
-}
 impl serde::Serialize for PhaseCount {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -14443,7 +13520,7 @@ impl serde::Serialize for PhaseCount {
         if self.count != 0 {
             len += 1;
         }
-        if self.away {
+        if self.disconnected {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PhaseCount", len)?;
@@ -14458,8 +13535,8 @@ impl serde::Serialize for PhaseCount {
         if self.count != 0 {
             struct_ser.serialize_field("count", &self.count)?;
         }
-        if self.away {
-            struct_ser.serialize_field("away", &self.away)?;
+        if self.disconnected {
+            struct_ser.serialize_field("disconnected", &self.disconnected)?;
         }
         struct_ser.end()
     }
@@ -14474,7 +13551,7 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
             "role",
             "phase",
             "count",
-            "away",
+            "disconnected",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -14482,7 +13559,7 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
             Role,
             Phase,
             Count,
-            Away,
+            Disconnected,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -14507,7 +13584,7 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
                             "role" => Ok(GeneratedField::Role),
                             "phase" => Ok(GeneratedField::Phase),
                             "count" => Ok(GeneratedField::Count),
-                            "away" => Ok(GeneratedField::Away),
+                            "disconnected" => Ok(GeneratedField::Disconnected),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -14530,7 +13607,7 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
                 let mut role__ = None;
                 let mut phase__ = None;
                 let mut count__ = None;
-                let mut away__ = None;
+                let mut disconnected__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Role => {
@@ -14553,11 +13630,11 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Away => {
-                            if away__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("away"));
+                        GeneratedField::Disconnected => {
+                            if disconnected__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disconnected"));
                             }
-                            away__ = Some(map_.next_value()?);
+                            disconnected__ = Some(map_.next_value()?);
                         }
                     }
                 }
@@ -14565,7 +13642,7 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
                     role: role__.unwrap_or_default(),
                     phase: phase__.unwrap_or_default(),
                     count: count__.unwrap_or_default(),
-                    away: away__.unwrap_or_default(),
+                    disconnected: disconnected__.unwrap_or_default(),
                 })
             }
         }
@@ -14858,14 +13935,14 @@ impl serde::Serialize for Put {
                 put::Item::Token(v) => {
                     struct_ser.serialize_field("token", v)?;
                 }
-                put::Item::Permit(v) => {
-                    struct_ser.serialize_field("permit", v)?;
+                put::Item::Lock(v) => {
+                    struct_ser.serialize_field("lock", v)?;
                 }
                 put::Item::Server(v) => {
                     struct_ser.serialize_field("server", v)?;
                 }
-                put::Item::Operator(v) => {
-                    struct_ser.serialize_field("operator", v)?;
+                put::Item::User(v) => {
+                    struct_ser.serialize_field("user", v)?;
                 }
                 put::Item::Status(v) => {
                     struct_ser.serialize_field("status", v)?;
@@ -14887,9 +13964,9 @@ impl<'de> serde::Deserialize<'de> for Put {
             "node",
             "cluster",
             "token",
-            "permit",
+            "lock",
             "server",
-            "operator",
+            "user",
             "status",
         ];
 
@@ -14900,9 +13977,9 @@ impl<'de> serde::Deserialize<'de> for Put {
             Node,
             Cluster,
             Token,
-            Permit,
+            Lock,
             Server,
-            Operator,
+            User,
             Status,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -14930,9 +14007,9 @@ impl<'de> serde::Deserialize<'de> for Put {
                             "node" => Ok(GeneratedField::Node),
                             "cluster" => Ok(GeneratedField::Cluster),
                             "token" => Ok(GeneratedField::Token),
-                            "permit" => Ok(GeneratedField::Permit),
+                            "lock" => Ok(GeneratedField::Lock),
                             "server" => Ok(GeneratedField::Server),
-                            "operator" => Ok(GeneratedField::Operator),
+                            "user" => Ok(GeneratedField::User),
                             "status" => Ok(GeneratedField::Status),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -14991,11 +14068,11 @@ impl<'de> serde::Deserialize<'de> for Put {
                             item__ = map_.next_value::<::std::option::Option<_>>()?.map(put::Item::Token)
 ;
                         }
-                        GeneratedField::Permit => {
+                        GeneratedField::Lock => {
                             if item__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("permit"));
+                                return Err(serde::de::Error::duplicate_field("lock"));
                             }
-                            item__ = map_.next_value::<::std::option::Option<_>>()?.map(put::Item::Permit)
+                            item__ = map_.next_value::<::std::option::Option<_>>()?.map(put::Item::Lock)
 ;
                         }
                         GeneratedField::Server => {
@@ -15005,11 +14082,11 @@ impl<'de> serde::Deserialize<'de> for Put {
                             item__ = map_.next_value::<::std::option::Option<_>>()?.map(put::Item::Server)
 ;
                         }
-                        GeneratedField::Operator => {
+                        GeneratedField::User => {
                             if item__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("operator"));
+                                return Err(serde::de::Error::duplicate_field("user"));
                             }
-                            item__ = map_.next_value::<::std::option::Option<_>>()?.map(put::Item::Operator)
+                            item__ = map_.next_value::<::std::option::Option<_>>()?.map(put::Item::User)
 ;
                         }
                         GeneratedField::Status => {
@@ -15029,6 +14106,292 @@ impl<'de> serde::Deserialize<'de> for Put {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.Put", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ReleaseLockRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.request_id.is_empty() {
+            len += 1;
+        }
+        if !self.cluster.is_empty() {
+            len += 1;
+        }
+        if !self.kind.is_empty() {
+            len += 1;
+        }
+        if !self.holder.is_empty() {
+            len += 1;
+        }
+        if !self.reason.is_empty() {
+            len += 1;
+        }
+        if self.dry_run {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ReleaseLockRequest", len)?;
+        if !self.request_id.is_empty() {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if !self.cluster.is_empty() {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if !self.kind.is_empty() {
+            struct_ser.serialize_field("kind", &self.kind)?;
+        }
+        if !self.holder.is_empty() {
+            struct_ser.serialize_field("holder", &self.holder)?;
+        }
+        if !self.reason.is_empty() {
+            struct_ser.serialize_field("reason", &self.reason)?;
+        }
+        if self.dry_run {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ReleaseLockRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "kind",
+            "holder",
+            "reason",
+            "dry_run",
+            "dryRun",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            Kind,
+            Holder,
+            Reason,
+            DryRun,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "kind" => Ok(GeneratedField::Kind),
+                            "holder" => Ok(GeneratedField::Holder),
+                            "reason" => Ok(GeneratedField::Reason),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ReleaseLockRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ReleaseLockRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ReleaseLockRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut kind__ = None;
+                let mut holder__ = None;
+                let mut reason__ = None;
+                let mut dry_run__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Kind => {
+                            if kind__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kind"));
+                            }
+                            kind__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Holder => {
+                            if holder__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("holder"));
+                            }
+                            holder__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Reason => {
+                            if reason__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("reason"));
+                            }
+                            reason__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ReleaseLockRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    kind: kind__.unwrap_or_default(),
+                    holder: holder__.unwrap_or_default(),
+                    reason: reason__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ReleaseLockRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ReleaseLockResponse {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.lock.is_some() {
+            len += 1;
+        }
+        if self.etcd.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ReleaseLockResponse", len)?;
+        if let Some(v) = self.lock.as_ref() {
+            struct_ser.serialize_field("lock", v)?;
+        }
+        if let Some(v) = self.etcd.as_ref() {
+            struct_ser.serialize_field("etcd", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ReleaseLockResponse {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "lock",
+            "etcd",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Lock,
+            Etcd,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "lock" => Ok(GeneratedField::Lock),
+                            "etcd" => Ok(GeneratedField::Etcd),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ReleaseLockResponse;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ReleaseLockResponse")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ReleaseLockResponse, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut lock__ = None;
+                let mut etcd__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Lock => {
+                            if lock__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("lock"));
+                            }
+                            lock__ = map_.next_value()?;
+                        }
+                        GeneratedField::Etcd => {
+                            if etcd__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("etcd"));
+                            }
+                            etcd__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(ReleaseLockResponse {
+                    lock: lock__,
+                    etcd: etcd__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ReleaseLockResponse", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for RemoveEtcdMemberRequest {
@@ -15172,6 +14535,208 @@ impl<'de> serde::Deserialize<'de> for RemoveEtcdMemberRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.RemoveEtcdMemberRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for RemovePendingNodesRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.request_id.is_empty() {
+            len += 1;
+        }
+        if !self.nodes.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemovePendingNodesRequest", len)?;
+        if !self.request_id.is_empty() {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if !self.nodes.is_empty() {
+            struct_ser.serialize_field("nodes", &self.nodes)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RemovePendingNodesRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "nodes",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Nodes,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "nodes" => Ok(GeneratedField::Nodes),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RemovePendingNodesRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RemovePendingNodesRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RemovePendingNodesRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut nodes__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Nodes => {
+                            if nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodes"));
+                            }
+                            nodes__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RemovePendingNodesRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    nodes: nodes__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RemovePendingNodesRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for RemovePendingNodesResponse {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.removed != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemovePendingNodesResponse", len)?;
+        if self.removed != 0 {
+            struct_ser.serialize_field("removed", &self.removed)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RemovePendingNodesResponse {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "removed",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Removed,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "removed" => Ok(GeneratedField::Removed),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RemovePendingNodesResponse;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RemovePendingNodesResponse")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RemovePendingNodesResponse, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut removed__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Removed => {
+                            if removed__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("removed"));
+                            }
+                            removed__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(RemovePendingNodesResponse {
+                    removed: removed__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RemovePendingNodesResponse", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for RemoveServerRequest {
@@ -15319,208 +14884,6 @@ impl<'de> serde::Deserialize<'de> for RemoveServerRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.RemoveServerRequest", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for RemoveWaitingRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.request_id.is_empty() {
-            len += 1;
-        }
-        if !self.nodes.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveWaitingRequest", len)?;
-        if !self.request_id.is_empty() {
-            struct_ser.serialize_field("requestId", &self.request_id)?;
-        }
-        if !self.nodes.is_empty() {
-            struct_ser.serialize_field("nodes", &self.nodes)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for RemoveWaitingRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "request_id",
-            "requestId",
-            "nodes",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            RequestId,
-            Nodes,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
-                            "nodes" => Ok(GeneratedField::Nodes),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = RemoveWaitingRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.RemoveWaitingRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RemoveWaitingRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut request_id__ = None;
-                let mut nodes__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::RequestId => {
-                            if request_id__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requestId"));
-                            }
-                            request_id__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Nodes => {
-                            if nodes__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("nodes"));
-                            }
-                            nodes__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(RemoveWaitingRequest {
-                    request_id: request_id__.unwrap_or_default(),
-                    nodes: nodes__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.RemoveWaitingRequest", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for RemoveWaitingResponse {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if self.removed != 0 {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveWaitingResponse", len)?;
-        if self.removed != 0 {
-            struct_ser.serialize_field("removed", &self.removed)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for RemoveWaitingResponse {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "removed",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Removed,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "removed" => Ok(GeneratedField::Removed),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = RemoveWaitingResponse;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.RemoveWaitingResponse")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RemoveWaitingResponse, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut removed__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Removed => {
-                            if removed__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("removed"));
-                            }
-                            removed__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                    }
-                }
-                Ok(RemoveWaitingResponse {
-                    removed: removed__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.RemoveWaitingResponse", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Removed {
@@ -15759,120 +15122,6 @@ impl<'de> serde::Deserialize<'de> for RenewCertificatesRequest {
         deserializer.deserialize_struct("muster.admin.v1.RenewCertificatesRequest", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for RenewOperatorRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.request_id.is_empty() {
-            len += 1;
-        }
-        if !self.csr_der.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RenewOperatorRequest", len)?;
-        if !self.request_id.is_empty() {
-            struct_ser.serialize_field("requestId", &self.request_id)?;
-        }
-        if !self.csr_der.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for RenewOperatorRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "request_id",
-            "requestId",
-            "csr_der",
-            "csrDer",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            RequestId,
-            CsrDer,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
-                            "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = RenewOperatorRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.RenewOperatorRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RenewOperatorRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut request_id__ = None;
-                let mut csr_der__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::RequestId => {
-                            if request_id__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requestId"));
-                            }
-                            request_id__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::CsrDer => {
-                            if csr_der__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("csrDer"));
-                            }
-                            csr_der__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
-                    }
-                }
-                Ok(RenewOperatorRequest {
-                    request_id: request_id__.unwrap_or_default(),
-                    csr_der: csr_der__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.RenewOperatorRequest", FIELDS, GeneratedVisitor)
-    }
-}
 impl serde::Serialize for RenewTokenRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -16004,6 +15253,120 @@ impl<'de> serde::Deserialize<'de> for RenewTokenRequest {
         deserializer.deserialize_struct("muster.admin.v1.RenewTokenRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for RenewUserRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.request_id.is_empty() {
+            len += 1;
+        }
+        if !self.csr_der.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RenewUserRequest", len)?;
+        if !self.request_id.is_empty() {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if !self.csr_der.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RenewUserRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "csr_der",
+            "csrDer",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            CsrDer,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RenewUserRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RenewUserRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RenewUserRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut csr_der__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CsrDer => {
+                            if csr_der__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("csrDer"));
+                            }
+                            csr_der__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(RenewUserRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    csr_der: csr_der__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RenewUserRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Reset {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -16094,150 +15457,6 @@ impl<'de> serde::Deserialize<'de> for Reset {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.Reset", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for RevokeOperatorRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.request_id.is_empty() {
-            len += 1;
-        }
-        if !self.name.is_empty() {
-            len += 1;
-        }
-        if self.with_all {
-            len += 1;
-        }
-        if self.force {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RevokeOperatorRequest", len)?;
-        if !self.request_id.is_empty() {
-            struct_ser.serialize_field("requestId", &self.request_id)?;
-        }
-        if !self.name.is_empty() {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if self.with_all {
-            struct_ser.serialize_field("withAll", &self.with_all)?;
-        }
-        if self.force {
-            struct_ser.serialize_field("force", &self.force)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for RevokeOperatorRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "request_id",
-            "requestId",
-            "name",
-            "with_all",
-            "withAll",
-            "force",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            RequestId,
-            Name,
-            WithAll,
-            Force,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
-                            "name" => Ok(GeneratedField::Name),
-                            "withAll" | "with_all" => Ok(GeneratedField::WithAll),
-                            "force" => Ok(GeneratedField::Force),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = RevokeOperatorRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.RevokeOperatorRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RevokeOperatorRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut request_id__ = None;
-                let mut name__ = None;
-                let mut with_all__ = None;
-                let mut force__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::RequestId => {
-                            if request_id__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requestId"));
-                            }
-                            request_id__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::WithAll => {
-                            if with_all__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("withAll"));
-                            }
-                            with_all__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Force => {
-                            if force__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("force"));
-                            }
-                            force__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(RevokeOperatorRequest {
-                    request_id: request_id__.unwrap_or_default(),
-                    name: name__.unwrap_or_default(),
-                    with_all: with_all__.unwrap_or_default(),
-                    force: force__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.RevokeOperatorRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for RevokeTokenRequest {
@@ -16349,7 +15568,7 @@ impl<'de> serde::Deserialize<'de> for RevokeTokenRequest {
         deserializer.deserialize_struct("muster.admin.v1.RevokeTokenRequest", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for RotateAuthoritiesRequest {
+impl serde::Serialize for RevokeUserRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
@@ -16360,14 +15579,158 @@ impl serde::Serialize for RotateAuthoritiesRequest {
         if !self.request_id.is_empty() {
             len += 1;
         }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RotateAuthoritiesRequest", len)?;
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if self.with_grants {
+            len += 1;
+        }
+        if self.force {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RevokeUserRequest", len)?;
+        if !self.request_id.is_empty() {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if self.with_grants {
+            struct_ser.serialize_field("withGrants", &self.with_grants)?;
+        }
+        if self.force {
+            struct_ser.serialize_field("force", &self.force)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RevokeUserRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "name",
+            "with_grants",
+            "withGrants",
+            "force",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Name,
+            WithGrants,
+            Force,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "name" => Ok(GeneratedField::Name),
+                            "withGrants" | "with_grants" => Ok(GeneratedField::WithGrants),
+                            "force" => Ok(GeneratedField::Force),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RevokeUserRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RevokeUserRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RevokeUserRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut name__ = None;
+                let mut with_grants__ = None;
+                let mut force__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::WithGrants => {
+                            if with_grants__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("withGrants"));
+                            }
+                            with_grants__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Force => {
+                            if force__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("force"));
+                            }
+                            force__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RevokeUserRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    with_grants: with_grants__.unwrap_or_default(),
+                    force: force__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RevokeUserRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for RotateCaRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.request_id.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RotateCaRequest", len)?;
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for RotateAuthoritiesRequest {
+impl<'de> serde::Deserialize<'de> for RotateCaRequest {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
@@ -16412,13 +15775,13 @@ impl<'de> serde::Deserialize<'de> for RotateAuthoritiesRequest {
         }
         struct GeneratedVisitor;
         impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = RotateAuthoritiesRequest;
+            type Value = RotateCaRequest;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.RotateAuthoritiesRequest")
+                formatter.write_str("struct muster.admin.v1.RotateCaRequest")
             }
 
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RotateAuthoritiesRequest, V::Error>
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RotateCaRequest, V::Error>
                 where
                     V: serde::de::MapAccess<'de>,
             {
@@ -16433,12 +15796,12 @@ impl<'de> serde::Deserialize<'de> for RotateAuthoritiesRequest {
                         }
                     }
                 }
-                Ok(RotateAuthoritiesRequest {
+                Ok(RotateCaRequest {
                     request_id: request_id__.unwrap_or_default(),
                 })
             }
         }
-        deserializer.deserialize_struct("muster.admin.v1.RotateAuthoritiesRequest", FIELDS, GeneratedVisitor)
+        deserializer.deserialize_struct("muster.admin.v1.RotateCaRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for RotateDataKeyRequest {
@@ -16805,7 +16168,7 @@ impl serde::Serialize for Server {
         if self.lag_entries.is_some() {
             len += 1;
         }
-        if self.silence_ms.is_some() {
+        if self.last_contact_age_ms.is_some() {
             len += 1;
         }
         if !self.version.is_empty() {
@@ -16841,7 +16204,7 @@ impl serde::Serialize for Server {
         if !self.node_urls.is_empty() {
             len += 1;
         }
-        if !self.operator_urls.is_empty() {
+        if !self.user_urls.is_empty() {
             len += 1;
         }
         if !self.next.is_empty() {
@@ -16850,7 +16213,7 @@ impl serde::Serialize for Server {
         if self.clock_offset_ms.is_some() {
             len += 1;
         }
-        if self.knows_state != 0 {
+        if self.max_state_version != 0 {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Server", len)?;
@@ -16891,10 +16254,10 @@ impl serde::Serialize for Server {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("lagEntries", ToString::to_string(&v).as_str())?;
         }
-        if let Some(v) = self.silence_ms.as_ref() {
+        if let Some(v) = self.last_contact_age_ms.as_ref() {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("silenceMs", ToString::to_string(&v).as_str())?;
+            struct_ser.serialize_field("lastContactAgeMs", ToString::to_string(&v).as_str())?;
         }
         if !self.version.is_empty() {
             struct_ser.serialize_field("version", &self.version)?;
@@ -16931,8 +16294,8 @@ impl serde::Serialize for Server {
         if !self.node_urls.is_empty() {
             struct_ser.serialize_field("nodeUrls", &self.node_urls)?;
         }
-        if !self.operator_urls.is_empty() {
-            struct_ser.serialize_field("operatorUrls", &self.operator_urls)?;
+        if !self.user_urls.is_empty() {
+            struct_ser.serialize_field("userUrls", &self.user_urls)?;
         }
         if !self.next.is_empty() {
             struct_ser.serialize_field("next", &self.next)?;
@@ -16942,8 +16305,8 @@ impl serde::Serialize for Server {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("clockOffsetMs", ToString::to_string(&v).as_str())?;
         }
-        if self.knows_state != 0 {
-            struct_ser.serialize_field("knowsState", &self.knows_state)?;
+        if self.max_state_version != 0 {
+            struct_ser.serialize_field("maxStateVersion", &self.max_state_version)?;
         }
         struct_ser.end()
     }
@@ -16965,8 +16328,8 @@ impl<'de> serde::Deserialize<'de> for Server {
             "index",
             "lag_entries",
             "lagEntries",
-            "silence_ms",
-            "silenceMs",
+            "last_contact_age_ms",
+            "lastContactAgeMs",
             "version",
             "key_fingerprint",
             "keyFingerprint",
@@ -16984,13 +16347,13 @@ impl<'de> serde::Deserialize<'de> for Server {
             "enrolmentUrls",
             "node_urls",
             "nodeUrls",
-            "operator_urls",
-            "operatorUrls",
+            "user_urls",
+            "userUrls",
             "next",
             "clock_offset_ms",
             "clockOffsetMs",
-            "knows_state",
-            "knowsState",
+            "max_state_version",
+            "maxStateVersion",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -17004,7 +16367,7 @@ impl<'de> serde::Deserialize<'de> for Server {
             Term,
             Index,
             LagEntries,
-            SilenceMs,
+            LastContactAgeMs,
             Version,
             KeyFingerprint,
             HasDataKeys,
@@ -17016,10 +16379,10 @@ impl<'de> serde::Deserialize<'de> for Server {
             CertificateNotAfter,
             EnrolmentUrls,
             NodeUrls,
-            OperatorUrls,
+            UserUrls,
             Next,
             ClockOffsetMs,
-            KnowsState,
+            MaxStateVersion,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -17050,7 +16413,7 @@ impl<'de> serde::Deserialize<'de> for Server {
                             "term" => Ok(GeneratedField::Term),
                             "index" => Ok(GeneratedField::Index),
                             "lagEntries" | "lag_entries" => Ok(GeneratedField::LagEntries),
-                            "silenceMs" | "silence_ms" => Ok(GeneratedField::SilenceMs),
+                            "lastContactAgeMs" | "last_contact_age_ms" => Ok(GeneratedField::LastContactAgeMs),
                             "version" => Ok(GeneratedField::Version),
                             "keyFingerprint" | "key_fingerprint" => Ok(GeneratedField::KeyFingerprint),
                             "hasDataKeys" | "has_data_keys" => Ok(GeneratedField::HasDataKeys),
@@ -17062,10 +16425,10 @@ impl<'de> serde::Deserialize<'de> for Server {
                             "certificateNotAfter" | "certificate_not_after" => Ok(GeneratedField::CertificateNotAfter),
                             "enrolmentUrls" | "enrolment_urls" => Ok(GeneratedField::EnrolmentUrls),
                             "nodeUrls" | "node_urls" => Ok(GeneratedField::NodeUrls),
-                            "operatorUrls" | "operator_urls" => Ok(GeneratedField::OperatorUrls),
+                            "userUrls" | "user_urls" => Ok(GeneratedField::UserUrls),
                             "next" => Ok(GeneratedField::Next),
                             "clockOffsetMs" | "clock_offset_ms" => Ok(GeneratedField::ClockOffsetMs),
-                            "knowsState" | "knows_state" => Ok(GeneratedField::KnowsState),
+                            "maxStateVersion" | "max_state_version" => Ok(GeneratedField::MaxStateVersion),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -17094,7 +16457,7 @@ impl<'de> serde::Deserialize<'de> for Server {
                 let mut term__ = None;
                 let mut index__ = None;
                 let mut lag_entries__ = None;
-                let mut silence_ms__ = None;
+                let mut last_contact_age_ms__ = None;
                 let mut version__ = None;
                 let mut key_fingerprint__ = None;
                 let mut has_data_keys__ = None;
@@ -17106,10 +16469,10 @@ impl<'de> serde::Deserialize<'de> for Server {
                 let mut certificate_not_after__ = None;
                 let mut enrolment_urls__ = None;
                 let mut node_urls__ = None;
-                let mut operator_urls__ = None;
+                let mut user_urls__ = None;
                 let mut next__ = None;
                 let mut clock_offset_ms__ = None;
-                let mut knows_state__ = None;
+                let mut max_state_version__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -17174,11 +16537,11 @@ impl<'de> serde::Deserialize<'de> for Server {
                                 map_.next_value::<::std::option::Option<::pbjson::private::NumberDeserialize<_>>>()?.map(|x| x.0)
                             ;
                         }
-                        GeneratedField::SilenceMs => {
-                            if silence_ms__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("silenceMs"));
+                        GeneratedField::LastContactAgeMs => {
+                            if last_contact_age_ms__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("lastContactAgeMs"));
                             }
-                            silence_ms__ = 
+                            last_contact_age_ms__ = 
                                 map_.next_value::<::std::option::Option<::pbjson::private::NumberDeserialize<_>>>()?.map(|x| x.0)
                             ;
                         }
@@ -17250,11 +16613,11 @@ impl<'de> serde::Deserialize<'de> for Server {
                             }
                             node_urls__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::OperatorUrls => {
-                            if operator_urls__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("operatorUrls"));
+                        GeneratedField::UserUrls => {
+                            if user_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("userUrls"));
                             }
-                            operator_urls__ = Some(map_.next_value()?);
+                            user_urls__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Next => {
                             if next__.is_some() {
@@ -17270,11 +16633,11 @@ impl<'de> serde::Deserialize<'de> for Server {
                                 map_.next_value::<::std::option::Option<::pbjson::private::NumberDeserialize<_>>>()?.map(|x| x.0)
                             ;
                         }
-                        GeneratedField::KnowsState => {
-                            if knows_state__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("knowsState"));
+                        GeneratedField::MaxStateVersion => {
+                            if max_state_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("maxStateVersion"));
                             }
-                            knows_state__ = 
+                            max_state_version__ = 
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
@@ -17290,7 +16653,7 @@ impl<'de> serde::Deserialize<'de> for Server {
                     term: term__,
                     index: index__,
                     lag_entries: lag_entries__,
-                    silence_ms: silence_ms__,
+                    last_contact_age_ms: last_contact_age_ms__,
                     version: version__.unwrap_or_default(),
                     key_fingerprint: key_fingerprint__.unwrap_or_default(),
                     has_data_keys: has_data_keys__.unwrap_or_default(),
@@ -17302,10 +16665,10 @@ impl<'de> serde::Deserialize<'de> for Server {
                     certificate_not_after: certificate_not_after__,
                     enrolment_urls: enrolment_urls__.unwrap_or_default(),
                     node_urls: node_urls__.unwrap_or_default(),
-                    operator_urls: operator_urls__.unwrap_or_default(),
+                    user_urls: user_urls__.unwrap_or_default(),
                     next: next__.unwrap_or_default(),
                     clock_offset_ms: clock_offset_ms__,
-                    knows_state: knows_state__.unwrap_or_default(),
+                    max_state_version: max_state_version__.unwrap_or_default(),
                 })
             }
         }
@@ -18044,7 +17407,7 @@ impl serde::Serialize for Status {
             struct_ser.serialize_field("upgrade", &self.upgrade)?;
         }
         if self.role != 0 {
-            let v = OperatorRole::try_from(self.role)
+            let v = UserRole::try_from(self.role)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.role)))?;
             struct_ser.serialize_field("role", &v)?;
         }
@@ -18374,7 +17737,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                             if role__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("role"));
                             }
-                            role__ = Some(map_.next_value::<OperatorRole>()? as i32);
+                            role__ = Some(map_.next_value::<UserRole>()? as i32);
                         }
                         GeneratedField::Rollback => {
                             if rollback__.is_some() {
@@ -18686,6 +18049,166 @@ impl<'de> serde::Deserialize<'de> for step_status::State {
             }
         }
         deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for SubmitJobRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.request_id.is_empty() {
+            len += 1;
+        }
+        if !self.node.is_empty() {
+            len += 1;
+        }
+        if !self.kind.is_empty() {
+            len += 1;
+        }
+        if !self.argument.is_empty() {
+            len += 1;
+        }
+        if !self.after.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.SubmitJobRequest", len)?;
+        if !self.request_id.is_empty() {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if !self.node.is_empty() {
+            struct_ser.serialize_field("node", &self.node)?;
+        }
+        if !self.kind.is_empty() {
+            struct_ser.serialize_field("kind", &self.kind)?;
+        }
+        if !self.argument.is_empty() {
+            struct_ser.serialize_field("argument", &self.argument)?;
+        }
+        if !self.after.is_empty() {
+            struct_ser.serialize_field("after", &self.after)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "node",
+            "kind",
+            "argument",
+            "after",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Node,
+            Kind,
+            Argument,
+            After,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "node" => Ok(GeneratedField::Node),
+                            "kind" => Ok(GeneratedField::Kind),
+                            "argument" => Ok(GeneratedField::Argument),
+                            "after" => Ok(GeneratedField::After),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = SubmitJobRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.SubmitJobRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SubmitJobRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut node__ = None;
+                let mut kind__ = None;
+                let mut argument__ = None;
+                let mut after__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Node => {
+                            if node__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("node"));
+                            }
+                            node__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Kind => {
+                            if kind__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kind"));
+                            }
+                            kind__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Argument => {
+                            if argument__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("argument"));
+                            }
+                            argument__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::After => {
+                            if after__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("after"));
+                            }
+                            after__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(SubmitJobRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    node: node__.unwrap_or_default(),
+                    kind: kind__.unwrap_or_default(),
+                    argument: argument__.unwrap_or_default(),
+                    after: after__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.SubmitJobRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Synced {
@@ -19014,7 +18537,7 @@ impl<'de> serde::Deserialize<'de> for TakeEtcdSnapshotRequest {
         deserializer.deserialize_struct("muster.admin.v1.TakeEtcdSnapshotRequest", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for TakeSnapshotRequest {
+impl serde::Serialize for TakeRaftSnapshotRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
@@ -19025,14 +18548,14 @@ impl serde::Serialize for TakeSnapshotRequest {
         if !self.request_id.is_empty() {
             len += 1;
         }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TakeSnapshotRequest", len)?;
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TakeRaftSnapshotRequest", len)?;
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for TakeSnapshotRequest {
+impl<'de> serde::Deserialize<'de> for TakeRaftSnapshotRequest {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
@@ -19077,13 +18600,13 @@ impl<'de> serde::Deserialize<'de> for TakeSnapshotRequest {
         }
         struct GeneratedVisitor;
         impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = TakeSnapshotRequest;
+            type Value = TakeRaftSnapshotRequest;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.TakeSnapshotRequest")
+                formatter.write_str("struct muster.admin.v1.TakeRaftSnapshotRequest")
             }
 
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<TakeSnapshotRequest, V::Error>
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<TakeRaftSnapshotRequest, V::Error>
                 where
                     V: serde::de::MapAccess<'de>,
             {
@@ -19098,15 +18621,15 @@ impl<'de> serde::Deserialize<'de> for TakeSnapshotRequest {
                         }
                     }
                 }
-                Ok(TakeSnapshotRequest {
+                Ok(TakeRaftSnapshotRequest {
                     request_id: request_id__.unwrap_or_default(),
                 })
             }
         }
-        deserializer.deserialize_struct("muster.admin.v1.TakeSnapshotRequest", FIELDS, GeneratedVisitor)
+        deserializer.deserialize_struct("muster.admin.v1.TakeRaftSnapshotRequest", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for TakeSnapshotResponse {
+impl serde::Serialize for TakeRaftSnapshotResponse {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
@@ -19120,7 +18643,7 @@ impl serde::Serialize for TakeSnapshotResponse {
         if self.snapshot_index != 0 {
             len += 1;
         }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TakeSnapshotResponse", len)?;
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TakeRaftSnapshotResponse", len)?;
         if self.server_id != 0 {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
@@ -19134,7 +18657,7 @@ impl serde::Serialize for TakeSnapshotResponse {
         struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for TakeSnapshotResponse {
+impl<'de> serde::Deserialize<'de> for TakeRaftSnapshotResponse {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
@@ -19183,13 +18706,13 @@ impl<'de> serde::Deserialize<'de> for TakeSnapshotResponse {
         }
         struct GeneratedVisitor;
         impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = TakeSnapshotResponse;
+            type Value = TakeRaftSnapshotResponse;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.TakeSnapshotResponse")
+                formatter.write_str("struct muster.admin.v1.TakeRaftSnapshotResponse")
             }
 
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<TakeSnapshotResponse, V::Error>
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<TakeRaftSnapshotResponse, V::Error>
                 where
                     V: serde::de::MapAccess<'de>,
             {
@@ -19215,13 +18738,13 @@ impl<'de> serde::Deserialize<'de> for TakeSnapshotResponse {
                         }
                     }
                 }
-                Ok(TakeSnapshotResponse {
+                Ok(TakeRaftSnapshotResponse {
                     server_id: server_id__.unwrap_or_default(),
                     snapshot_index: snapshot_index__.unwrap_or_default(),
                 })
             }
         }
-        deserializer.deserialize_struct("muster.admin.v1.TakeSnapshotResponse", FIELDS, GeneratedVisitor)
+        deserializer.deserialize_struct("muster.admin.v1.TakeRaftSnapshotResponse", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Token {
@@ -20171,7 +19694,7 @@ impl serde::Serialize for UpgradePlan {
         if !self.warnings.is_empty() {
             len += 1;
         }
-        if !self.reasons_against.is_empty() {
+        if !self.blockers.is_empty() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UpgradePlan", len)?;
@@ -20196,8 +19719,8 @@ impl serde::Serialize for UpgradePlan {
         if !self.warnings.is_empty() {
             struct_ser.serialize_field("warnings", &self.warnings)?;
         }
-        if !self.reasons_against.is_empty() {
-            struct_ser.serialize_field("reasonsAgainst", &self.reasons_against)?;
+        if !self.blockers.is_empty() {
+            struct_ser.serialize_field("blockers", &self.blockers)?;
         }
         struct_ser.end()
     }
@@ -20217,8 +19740,7 @@ impl<'de> serde::Deserialize<'de> for UpgradePlan {
             "steps",
             "seconds",
             "warnings",
-            "reasons_against",
-            "reasonsAgainst",
+            "blockers",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -20230,7 +19752,7 @@ impl<'de> serde::Deserialize<'de> for UpgradePlan {
             Steps,
             Seconds,
             Warnings,
-            ReasonsAgainst,
+            Blockers,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -20259,7 +19781,7 @@ impl<'de> serde::Deserialize<'de> for UpgradePlan {
                             "steps" => Ok(GeneratedField::Steps),
                             "seconds" => Ok(GeneratedField::Seconds),
                             "warnings" => Ok(GeneratedField::Warnings),
-                            "reasonsAgainst" | "reasons_against" => Ok(GeneratedField::ReasonsAgainst),
+                            "blockers" => Ok(GeneratedField::Blockers),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -20286,7 +19808,7 @@ impl<'de> serde::Deserialize<'de> for UpgradePlan {
                 let mut steps__ = None;
                 let mut seconds__ = None;
                 let mut warnings__ = None;
-                let mut reasons_against__ = None;
+                let mut blockers__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::From => {
@@ -20337,11 +19859,11 @@ impl<'de> serde::Deserialize<'de> for UpgradePlan {
                             }
                             warnings__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::ReasonsAgainst => {
-                            if reasons_against__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("reasonsAgainst"));
+                        GeneratedField::Blockers => {
+                            if blockers__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("blockers"));
                             }
-                            reasons_against__ = Some(map_.next_value()?);
+                            blockers__ = Some(map_.next_value()?);
                         }
                     }
                 }
@@ -20353,7 +19875,7 @@ impl<'de> serde::Deserialize<'de> for UpgradePlan {
                     steps: steps__.unwrap_or_default(),
                     seconds: seconds__.unwrap_or_default(),
                     warnings: warnings__.unwrap_or_default(),
-                    reasons_against: reasons_against__.unwrap_or_default(),
+                    blockers: blockers__.unwrap_or_default(),
                 })
             }
         }
@@ -20594,6 +20116,484 @@ impl<'de> serde::Deserialize<'de> for UpgradeRelease {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.UpgradeRelease", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for User {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if self.role != 0 {
+            len += 1;
+        }
+        if !self.key_fingerprint.is_empty() {
+            len += 1;
+        }
+        if self.added.is_some() {
+            len += 1;
+        }
+        if self.revoked.is_some() {
+            len += 1;
+        }
+        if !self.grants.is_empty() {
+            len += 1;
+        }
+        if !self.cluster_certificates.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.User", len)?;
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if self.role != 0 {
+            let v = UserRole::try_from(self.role)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.role)))?;
+            struct_ser.serialize_field("role", &v)?;
+        }
+        if !self.key_fingerprint.is_empty() {
+            struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
+        }
+        if let Some(v) = self.added.as_ref() {
+            struct_ser.serialize_field("added", v)?;
+        }
+        if let Some(v) = self.revoked.as_ref() {
+            struct_ser.serialize_field("revoked", v)?;
+        }
+        if !self.grants.is_empty() {
+            struct_ser.serialize_field("grants", &self.grants)?;
+        }
+        if !self.cluster_certificates.is_empty() {
+            struct_ser.serialize_field("clusterCertificates", &self.cluster_certificates)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for User {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "role",
+            "key_fingerprint",
+            "keyFingerprint",
+            "added",
+            "revoked",
+            "grants",
+            "cluster_certificates",
+            "clusterCertificates",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Role,
+            KeyFingerprint,
+            Added,
+            Revoked,
+            Grants,
+            ClusterCertificates,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "role" => Ok(GeneratedField::Role),
+                            "keyFingerprint" | "key_fingerprint" => Ok(GeneratedField::KeyFingerprint),
+                            "added" => Ok(GeneratedField::Added),
+                            "revoked" => Ok(GeneratedField::Revoked),
+                            "grants" => Ok(GeneratedField::Grants),
+                            "clusterCertificates" | "cluster_certificates" => Ok(GeneratedField::ClusterCertificates),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = User;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.User")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<User, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut role__ = None;
+                let mut key_fingerprint__ = None;
+                let mut added__ = None;
+                let mut revoked__ = None;
+                let mut grants__ = None;
+                let mut cluster_certificates__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Role => {
+                            if role__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("role"));
+                            }
+                            role__ = Some(map_.next_value::<UserRole>()? as i32);
+                        }
+                        GeneratedField::KeyFingerprint => {
+                            if key_fingerprint__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keyFingerprint"));
+                            }
+                            key_fingerprint__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Added => {
+                            if added__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("added"));
+                            }
+                            added__ = map_.next_value()?;
+                        }
+                        GeneratedField::Revoked => {
+                            if revoked__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("revoked"));
+                            }
+                            revoked__ = map_.next_value()?;
+                        }
+                        GeneratedField::Grants => {
+                            if grants__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("grants"));
+                            }
+                            grants__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ClusterCertificates => {
+                            if cluster_certificates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusterCertificates"));
+                            }
+                            cluster_certificates__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(User {
+                    name: name__.unwrap_or_default(),
+                    role: role__.unwrap_or_default(),
+                    key_fingerprint: key_fingerprint__.unwrap_or_default(),
+                    added: added__,
+                    revoked: revoked__,
+                    grants: grants__.unwrap_or_default(),
+                    cluster_certificates: cluster_certificates__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.User", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for UserCertificate {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.chain_der.is_empty() {
+            len += 1;
+        }
+        if self.not_after.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UserCertificate", len)?;
+        if !self.chain_der.is_empty() {
+            struct_ser.serialize_field("chainDer", &self.chain_der.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
+        }
+        if let Some(v) = self.not_after.as_ref() {
+            struct_ser.serialize_field("notAfter", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for UserCertificate {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "chain_der",
+            "chainDer",
+            "not_after",
+            "notAfter",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            ChainDer,
+            NotAfter,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "chainDer" | "chain_der" => Ok(GeneratedField::ChainDer),
+                            "notAfter" | "not_after" => Ok(GeneratedField::NotAfter),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = UserCertificate;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.UserCertificate")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<UserCertificate, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut chain_der__ = None;
+                let mut not_after__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::ChainDer => {
+                            if chain_der__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("chainDer"));
+                            }
+                            chain_der__ = 
+                                Some(map_.next_value::<Vec<::pbjson::private::BytesDeserialize<_>>>()?
+                                    .into_iter().map(|x| x.0).collect())
+                            ;
+                        }
+                        GeneratedField::NotAfter => {
+                            if not_after__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("notAfter"));
+                            }
+                            not_after__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(UserCertificate {
+                    chain_der: chain_der__.unwrap_or_default(),
+                    not_after: not_after__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.UserCertificate", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for UserList {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.items.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UserList", len)?;
+        if !self.items.is_empty() {
+            struct_ser.serialize_field("items", &self.items)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for UserList {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "items",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Items,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "items" => Ok(GeneratedField::Items),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = UserList;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.UserList")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<UserList, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut items__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Items => {
+                            if items__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("items"));
+                            }
+                            items__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(UserList {
+                    items: items__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.UserList", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for UserRole {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "USER_ROLE_UNSPECIFIED",
+            Self::Viewer => "USER_ROLE_VIEWER",
+            Self::Approver => "USER_ROLE_APPROVER",
+            Self::Admin => "USER_ROLE_ADMIN",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for UserRole {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "USER_ROLE_UNSPECIFIED",
+            "USER_ROLE_VIEWER",
+            "USER_ROLE_APPROVER",
+            "USER_ROLE_ADMIN",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = UserRole;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "USER_ROLE_UNSPECIFIED" => Ok(UserRole::Unspecified),
+                    "USER_ROLE_VIEWER" => Ok(UserRole::Viewer),
+                    "USER_ROLE_APPROVER" => Ok(UserRole::Approver),
+                    "USER_ROLE_ADMIN" => Ok(UserRole::Admin),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for WatchRequest {

@@ -104,12 +104,12 @@ pub struct Statement {
     /// The device key proof. Absent if the machine has no device key. It is part of the signed
     /// statement so that it cannot be added, changed or removed in transit.
     #[prost(message, optional, tag = "7")]
-    pub lasting_key: ::core::option::Option<LastingKeyProof>,
+    pub device_key: ::core::option::Option<DeviceKeyProof>,
 }
 /// A signature over the machine's other keys by its device key, which survives power loss.
 /// proto/trust/src/device_key.rs defines the signed bytes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct LastingKeyProof {
+pub struct DeviceKeyProof {
     /// The P-256 public key, as an uncompressed point of 65 bytes.
     #[prost(bytes = "vec", tag = "1")]
     pub public_key: ::prost::alloc::vec::Vec<u8>,
@@ -158,7 +158,7 @@ pub struct Issued {
     pub enrolment_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The previous root CA certificate in DER, during a CA rotation while its pin is still valid.
     #[prost(bytes = "vec", tag = "8")]
-    pub former_root: ::prost::alloc::vec::Vec<u8>,
+    pub previous_root: ::prost::alloc::vec::Vec<u8>,
 }
 /// Ends the enrolment without a certificate.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -194,13 +194,13 @@ pub mod refused {
         TokenExpired = 3,
         TokenSpent = 4,
         TokenRevoked = 5,
-        NotYourToken = 6,
+        TokenNodeMismatch = 6,
         NameTaken = 7,
         Denied = 8,
         Locked = 9,
         QueueFull = 10,
-        NoRoom = 11,
-        KeyOfAnother = 12,
+        NoCapacity = 11,
+        KeyInUse = 12,
         DuplicateHardware = 13,
         BadStatement = 14,
         BadCertificateRequest = 15,
@@ -215,9 +215,9 @@ pub mod refused {
         ServerTokenExpired = 22,
         ServerTokenSpent = 23,
         ServerRemoved = 24,
-        ServerStanding = 25,
-        FingerprintDiffers = 26,
-        ProgramTooOld = 27,
+        ServerStatus = 25,
+        FingerprintMismatch = 26,
+        VersionTooOld = 27,
     }
     impl Reason {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -232,13 +232,13 @@ pub mod refused {
                 Self::TokenExpired => "TokenExpired",
                 Self::TokenSpent => "TokenSpent",
                 Self::TokenRevoked => "TokenRevoked",
-                Self::NotYourToken => "NotYourToken",
+                Self::TokenNodeMismatch => "TokenNodeMismatch",
                 Self::NameTaken => "NameTaken",
                 Self::Denied => "Denied",
                 Self::Locked => "Locked",
                 Self::QueueFull => "QueueFull",
-                Self::NoRoom => "NoRoom",
-                Self::KeyOfAnother => "KeyOfAnother",
+                Self::NoCapacity => "NoCapacity",
+                Self::KeyInUse => "KeyInUse",
                 Self::DuplicateHardware => "DuplicateHardware",
                 Self::BadStatement => "BadStatement",
                 Self::BadCertificateRequest => "BadCertificateRequest",
@@ -251,9 +251,9 @@ pub mod refused {
                 Self::ServerTokenExpired => "ServerTokenExpired",
                 Self::ServerTokenSpent => "ServerTokenSpent",
                 Self::ServerRemoved => "ServerRemoved",
-                Self::ServerStanding => "ServerStanding",
-                Self::FingerprintDiffers => "FingerprintDiffers",
-                Self::ProgramTooOld => "ProgramTooOld",
+                Self::ServerStatus => "ServerStatus",
+                Self::FingerprintMismatch => "FingerprintMismatch",
+                Self::VersionTooOld => "VersionTooOld",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -265,13 +265,13 @@ pub mod refused {
                 "TokenExpired" => Some(Self::TokenExpired),
                 "TokenSpent" => Some(Self::TokenSpent),
                 "TokenRevoked" => Some(Self::TokenRevoked),
-                "NotYourToken" => Some(Self::NotYourToken),
+                "TokenNodeMismatch" => Some(Self::TokenNodeMismatch),
                 "NameTaken" => Some(Self::NameTaken),
                 "Denied" => Some(Self::Denied),
                 "Locked" => Some(Self::Locked),
                 "QueueFull" => Some(Self::QueueFull),
-                "NoRoom" => Some(Self::NoRoom),
-                "KeyOfAnother" => Some(Self::KeyOfAnother),
+                "NoCapacity" => Some(Self::NoCapacity),
+                "KeyInUse" => Some(Self::KeyInUse),
                 "DuplicateHardware" => Some(Self::DuplicateHardware),
                 "BadStatement" => Some(Self::BadStatement),
                 "BadCertificateRequest" => Some(Self::BadCertificateRequest),
@@ -284,9 +284,9 @@ pub mod refused {
                 "ServerTokenExpired" => Some(Self::ServerTokenExpired),
                 "ServerTokenSpent" => Some(Self::ServerTokenSpent),
                 "ServerRemoved" => Some(Self::ServerRemoved),
-                "ServerStanding" => Some(Self::ServerStanding),
-                "FingerprintDiffers" => Some(Self::FingerprintDiffers),
-                "ProgramTooOld" => Some(Self::ProgramTooOld),
+                "ServerStatus" => Some(Self::ServerStatus),
+                "FingerprintMismatch" => Some(Self::FingerprintMismatch),
+                "VersionTooOld" => Some(Self::VersionTooOld),
                 _ => None,
             }
         }
@@ -334,13 +334,13 @@ pub struct ServerStatement {
     #[prost(string, repeated, tag = "7")]
     pub node_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, repeated, tag = "8")]
-    pub operator_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    pub user_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The version of the server's binary.
     #[prost(string, tag = "9")]
     pub version: ::prost::alloc::string::String,
     /// The newest state version that the server's binary supports.
     #[prost(uint32, tag = "10")]
-    pub knows_state: u32,
+    pub max_state_version: u32,
 }
 /// The server has been assigned an ID and is waiting for a user's approval.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -365,7 +365,7 @@ pub struct ServerAdmitted {
     /// The fleet's root CA certificate in DER, which matches the server's pin.
     #[prost(bytes = "vec", tag = "4")]
     pub fleet_root: ::prost::alloc::vec::Vec<u8>,
-    /// The intermediate CA certificates in DER, keyed by role: server, node or operator.
+    /// The intermediate CA certificates in DER, keyed by role: server, node or user.
     #[prost(btree_map = "string, bytes", tag = "5")]
     pub intermediates: ::prost::alloc::collections::BTreeMap<
         ::prost::alloc::string::String,
@@ -411,7 +411,7 @@ pub enum Phase {
     /// The control plane node is writing certificates and manifests and starting its kubelet.
     Preparing = 9,
     /// The node is waiting for its turn to join etcd.
-    WaitingForEtcdPermit = 10,
+    WaitingForEtcdLock = 10,
     /// The node is running kubeadm's `etcd-join` phase, until its etcd member becomes a voter.
     JoiningEtcd = 11,
     /// The node is running `kubeadm join`, or its final phases.
@@ -444,7 +444,7 @@ impl Phase {
             Self::Initialising => "Initialising",
             Self::WaitingForToken => "WaitingForToken",
             Self::Preparing => "Preparing",
-            Self::WaitingForEtcdPermit => "WaitingForEtcdPermit",
+            Self::WaitingForEtcdLock => "WaitingForEtcdLock",
             Self::JoiningEtcd => "JoiningEtcd",
             Self::Joining => "Joining",
             Self::WaitingForNodeReady => "WaitingForNodeReady",
@@ -466,7 +466,7 @@ impl Phase {
             "Initialising" => Some(Self::Initialising),
             "WaitingForToken" => Some(Self::WaitingForToken),
             "Preparing" => Some(Self::Preparing),
-            "WaitingForEtcdPermit" => Some(Self::WaitingForEtcdPermit),
+            "WaitingForEtcdLock" => Some(Self::WaitingForEtcdLock),
             "JoiningEtcd" => Some(Self::JoiningEtcd),
             "Joining" => Some(Self::Joining),
             "WaitingForNodeReady" => Some(Self::WaitingForNodeReady),

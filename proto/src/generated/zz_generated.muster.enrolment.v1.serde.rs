@@ -110,6 +110,141 @@ impl<'de> serde::Deserialize<'de> for Challenge {
         deserializer.deserialize_struct("muster.enrolment.v1.Challenge", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for DeviceKeyProof {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.public_key.is_empty() {
+            len += 1;
+        }
+        if !self.signature.is_empty() {
+            len += 1;
+        }
+        if self.in_firmware {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.DeviceKeyProof", len)?;
+        if !self.public_key.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("publicKey", pbjson::private::base64::encode(&self.public_key).as_str())?;
+        }
+        if !self.signature.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
+        }
+        if self.in_firmware {
+            struct_ser.serialize_field("inFirmware", &self.in_firmware)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for DeviceKeyProof {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "public_key",
+            "publicKey",
+            "signature",
+            "in_firmware",
+            "inFirmware",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            PublicKey,
+            Signature,
+            InFirmware,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "publicKey" | "public_key" => Ok(GeneratedField::PublicKey),
+                            "signature" => Ok(GeneratedField::Signature),
+                            "inFirmware" | "in_firmware" => Ok(GeneratedField::InFirmware),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = DeviceKeyProof;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.DeviceKeyProof")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<DeviceKeyProof, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut public_key__ = None;
+                let mut signature__ = None;
+                let mut in_firmware__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::PublicKey => {
+                            if public_key__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("publicKey"));
+                            }
+                            public_key__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Signature => {
+                            if signature__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("signature"));
+                            }
+                            signature__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::InFirmware => {
+                            if in_firmware__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("inFirmware"));
+                            }
+                            in_firmware__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(DeviceKeyProof {
+                    public_key: public_key__.unwrap_or_default(),
+                    signature: signature__.unwrap_or_default(),
+                    in_firmware: in_firmware__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.DeviceKeyProof", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for EnrolRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -494,7 +629,7 @@ impl serde::Serialize for Issued {
         if !self.enrolment_urls.is_empty() {
             len += 1;
         }
-        if !self.former_root.is_empty() {
+        if !self.previous_root.is_empty() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Issued", len)?;
@@ -523,10 +658,10 @@ impl serde::Serialize for Issued {
         if !self.enrolment_urls.is_empty() {
             struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
         }
-        if !self.former_root.is_empty() {
+        if !self.previous_root.is_empty() {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("formerRoot", pbjson::private::base64::encode(&self.former_root).as_str())?;
+            struct_ser.serialize_field("previousRoot", pbjson::private::base64::encode(&self.previous_root).as_str())?;
         }
         struct_ser.end()
     }
@@ -550,8 +685,8 @@ impl<'de> serde::Deserialize<'de> for Issued {
             "generation",
             "enrolment_urls",
             "enrolmentUrls",
-            "former_root",
-            "formerRoot",
+            "previous_root",
+            "previousRoot",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -563,7 +698,7 @@ impl<'de> serde::Deserialize<'de> for Issued {
             NodeUrls,
             Generation,
             EnrolmentUrls,
-            FormerRoot,
+            PreviousRoot,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -592,7 +727,7 @@ impl<'de> serde::Deserialize<'de> for Issued {
                             "nodeUrls" | "node_urls" => Ok(GeneratedField::NodeUrls),
                             "generation" => Ok(GeneratedField::Generation),
                             "enrolmentUrls" | "enrolment_urls" => Ok(GeneratedField::EnrolmentUrls),
-                            "formerRoot" | "former_root" => Ok(GeneratedField::FormerRoot),
+                            "previousRoot" | "previous_root" => Ok(GeneratedField::PreviousRoot),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -619,7 +754,7 @@ impl<'de> serde::Deserialize<'de> for Issued {
                 let mut node_urls__ = None;
                 let mut generation__ = None;
                 let mut enrolment_urls__ = None;
-                let mut former_root__ = None;
+                let mut previous_root__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::NodeId => {
@@ -671,11 +806,11 @@ impl<'de> serde::Deserialize<'de> for Issued {
                             }
                             enrolment_urls__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::FormerRoot => {
-                            if former_root__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("formerRoot"));
+                        GeneratedField::PreviousRoot => {
+                            if previous_root__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("previousRoot"));
                             }
-                            former_root__ = 
+                            previous_root__ = 
                                 Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
                             ;
                         }
@@ -689,7 +824,7 @@ impl<'de> serde::Deserialize<'de> for Issued {
                     node_urls: node_urls__.unwrap_or_default(),
                     generation: generation__.unwrap_or_default(),
                     enrolment_urls: enrolment_urls__.unwrap_or_default(),
-                    former_root: former_root__.unwrap_or_default(),
+                    previous_root: previous_root__.unwrap_or_default(),
                 })
             }
         }
@@ -962,141 +1097,6 @@ impl<'de> serde::Deserialize<'de> for KnownServer {
         deserializer.deserialize_struct("muster.enrolment.v1.KnownServer", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for LastingKeyProof {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.public_key.is_empty() {
-            len += 1;
-        }
-        if !self.signature.is_empty() {
-            len += 1;
-        }
-        if self.in_firmware {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.LastingKeyProof", len)?;
-        if !self.public_key.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("publicKey", pbjson::private::base64::encode(&self.public_key).as_str())?;
-        }
-        if !self.signature.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
-        }
-        if self.in_firmware {
-            struct_ser.serialize_field("inFirmware", &self.in_firmware)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for LastingKeyProof {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "public_key",
-            "publicKey",
-            "signature",
-            "in_firmware",
-            "inFirmware",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            PublicKey,
-            Signature,
-            InFirmware,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "publicKey" | "public_key" => Ok(GeneratedField::PublicKey),
-                            "signature" => Ok(GeneratedField::Signature),
-                            "inFirmware" | "in_firmware" => Ok(GeneratedField::InFirmware),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = LastingKeyProof;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.enrolment.v1.LastingKeyProof")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<LastingKeyProof, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut public_key__ = None;
-                let mut signature__ = None;
-                let mut in_firmware__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::PublicKey => {
-                            if public_key__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("publicKey"));
-                            }
-                            public_key__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::Signature => {
-                            if signature__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("signature"));
-                            }
-                            signature__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::InFirmware => {
-                            if in_firmware__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("inFirmware"));
-                            }
-                            in_firmware__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(LastingKeyProof {
-                    public_key: public_key__.unwrap_or_default(),
-                    signature: signature__.unwrap_or_default(),
-                    in_firmware: in_firmware__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.enrolment.v1.LastingKeyProof", FIELDS, GeneratedVisitor)
-    }
-}
 impl serde::Serialize for Pending {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -1241,7 +1241,7 @@ impl serde::Serialize for Phase {
             Self::Initialising => "Initialising",
             Self::WaitingForToken => "WaitingForToken",
             Self::Preparing => "Preparing",
-            Self::WaitingForEtcdPermit => "WaitingForEtcdPermit",
+            Self::WaitingForEtcdLock => "WaitingForEtcdLock",
             Self::JoiningEtcd => "JoiningEtcd",
             Self::Joining => "Joining",
             Self::WaitingForNodeReady => "WaitingForNodeReady",
@@ -1269,7 +1269,7 @@ impl<'de> serde::Deserialize<'de> for Phase {
             "Initialising",
             "WaitingForToken",
             "Preparing",
-            "WaitingForEtcdPermit",
+            "WaitingForEtcdLock",
             "JoiningEtcd",
             "Joining",
             "WaitingForNodeReady",
@@ -1326,7 +1326,7 @@ impl<'de> serde::Deserialize<'de> for Phase {
                     "Initialising" => Ok(Phase::Initialising),
                     "WaitingForToken" => Ok(Phase::WaitingForToken),
                     "Preparing" => Ok(Phase::Preparing),
-                    "WaitingForEtcdPermit" => Ok(Phase::WaitingForEtcdPermit),
+                    "WaitingForEtcdLock" => Ok(Phase::WaitingForEtcdLock),
                     "JoiningEtcd" => Ok(Phase::JoiningEtcd),
                     "Joining" => Ok(Phase::Joining),
                     "WaitingForNodeReady" => Ok(Phase::WaitingForNodeReady),
@@ -1613,13 +1613,13 @@ impl serde::Serialize for refused::Reason {
             Self::TokenExpired => "TokenExpired",
             Self::TokenSpent => "TokenSpent",
             Self::TokenRevoked => "TokenRevoked",
-            Self::NotYourToken => "NotYourToken",
+            Self::TokenNodeMismatch => "TokenNodeMismatch",
             Self::NameTaken => "NameTaken",
             Self::Denied => "Denied",
             Self::Locked => "Locked",
             Self::QueueFull => "QueueFull",
-            Self::NoRoom => "NoRoom",
-            Self::KeyOfAnother => "KeyOfAnother",
+            Self::NoCapacity => "NoCapacity",
+            Self::KeyInUse => "KeyInUse",
             Self::DuplicateHardware => "DuplicateHardware",
             Self::BadStatement => "BadStatement",
             Self::BadCertificateRequest => "BadCertificateRequest",
@@ -1632,9 +1632,9 @@ impl serde::Serialize for refused::Reason {
             Self::ServerTokenExpired => "ServerTokenExpired",
             Self::ServerTokenSpent => "ServerTokenSpent",
             Self::ServerRemoved => "ServerRemoved",
-            Self::ServerStanding => "ServerStanding",
-            Self::FingerprintDiffers => "FingerprintDiffers",
-            Self::ProgramTooOld => "ProgramTooOld",
+            Self::ServerStatus => "ServerStatus",
+            Self::FingerprintMismatch => "FingerprintMismatch",
+            Self::VersionTooOld => "VersionTooOld",
         };
         serializer.serialize_str(variant)
     }
@@ -1652,13 +1652,13 @@ impl<'de> serde::Deserialize<'de> for refused::Reason {
             "TokenExpired",
             "TokenSpent",
             "TokenRevoked",
-            "NotYourToken",
+            "TokenNodeMismatch",
             "NameTaken",
             "Denied",
             "Locked",
             "QueueFull",
-            "NoRoom",
-            "KeyOfAnother",
+            "NoCapacity",
+            "KeyInUse",
             "DuplicateHardware",
             "BadStatement",
             "BadCertificateRequest",
@@ -1671,9 +1671,9 @@ impl<'de> serde::Deserialize<'de> for refused::Reason {
             "ServerTokenExpired",
             "ServerTokenSpent",
             "ServerRemoved",
-            "ServerStanding",
-            "FingerprintDiffers",
-            "ProgramTooOld",
+            "ServerStatus",
+            "FingerprintMismatch",
+            "VersionTooOld",
         ];
 
         struct GeneratedVisitor;
@@ -1720,13 +1720,13 @@ impl<'de> serde::Deserialize<'de> for refused::Reason {
                     "TokenExpired" => Ok(refused::Reason::TokenExpired),
                     "TokenSpent" => Ok(refused::Reason::TokenSpent),
                     "TokenRevoked" => Ok(refused::Reason::TokenRevoked),
-                    "NotYourToken" => Ok(refused::Reason::NotYourToken),
+                    "TokenNodeMismatch" => Ok(refused::Reason::TokenNodeMismatch),
                     "NameTaken" => Ok(refused::Reason::NameTaken),
                     "Denied" => Ok(refused::Reason::Denied),
                     "Locked" => Ok(refused::Reason::Locked),
                     "QueueFull" => Ok(refused::Reason::QueueFull),
-                    "NoRoom" => Ok(refused::Reason::NoRoom),
-                    "KeyOfAnother" => Ok(refused::Reason::KeyOfAnother),
+                    "NoCapacity" => Ok(refused::Reason::NoCapacity),
+                    "KeyInUse" => Ok(refused::Reason::KeyInUse),
                     "DuplicateHardware" => Ok(refused::Reason::DuplicateHardware),
                     "BadStatement" => Ok(refused::Reason::BadStatement),
                     "BadCertificateRequest" => Ok(refused::Reason::BadCertificateRequest),
@@ -1739,9 +1739,9 @@ impl<'de> serde::Deserialize<'de> for refused::Reason {
                     "ServerTokenExpired" => Ok(refused::Reason::ServerTokenExpired),
                     "ServerTokenSpent" => Ok(refused::Reason::ServerTokenSpent),
                     "ServerRemoved" => Ok(refused::Reason::ServerRemoved),
-                    "ServerStanding" => Ok(refused::Reason::ServerStanding),
-                    "FingerprintDiffers" => Ok(refused::Reason::FingerprintDiffers),
-                    "ProgramTooOld" => Ok(refused::Reason::ProgramTooOld),
+                    "ServerStatus" => Ok(refused::Reason::ServerStatus),
+                    "FingerprintMismatch" => Ok(refused::Reason::FingerprintMismatch),
+                    "VersionTooOld" => Ok(refused::Reason::VersionTooOld),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -2087,13 +2087,13 @@ impl serde::Serialize for ServerStatement {
         if !self.node_urls.is_empty() {
             len += 1;
         }
-        if !self.operator_urls.is_empty() {
+        if !self.user_urls.is_empty() {
             len += 1;
         }
         if !self.version.is_empty() {
             len += 1;
         }
-        if self.knows_state != 0 {
+        if self.max_state_version != 0 {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.ServerStatement", len)?;
@@ -2124,14 +2124,14 @@ impl serde::Serialize for ServerStatement {
         if !self.node_urls.is_empty() {
             struct_ser.serialize_field("nodeUrls", &self.node_urls)?;
         }
-        if !self.operator_urls.is_empty() {
-            struct_ser.serialize_field("operatorUrls", &self.operator_urls)?;
+        if !self.user_urls.is_empty() {
+            struct_ser.serialize_field("userUrls", &self.user_urls)?;
         }
         if !self.version.is_empty() {
             struct_ser.serialize_field("version", &self.version)?;
         }
-        if self.knows_state != 0 {
-            struct_ser.serialize_field("knowsState", &self.knows_state)?;
+        if self.max_state_version != 0 {
+            struct_ser.serialize_field("maxStateVersion", &self.max_state_version)?;
         }
         struct_ser.end()
     }
@@ -2155,11 +2155,11 @@ impl<'de> serde::Deserialize<'de> for ServerStatement {
             "enrolmentUrls",
             "node_urls",
             "nodeUrls",
-            "operator_urls",
-            "operatorUrls",
+            "user_urls",
+            "userUrls",
             "version",
-            "knows_state",
-            "knowsState",
+            "max_state_version",
+            "maxStateVersion",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2171,9 +2171,9 @@ impl<'de> serde::Deserialize<'de> for ServerStatement {
             PeerAddress,
             EnrolmentUrls,
             NodeUrls,
-            OperatorUrls,
+            UserUrls,
             Version,
-            KnowsState,
+            MaxStateVersion,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2202,9 +2202,9 @@ impl<'de> serde::Deserialize<'de> for ServerStatement {
                             "peerAddress" | "peer_address" => Ok(GeneratedField::PeerAddress),
                             "enrolmentUrls" | "enrolment_urls" => Ok(GeneratedField::EnrolmentUrls),
                             "nodeUrls" | "node_urls" => Ok(GeneratedField::NodeUrls),
-                            "operatorUrls" | "operator_urls" => Ok(GeneratedField::OperatorUrls),
+                            "userUrls" | "user_urls" => Ok(GeneratedField::UserUrls),
                             "version" => Ok(GeneratedField::Version),
-                            "knowsState" | "knows_state" => Ok(GeneratedField::KnowsState),
+                            "maxStateVersion" | "max_state_version" => Ok(GeneratedField::MaxStateVersion),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2231,9 +2231,9 @@ impl<'de> serde::Deserialize<'de> for ServerStatement {
                 let mut peer_address__ = None;
                 let mut enrolment_urls__ = None;
                 let mut node_urls__ = None;
-                let mut operator_urls__ = None;
+                let mut user_urls__ = None;
                 let mut version__ = None;
-                let mut knows_state__ = None;
+                let mut max_state_version__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Nonce => {
@@ -2284,11 +2284,11 @@ impl<'de> serde::Deserialize<'de> for ServerStatement {
                             }
                             node_urls__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::OperatorUrls => {
-                            if operator_urls__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("operatorUrls"));
+                        GeneratedField::UserUrls => {
+                            if user_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("userUrls"));
                             }
-                            operator_urls__ = Some(map_.next_value()?);
+                            user_urls__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Version => {
                             if version__.is_some() {
@@ -2296,11 +2296,11 @@ impl<'de> serde::Deserialize<'de> for ServerStatement {
                             }
                             version__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::KnowsState => {
-                            if knows_state__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("knowsState"));
+                        GeneratedField::MaxStateVersion => {
+                            if max_state_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("maxStateVersion"));
                             }
-                            knows_state__ = 
+                            max_state_version__ = 
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
@@ -2314,9 +2314,9 @@ impl<'de> serde::Deserialize<'de> for ServerStatement {
                     peer_address: peer_address__.unwrap_or_default(),
                     enrolment_urls: enrolment_urls__.unwrap_or_default(),
                     node_urls: node_urls__.unwrap_or_default(),
-                    operator_urls: operator_urls__.unwrap_or_default(),
+                    user_urls: user_urls__.unwrap_or_default(),
                     version: version__.unwrap_or_default(),
-                    knows_state: knows_state__.unwrap_or_default(),
+                    max_state_version: max_state_version__.unwrap_or_default(),
                 })
             }
         }
@@ -2349,7 +2349,7 @@ impl serde::Serialize for Statement {
         if !self.certificate.is_empty() {
             len += 1;
         }
-        if self.lasting_key.is_some() {
+        if self.device_key.is_some() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Statement", len)?;
@@ -2379,8 +2379,8 @@ impl serde::Serialize for Statement {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("certificate", pbjson::private::base64::encode(&self.certificate).as_str())?;
         }
-        if let Some(v) = self.lasting_key.as_ref() {
-            struct_ser.serialize_field("lastingKey", v)?;
+        if let Some(v) = self.device_key.as_ref() {
+            struct_ser.serialize_field("deviceKey", v)?;
         }
         struct_ser.end()
     }
@@ -2400,8 +2400,8 @@ impl<'de> serde::Deserialize<'de> for Statement {
             "sealingPublicKey",
             "facts",
             "certificate",
-            "lasting_key",
-            "lastingKey",
+            "device_key",
+            "deviceKey",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2412,7 +2412,7 @@ impl<'de> serde::Deserialize<'de> for Statement {
             SealingPublicKey,
             Facts,
             Certificate,
-            LastingKey,
+            DeviceKey,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2440,7 +2440,7 @@ impl<'de> serde::Deserialize<'de> for Statement {
                             "sealingPublicKey" | "sealing_public_key" => Ok(GeneratedField::SealingPublicKey),
                             "facts" => Ok(GeneratedField::Facts),
                             "certificate" => Ok(GeneratedField::Certificate),
-                            "lastingKey" | "lasting_key" => Ok(GeneratedField::LastingKey),
+                            "deviceKey" | "device_key" => Ok(GeneratedField::DeviceKey),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2466,7 +2466,7 @@ impl<'de> serde::Deserialize<'de> for Statement {
                 let mut sealing_public_key__ = None;
                 let mut facts__ = None;
                 let mut certificate__ = None;
-                let mut lasting_key__ = None;
+                let mut device_key__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Nonce => {
@@ -2513,11 +2513,11 @@ impl<'de> serde::Deserialize<'de> for Statement {
                                 Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::LastingKey => {
-                            if lasting_key__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("lastingKey"));
+                        GeneratedField::DeviceKey => {
+                            if device_key__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("deviceKey"));
                             }
-                            lasting_key__ = map_.next_value()?;
+                            device_key__ = map_.next_value()?;
                         }
                     }
                 }
@@ -2528,7 +2528,7 @@ impl<'de> serde::Deserialize<'de> for Statement {
                     sealing_public_key: sealing_public_key__.unwrap_or_default(),
                     facts: facts__,
                     certificate: certificate__.unwrap_or_default(),
-                    lasting_key: lasting_key__,
+                    device_key: device_key__,
                 })
             }
         }

@@ -9,7 +9,7 @@ pub struct TunnelRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
-pub struct Question {
+pub struct InvokeRequest {
     #[prost(message, optional, tag = "1")]
     pub envelope: ::core::option::Option<Envelope>,
     /// The request as JSON.
@@ -21,7 +21,7 @@ pub struct Question {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
-pub struct Answer {
+pub struct InvokeResponse {
     /// The response as JSON. Its schema depends on the request.
     #[prost(bytes = "vec", tag = "1")]
     pub json: ::prost::alloc::vec::Vec<u8>,
@@ -150,10 +150,10 @@ pub mod peer_service_client {
             self
         }
         /// Sends a single request.
-        pub async fn ask(
+        pub async fn invoke(
             &mut self,
-            request: impl tonic::IntoRequest<super::Question>,
-        ) -> std::result::Result<tonic::Response<super::Answer>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::InvokeRequest>,
+        ) -> std::result::Result<tonic::Response<super::InvokeResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -164,19 +164,21 @@ pub mod peer_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.internal.raft.v1.PeerService/Ask",
+                "/muster.internal.raft.v1.PeerService/Invoke",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(GrpcMethod::new("muster.internal.raft.v1.PeerService", "Ask"));
+                .insert(
+                    GrpcMethod::new("muster.internal.raft.v1.PeerService", "Invoke"),
+                );
             self.inner.unary(req, path, codec).await
         }
         /// Sends a sequence of requests. Each is answered before the next is sent.
-        pub async fn converse(
+        pub async fn invoke_stream(
             &mut self,
-            request: impl tonic::IntoStreamingRequest<Message = super::Question>,
+            request: impl tonic::IntoStreamingRequest<Message = super::InvokeRequest>,
         ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::Answer>>,
+            tonic::Response<tonic::codec::Streaming<super::InvokeResponse>>,
             tonic::Status,
         > {
             self.inner
@@ -189,12 +191,15 @@ pub mod peer_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.internal.raft.v1.PeerService/Converse",
+                "/muster.internal.raft.v1.PeerService/InvokeStream",
             );
             let mut req = request.into_streaming_request();
             req.extensions_mut()
                 .insert(
-                    GrpcMethod::new("muster.internal.raft.v1.PeerService", "Converse"),
+                    GrpcMethod::new(
+                        "muster.internal.raft.v1.PeerService",
+                        "InvokeStream",
+                    ),
                 );
             self.inner.streaming(req, path, codec).await
         }
@@ -248,21 +253,24 @@ pub mod peer_service_server {
     #[async_trait]
     pub trait PeerService: std::marker::Send + std::marker::Sync + 'static {
         /// Sends a single request.
-        async fn ask(
+        async fn invoke(
             &self,
-            request: tonic::Request<super::Question>,
-        ) -> std::result::Result<tonic::Response<super::Answer>, tonic::Status>;
-        /// Server streaming response type for the Converse method.
-        type ConverseStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::Answer, tonic::Status>,
+            request: tonic::Request<super::InvokeRequest>,
+        ) -> std::result::Result<tonic::Response<super::InvokeResponse>, tonic::Status>;
+        /// Server streaming response type for the InvokeStream method.
+        type InvokeStreamStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::InvokeResponse, tonic::Status>,
             >
             + std::marker::Send
             + 'static;
         /// Sends a sequence of requests. Each is answered before the next is sent.
-        async fn converse(
+        async fn invoke_stream(
             &self,
-            request: tonic::Request<tonic::Streaming<super::Question>>,
-        ) -> std::result::Result<tonic::Response<Self::ConverseStream>, tonic::Status>;
+            request: tonic::Request<tonic::Streaming<super::InvokeRequest>>,
+        ) -> std::result::Result<
+            tonic::Response<Self::InvokeStreamStream>,
+            tonic::Status,
+        >;
         /// Server streaming response type for the Tunnel method.
         type TunnelStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<
@@ -357,23 +365,25 @@ pub mod peer_service_server {
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
             match req.uri().path() {
-                "/muster.internal.raft.v1.PeerService/Ask" => {
+                "/muster.internal.raft.v1.PeerService/Invoke" => {
                     #[allow(non_camel_case_types)]
-                    struct AskSvc<T: PeerService>(pub Arc<T>);
-                    impl<T: PeerService> tonic::server::UnaryService<super::Question>
-                    for AskSvc<T> {
-                        type Response = super::Answer;
+                    struct InvokeSvc<T: PeerService>(pub Arc<T>);
+                    impl<
+                        T: PeerService,
+                    > tonic::server::UnaryService<super::InvokeRequest>
+                    for InvokeSvc<T> {
+                        type Response = super::InvokeResponse;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::Question>,
+                            request: tonic::Request<super::InvokeRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as PeerService>::ask(&inner, request).await
+                                <T as PeerService>::invoke(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -384,7 +394,7 @@ pub mod peer_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = AskSvc(inner);
+                        let method = InvokeSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -400,24 +410,28 @@ pub mod peer_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.internal.raft.v1.PeerService/Converse" => {
+                "/muster.internal.raft.v1.PeerService/InvokeStream" => {
                     #[allow(non_camel_case_types)]
-                    struct ConverseSvc<T: PeerService>(pub Arc<T>);
-                    impl<T: PeerService> tonic::server::StreamingService<super::Question>
-                    for ConverseSvc<T> {
-                        type Response = super::Answer;
-                        type ResponseStream = T::ConverseStream;
+                    struct InvokeStreamSvc<T: PeerService>(pub Arc<T>);
+                    impl<
+                        T: PeerService,
+                    > tonic::server::StreamingService<super::InvokeRequest>
+                    for InvokeStreamSvc<T> {
+                        type Response = super::InvokeResponse;
+                        type ResponseStream = T::InvokeStreamStream;
                         type Future = BoxFuture<
                             tonic::Response<Self::ResponseStream>,
                             tonic::Status,
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<tonic::Streaming<super::Question>>,
+                            request: tonic::Request<
+                                tonic::Streaming<super::InvokeRequest>,
+                            >,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as PeerService>::converse(&inner, request).await
+                                <T as PeerService>::invoke_stream(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -428,7 +442,7 @@ pub mod peer_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = ConverseSvc(inner);
+                        let method = InvokeStreamSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -106,7 +106,7 @@ pub struct Hello {
     pub generation: u64,
     /// Whether the agent only simulates kubeadm. This is shown with all of its results.
     #[prost(bool, tag = "6")]
-    pub rehearsed: bool,
+    pub simulated: bool,
     /// A random value chosen at each start of the agent. If a superseded instance reconnects, 2 agents
     /// share one key.
     #[prost(fixed64, tag = "7")]
@@ -195,7 +195,7 @@ pub struct Step {
     /// and arguments to run.
     #[prost(string, tag = "2")]
     pub kind: ::prost::alloc::string::String,
-    /// Whether the job may run. False while it waits for a permit or an earlier job.
+    /// Whether the job may run. False while it waits for a lock or an earlier job.
     #[prost(bool, tag = "3")]
     pub open: bool,
     /// Whether the server has committed this step's success. It must then never run again.
@@ -373,9 +373,7 @@ pub struct RenewRequest {
     pub generation: u64,
     /// The device key proof. Required if the node has a device key.
     #[prost(message, optional, tag = "3")]
-    pub lasting_key: ::core::option::Option<
-        super::super::enrolment::v1::LastingKeyProof,
-    >,
+    pub device_key: ::core::option::Option<super::super::enrolment::v1::DeviceKeyProof>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RenewResponse {
@@ -402,7 +400,7 @@ pub struct IssueKubeletCertificateResponse {
 /// A chunk of an etcd snapshot, encrypted as described in proto/trust/src/snapshot.rs. Chunks must
 /// be sent in order.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct SnapshotPiece {
+pub struct SnapshotChunk {
     /// The upload ID, which is the job's argument.
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
@@ -419,7 +417,7 @@ pub struct SnapshotPiece {
     pub revision: u64,
     /// Whether the snapshot comes from a simulated machine.
     #[prost(bool, tag = "6")]
-    pub rehearsed: bool,
+    pub simulated: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutSnapshotResponse {}
@@ -643,7 +641,7 @@ pub mod join_service_client {
         /// Uploads the next chunk of the etcd snapshot for a take-snapshot job.
         pub async fn put_snapshot(
             &mut self,
-            request: impl tonic::IntoRequest<super::SnapshotPiece>,
+            request: impl tonic::IntoRequest<super::SnapshotChunk>,
         ) -> std::result::Result<
             tonic::Response<super::PutSnapshotResponse>,
             tonic::Status,
@@ -760,7 +758,7 @@ pub mod join_service_server {
         /// Uploads the next chunk of the etcd snapshot for a take-snapshot job.
         async fn put_snapshot(
             &self,
-            request: tonic::Request<super::SnapshotPiece>,
+            request: tonic::Request<super::SnapshotChunk>,
         ) -> std::result::Result<
             tonic::Response<super::PutSnapshotResponse>,
             tonic::Status,
@@ -961,7 +959,7 @@ pub mod join_service_server {
                     struct PutSnapshotSvc<T: JoinService>(pub Arc<T>);
                     impl<
                         T: JoinService,
-                    > tonic::server::UnaryService<super::SnapshotPiece>
+                    > tonic::server::UnaryService<super::SnapshotChunk>
                     for PutSnapshotSvc<T> {
                         type Response = super::PutSnapshotResponse;
                         type Future = BoxFuture<
@@ -970,7 +968,7 @@ pub mod join_service_server {
                         >;
                         fn call(
                             &mut self,
-                            request: tonic::Request<super::SnapshotPiece>,
+                            request: tonic::Request<super::SnapshotChunk>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {

@@ -830,7 +830,7 @@ impl serde::Serialize for Hello {
         if self.generation != 0 {
             len += 1;
         }
-        if self.rehearsed {
+        if self.simulated {
             len += 1;
         }
         if self.instance != 0 {
@@ -860,8 +860,8 @@ impl serde::Serialize for Hello {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
-        if self.rehearsed {
-            struct_ser.serialize_field("rehearsed", &self.rehearsed)?;
+        if self.simulated {
+            struct_ser.serialize_field("simulated", &self.simulated)?;
         }
         if self.instance != 0 {
             #[allow(clippy::needless_borrow)]
@@ -893,7 +893,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
             "facts",
             "preflight",
             "generation",
-            "rehearsed",
+            "simulated",
             "instance",
             "job_kinds",
             "jobKinds",
@@ -908,7 +908,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
             Facts,
             Preflight,
             Generation,
-            Rehearsed,
+            Simulated,
             Instance,
             JobKinds,
             LogPosition,
@@ -938,7 +938,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
                             "facts" => Ok(GeneratedField::Facts),
                             "preflight" => Ok(GeneratedField::Preflight),
                             "generation" => Ok(GeneratedField::Generation),
-                            "rehearsed" => Ok(GeneratedField::Rehearsed),
+                            "simulated" => Ok(GeneratedField::Simulated),
                             "instance" => Ok(GeneratedField::Instance),
                             "jobKinds" | "job_kinds" => Ok(GeneratedField::JobKinds),
                             "logPosition" | "log_position" => Ok(GeneratedField::LogPosition),
@@ -966,7 +966,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
                 let mut facts__ = None;
                 let mut preflight__ = None;
                 let mut generation__ = None;
-                let mut rehearsed__ = None;
+                let mut simulated__ = None;
                 let mut instance__ = None;
                 let mut job_kinds__ = None;
                 let mut log_position__ = None;
@@ -1004,11 +1004,11 @@ impl<'de> serde::Deserialize<'de> for Hello {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Rehearsed => {
-                            if rehearsed__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("rehearsed"));
+                        GeneratedField::Simulated => {
+                            if simulated__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("simulated"));
                             }
-                            rehearsed__ = Some(map_.next_value()?);
+                            simulated__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Instance => {
                             if instance__.is_some() {
@@ -1040,7 +1040,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
                     facts: facts__,
                     preflight: preflight__,
                     generation: generation__.unwrap_or_default(),
-                    rehearsed: rehearsed__.unwrap_or_default(),
+                    simulated: simulated__.unwrap_or_default(),
                     instance: instance__.unwrap_or_default(),
                     job_kinds: job_kinds__.unwrap_or_default(),
                     log_position: log_position__.unwrap_or_default(),
@@ -2130,7 +2130,7 @@ impl serde::Serialize for RenewRequest {
         if self.generation != 0 {
             len += 1;
         }
-        if self.lasting_key.is_some() {
+        if self.device_key.is_some() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.RenewRequest", len)?;
@@ -2144,8 +2144,8 @@ impl serde::Serialize for RenewRequest {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
-        if let Some(v) = self.lasting_key.as_ref() {
-            struct_ser.serialize_field("lastingKey", v)?;
+        if let Some(v) = self.device_key.as_ref() {
+            struct_ser.serialize_field("deviceKey", v)?;
         }
         struct_ser.end()
     }
@@ -2160,15 +2160,15 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
             "csr_der",
             "csrDer",
             "generation",
-            "lasting_key",
-            "lastingKey",
+            "device_key",
+            "deviceKey",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             CsrDer,
             Generation,
-            LastingKey,
+            DeviceKey,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2192,7 +2192,7 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
                         match value {
                             "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
                             "generation" => Ok(GeneratedField::Generation),
-                            "lastingKey" | "lasting_key" => Ok(GeneratedField::LastingKey),
+                            "deviceKey" | "device_key" => Ok(GeneratedField::DeviceKey),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2214,7 +2214,7 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
             {
                 let mut csr_der__ = None;
                 let mut generation__ = None;
-                let mut lasting_key__ = None;
+                let mut device_key__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::CsrDer => {
@@ -2233,18 +2233,18 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::LastingKey => {
-                            if lasting_key__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("lastingKey"));
+                        GeneratedField::DeviceKey => {
+                            if device_key__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("deviceKey"));
                             }
-                            lasting_key__ = map_.next_value()?;
+                            device_key__ = map_.next_value()?;
                         }
                     }
                 }
                 Ok(RenewRequest {
                     csr_der: csr_der__.unwrap_or_default(),
                     generation: generation__.unwrap_or_default(),
-                    lasting_key: lasting_key__,
+                    device_key: device_key__,
                 })
             }
         }
@@ -3131,7 +3131,7 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
         deserializer.deserialize_struct("muster.join.v1.ServerMessage", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for SnapshotPiece {
+impl serde::Serialize for SnapshotChunk {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
@@ -3154,10 +3154,10 @@ impl serde::Serialize for SnapshotPiece {
         if self.revision != 0 {
             len += 1;
         }
-        if self.rehearsed {
+        if self.simulated {
             len += 1;
         }
-        let mut struct_ser = serializer.serialize_struct("muster.join.v1.SnapshotPiece", len)?;
+        let mut struct_ser = serializer.serialize_struct("muster.join.v1.SnapshotChunk", len)?;
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
         }
@@ -3181,13 +3181,13 @@ impl serde::Serialize for SnapshotPiece {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("revision", ToString::to_string(&self.revision).as_str())?;
         }
-        if self.rehearsed {
-            struct_ser.serialize_field("rehearsed", &self.rehearsed)?;
+        if self.simulated {
+            struct_ser.serialize_field("simulated", &self.simulated)?;
         }
         struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for SnapshotPiece {
+impl<'de> serde::Deserialize<'de> for SnapshotChunk {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
@@ -3200,7 +3200,7 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
             "totalBytes",
             "data",
             "revision",
-            "rehearsed",
+            "simulated",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -3210,7 +3210,7 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
             TotalBytes,
             Data,
             Revision,
-            Rehearsed,
+            Simulated,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -3237,7 +3237,7 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
                             "totalBytes" | "total_bytes" => Ok(GeneratedField::TotalBytes),
                             "data" => Ok(GeneratedField::Data),
                             "revision" => Ok(GeneratedField::Revision),
-                            "rehearsed" => Ok(GeneratedField::Rehearsed),
+                            "simulated" => Ok(GeneratedField::Simulated),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -3247,13 +3247,13 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
         }
         struct GeneratedVisitor;
         impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = SnapshotPiece;
+            type Value = SnapshotChunk;
 
             fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.join.v1.SnapshotPiece")
+                formatter.write_str("struct muster.join.v1.SnapshotChunk")
             }
 
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SnapshotPiece, V::Error>
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SnapshotChunk, V::Error>
                 where
                     V: serde::de::MapAccess<'de>,
             {
@@ -3262,7 +3262,7 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
                 let mut total_bytes__ = None;
                 let mut data__ = None;
                 let mut revision__ = None;
-                let mut rehearsed__ = None;
+                let mut simulated__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -3303,25 +3303,25 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Rehearsed => {
-                            if rehearsed__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("rehearsed"));
+                        GeneratedField::Simulated => {
+                            if simulated__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("simulated"));
                             }
-                            rehearsed__ = Some(map_.next_value()?);
+                            simulated__ = Some(map_.next_value()?);
                         }
                     }
                 }
-                Ok(SnapshotPiece {
+                Ok(SnapshotChunk {
                     id: id__.unwrap_or_default(),
                     offset: offset__.unwrap_or_default(),
                     total_bytes: total_bytes__.unwrap_or_default(),
                     data: data__.unwrap_or_default(),
                     revision: revision__.unwrap_or_default(),
-                    rehearsed: rehearsed__.unwrap_or_default(),
+                    simulated: simulated__.unwrap_or_default(),
                 })
             }
         }
-        deserializer.deserialize_struct("muster.join.v1.SnapshotPiece", FIELDS, GeneratedVisitor)
+        deserializer.deserialize_struct("muster.join.v1.SnapshotChunk", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Step {

@@ -2,7 +2,7 @@
 //! variables, so it survives power loss and can certify the machine's volatile keys
 //! (docs/decisions/0019-readmit-workers-by-device-key.md).
 //!
-//! The signed bytes are `"muster/lasting-key/v1\0"` followed by the parts of a [`Subject`], each
+//! The signed bytes are `"muster/device-key/v1\0"` followed by the parts of a [`Subject`], each
 //! prefixed with its length as 8 big-endian bytes.
 
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED, UnparsedPublicKey};
@@ -46,7 +46,7 @@ impl Subject<'_> {
             }
             Self::Renewal { certificate, csr } => vec![b"renewal", certificate, csr],
         };
-        let mut bytes = b"muster/lasting-key/v1\0".to_vec();
+        let mut bytes = b"muster/device-key/v1\0".to_vec();
         for part in parts {
             bytes.extend((part.len() as u64).to_be_bytes());
             bytes.extend(part);
@@ -57,7 +57,7 @@ impl Subject<'_> {
 
 /// A device key's public key and its signature over a [`Subject`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LastingKeyProof {
+pub struct DeviceKeyProof {
     /// The P-256 public key, as an uncompressed point.
     pub public_key: Vec<u8>,
     /// The ECDSA SHA-256 signature: r and s, 32 bytes each.
@@ -66,7 +66,7 @@ pub struct LastingKeyProof {
     pub in_firmware: bool,
 }
 
-impl LastingKeyProof {
+impl DeviceKeyProof {
     /// Returns the SHA-256 of the key's SPKI, without verifying the signature.
     pub fn fingerprint(&self) -> Pin {
         // The prefix ends with the first byte of the point.
@@ -108,13 +108,13 @@ mod tests {
         let key = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap();
         let signed = of(["f", "n", "c", "s"]);
         let signature = key.sign(&SystemRandom::new(), &signed.to_bytes()).unwrap().as_ref().to_vec();
-        let proof = LastingKeyProof { public_key: key.public_key().as_ref().to_vec(), signature, in_firmware: false };
+        let proof = DeviceKeyProof { public_key: key.public_key().as_ref().to_vec(), signature, in_firmware: false };
         assert_eq!(proof.verify(signed), Ok(Pin::from_spki(key.public_key().as_der().unwrap().as_ref())));
         let others = [["F", "n", "c", "s"], ["f", "N", "c", "s"], ["f", "n", "C", "s"], ["f", "n", "c", "S"]];
         for other in others.into_iter().chain([["fn", "", "c", "s"]]) {
             assert_eq!(proof.verify(of(other)), Err(StatementError::Signature), "{other:?}");
         }
-        let as_spki = LastingKeyProof { public_key: key.public_key().as_der().unwrap().as_ref().to_vec(), ..proof };
+        let as_spki = DeviceKeyProof { public_key: key.public_key().as_der().unwrap().as_ref().to_vec(), ..proof };
         assert_eq!(as_spki.verify(signed), Err(StatementError::PublicKey));
     }
 }

@@ -124,7 +124,7 @@ mod tests {
         };
         assert!(votes(Role::Server, VOTERS));
         assert!(!votes(Role::Server, "muster:learners") && !votes(Role::Server, ""));
-        assert!(!votes(Role::Node, VOTERS) && !votes(Role::Operator, VOTERS));
+        assert!(!votes(Role::Node, VOTERS) && !votes(Role::User, VOTERS));
         assert!(!Peer::of_certificate(&fleet.leaf(Role::Server, "2").der).unwrap().votes);
     }
 

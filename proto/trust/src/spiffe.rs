@@ -20,19 +20,19 @@ pub enum Role {
     /// A machine that runs the agent.
     Node,
     /// A user: a person or pipeline that calls the administration API.
-    Operator,
+    User,
 }
 
 impl Role {
     /// All roles, in the order of their listeners.
-    pub const ALL: [Role; 3] = [Role::Server, Role::Node, Role::Operator];
+    pub const ALL: [Role; 3] = [Role::Server, Role::Node, Role::User];
 
     /// Returns the role's path segment in a SPIFFE ID.
     pub const fn as_str(self) -> &'static str {
         match self {
             Role::Server => "server",
             Role::Node => "node",
-            Role::Operator => "operator",
+            Role::User => "user",
         }
     }
 }
@@ -141,7 +141,7 @@ pub enum SpiffeError {
     #[error("a SPIFFE ID must have the form spiffe://<fleet>/<role>/<id>")]
     Form,
     /// The role is unknown.
-    #[error("the role in a SPIFFE ID must be server, node or operator")]
+    #[error("the role in a SPIFFE ID must be server, node or user")]
     Role,
     /// The fleet or ID has an invalid character, an empty part or an invalid length.
     #[error(
@@ -171,7 +171,7 @@ mod tests {
         for text in [
             "spiffe://4f1c9c5e-0b1c-4a57-9a0e-6a1f2f0d3b7c/server/1",
             "spiffe://fleet.example.org/node/rack1-node7.lan",
-            "spiffe://f/operator/o",
+            "spiffe://f/user/o",
         ] {
             assert_eq!(text.parse::<SpiffeId>().unwrap().to_string(), text);
         }

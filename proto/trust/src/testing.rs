@@ -13,7 +13,7 @@ pub(crate) const FLEET: &str = "4f1c9c5e-0b1c-4a57-9a0e-6a1f2f0d3b7c";
 /// The fixed current time of all tests, in seconds since the Unix epoch.
 pub(crate) const NOW_S: u64 = 1_800_000_000;
 
-pub(crate) type Authority = CertifiedIssuer<'static, KeyPair>;
+pub(crate) type CertificateAuthority = CertifiedIssuer<'static, KeyPair>;
 
 pub(crate) fn now() -> UnixTime {
     at(0)
@@ -37,24 +37,24 @@ pub(crate) fn mk_params(name: &str, hours: i64) -> CertificateParams {
     params
 }
 
-pub(crate) fn mk_root(name: &str) -> Authority {
+pub(crate) fn mk_root(name: &str) -> CertificateAuthority {
     let mut params = mk_params(name, 1000);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
-    Authority::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    CertificateAuthority::self_signed(params, KeyPair::generate().unwrap()).unwrap()
 }
 
 pub(crate) fn usages(role: Role) -> Vec<ExtendedKeyUsagePurpose> {
     match role {
         Role::Server => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],
-        Role::Node | Role::Operator => vec![ExtendedKeyUsagePurpose::ClientAuth],
+        Role::Node | Role::User => vec![ExtendedKeyUsagePurpose::ClientAuth],
     }
 }
 
-pub(crate) fn mk_intermediate(root: &Authority, role: Role, hours: i64) -> Authority {
+pub(crate) fn mk_intermediate(root: &CertificateAuthority, role: Role, hours: i64) -> CertificateAuthority {
     let mut params = mk_params(&format!("{role} intermediate"), hours);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.extended_key_usages = usages(role);
-    Authority::signed_by(params, KeyPair::generate().unwrap(), root).unwrap()
+    CertificateAuthority::signed_by(params, KeyPair::generate().unwrap(), root).unwrap()
 }
 
 /// Returns valid leaf parameters for `id`, which a test can then modify.
@@ -74,7 +74,7 @@ pub(crate) struct Leaf {
     pub(crate) key: KeyPair,
 }
 
-pub(crate) fn mk_leaf(params: &CertificateParams, issuer: &Authority) -> Leaf {
+pub(crate) fn mk_leaf(params: &CertificateParams, issuer: &CertificateAuthority) -> Leaf {
     let key = KeyPair::generate().unwrap();
     let der = params.signed_by(&key, issuer).unwrap().der().clone();
     Leaf { der, key }
@@ -82,10 +82,10 @@ pub(crate) fn mk_leaf(params: &CertificateParams, issuer: &Authority) -> Leaf {
 
 /// The root and intermediate CAs of a test fleet.
 pub(crate) struct Fleet {
-    pub(crate) root: Authority,
-    pub(crate) server: Authority,
-    pub(crate) node: Authority,
-    pub(crate) operator: Authority,
+    pub(crate) root: CertificateAuthority,
+    pub(crate) server: CertificateAuthority,
+    pub(crate) node: CertificateAuthority,
+    pub(crate) user: CertificateAuthority,
 }
 
 pub(crate) fn mk_fleet() -> Fleet {
@@ -93,17 +93,17 @@ pub(crate) fn mk_fleet() -> Fleet {
     Fleet {
         server: mk_intermediate(&root, Role::Server, 1000),
         node: mk_intermediate(&root, Role::Node, 1000),
-        operator: mk_intermediate(&root, Role::Operator, 1000),
+        user: mk_intermediate(&root, Role::User, 1000),
         root,
     }
 }
 
 impl Fleet {
-    pub(crate) fn issuer(&self, role: Role) -> &Authority {
+    pub(crate) fn issuer(&self, role: Role) -> &CertificateAuthority {
         match role {
             Role::Server => &self.server,
             Role::Node => &self.node,
-            Role::Operator => &self.operator,
+            Role::User => &self.user,
         }
     }
 

@@ -34,10 +34,10 @@ pub use cluster::{
 pub use context::ContextCommand;
 pub use doctor::{DoctorArgs, SupportArgs};
 pub use help::definition;
-pub use job::{FreePermitArgs, JobCommand, PermitCommand};
+pub use job::{JobCommand, LockCommand, ReleaseLockArgs};
 pub use kubeconfig::KubeconfigArgs;
 pub use local::{
-    CompletionArgs, DashboardArgs, Fault, HelpArgs, LeadAloneArgs, ManualArgs, PinArgs, RehearseArgs, ServeArgs,
+    CompletionArgs, DashboardArgs, DemoArgs, Fault, ForceNewClusterArgs, HelpArgs, ManualArgs, PinArgs, ServeArgs,
     SnippetArgs, SnippetKind, StoppedArgs, StoppedBackupArgs, StorageCommand, VersionArgs,
 };
 pub use maintenance::{DrainArgs, MaintainedNodes, UpgradeArgs};
@@ -45,9 +45,9 @@ pub use node::{ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemoveNodeAr
 pub use options::parse;
 pub use read::{DescribeArgs, EventsArgs, GetArgs, Kind, LogsArgs, WaitArgs};
 pub use server::{
-    AddOperatorArgs, ApproveServerArgs, AuthorityCommand, CreateServerTokenArgs, FinishRotationArgs, FinishUpgradeArgs,
-    InitServerArgs, JoinServerArgs, ListServersArgs, OperatorCommand, OperatorRole, RemoveServerArgs,
-    RevokeOperatorArgs, SealCommand, ServerArgs, ServerCommand, ServerTokenCommand, TransferLeaderArgs,
+    AddUserArgs, ApproveServerArgs, CaCommand, CreateServerTokenArgs, FinishCaRotationArgs, FinishServerUpgradeArgs,
+    InitServerArgs, JoinServerArgs, ListServersArgs, RemoveServerArgs, RevokeUserArgs, SealCommand, ServerArgs,
+    ServerCommand, ServerTokenCommand, TransferLeaderArgs, UserCommand, UserRole,
 };
 pub use token::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 pub use values::{Condition, LabelQuery, Since, Subject};
@@ -135,7 +135,7 @@ pub enum Command {
     Serve(ServeArgs),
     /// Watch simulated machines form a cluster; needs no hardware or root access
     #[command(name = "demo")]
-    Rehearse(RehearseArgs),
+    Demo(DemoArgs),
     /// Back up or recover a stopped server from its data directory
     #[command(subcommand)]
     Storage(StorageCommand),
@@ -159,10 +159,10 @@ pub enum Command {
     Seal(SealCommand),
     /// Show or rotate the fleet's root and intermediate CAs
     #[command(subcommand)]
-    Authority(AuthorityCommand),
+    Ca(CaCommand),
     /// List, add and revoke users, or renew your own certificate
     #[command(subcommand)]
-    Operator(OperatorCommand),
+    User(UserCommand),
     /// Import, list and switch client contexts
     #[command(subcommand)]
     Context(ContextCommand),
@@ -176,7 +176,7 @@ pub enum Command {
     /// Create, list, revoke and renew enrolment tokens
     #[command(subcommand)]
     Token(TokenCommand),
-    /// List nodes, clusters, pools, tokens, permits, servers or events
+    /// List nodes, clusters, pools, tokens, locks, servers or events
     Get(GetArgs),
     /// List nodes (same as `muster get nodes`)
     #[command(hide = true, mut_arg("kind", help::default_to_nodes))]
@@ -203,9 +203,9 @@ pub enum Command {
     /// Submit, list and cancel jobs on joined nodes
     #[command(subcommand)]
     Job(JobCommand),
-    /// List maintenance permits, or force-release one
+    /// List maintenance locks, or force-release one
     #[command(subcommand)]
-    Permit(PermitCommand),
+    Lock(LockCommand),
     /// Print boot or provisioning configuration that enrols machines
     Snippet(SnippetArgs),
     /// Print a shell completion script

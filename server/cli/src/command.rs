@@ -2,8 +2,8 @@
 //! prints the result.
 
 mod audit;
-mod authority;
 pub(super) mod backup;
+mod ca;
 mod cluster;
 mod completion;
 mod contexts;
@@ -18,9 +18,8 @@ mod help;
 mod job;
 mod join_command;
 mod kubeconfig;
+mod lock;
 mod node;
-mod operator;
-mod permit;
 mod phase;
 mod pin;
 mod seal;
@@ -28,6 +27,7 @@ mod server;
 mod snippet;
 mod status;
 mod token;
+mod user;
 mod wait;
 
 pub(crate) use enrolment::EnrolmentEndpoint;
@@ -42,7 +42,7 @@ use muster_trust::Pin;
 
 use crate::args::{
     AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, ContextCommand, GetArgs, Globals, ImportArgs,
-    Kind, PermitCommand,
+    Kind, LockCommand,
 };
 use crate::client::{Session, renewal};
 use crate::console::Console;
@@ -93,11 +93,11 @@ pub(super) async fn run(
                 session.set_deadline(globals.timeout);
             }
             console.detail(&format!("calling {}", session.server()));
-            // Do not renew after `muster operator`, which may have revoked the caller.
-            let may_renew = !matches!(command, Command::Operator(_));
+            // Do not renew after `muster user`, which may have revoked the caller.
+            let may_renew = !matches!(command, Command::User(_));
             let is_for_kubectl = matches!(&command, Command::Kubeconfig(args) if args.credential);
             let outcome = match command {
-                Command::Operator(command) => operator::run(command, &context, &session, console).await,
+                Command::User(command) => user::run(command, &context, &session, console).await,
                 Command::Kubeconfig(args) => {
                     Box::pin(kubeconfig::run(&args, (globals, environment), &context, &session, console)).await
                 }
@@ -168,20 +168,20 @@ async fn call(command: Command, session: &Session, globals: &Globals, console: &
         Command::Events(args) => events::run(&args, session, cluster, console).await,
         Command::Logs(args) => events::logs(&args, session, cluster, console).await,
         Command::Node(command) => node::run(command, session, cluster, console).await,
-        Command::Authority(command) => authority::run(&command, session, console).await,
+        Command::Ca(command) => ca::run(&command, session, console).await,
         Command::Server(command) => server::run(command, session, console).await,
         Command::Etcd(command) => etcd::run(command, session, cluster, console).await,
         Command::Job(command) => job::run(command, session, cluster, console).await,
-        Command::Permit(PermitCommand::List) => get::run(&GetArgs::all(Kind::Permits), session, cluster, console).await,
-        Command::Permit(PermitCommand::Free(args)) => permit::free(&args, session, cluster, console).await,
+        Command::Lock(LockCommand::List) => get::run(&GetArgs::all(Kind::Locks), session, cluster, console).await,
+        Command::Lock(LockCommand::Release(args)) => lock::free(&args, session, cluster, console).await,
         Command::Seal(command) => seal::run(command, session, console).await,
         Command::Snippet(args) => snippet::run(&args, session, console).await,
         Command::Dashboard(_) => dashboard_link::run(session, console).await,
         Command::Version(_) => status::versions(session, console).await,
         Command::Serve(_)
-        | Command::Rehearse(_)
+        | Command::Demo(_)
         | Command::Storage(_)
-        | Command::Operator(_)
+        | Command::User(_)
         | Command::Kubeconfig(_)
         | Command::Context(_)
         | Command::Restore(_)

@@ -76,8 +76,8 @@ impl Context {
 
     /// Resolves relative paths against the directory that contains `path`.
     fn resolve_paths(self, path: &Path) -> Self {
-        let folder = path.parent().unwrap_or(Path::new("."));
-        Self { certificate: folder.join(&self.certificate), key: folder.join(&self.key), ..self }
+        let directory = path.parent().unwrap_or(Path::new("."));
+        Self { certificate: directory.join(&self.certificate), key: directory.join(&self.key), ..self }
     }
 }
 
@@ -219,7 +219,7 @@ fn read(path: &Path) -> Result<Config, Failure> {
         match error.kind() {
             std::io::ErrorKind::NotFound => failure.with_next(
                 "on a voting server's host, run this as root, or as the user who runs `muster serve`; to set up a new \
-                 server: muster server init. Elsewhere, import the directory that `muster operator add` created: \
+                 server: muster server init. Elsewhere, import the directory that `muster user add` created: \
                  muster context add NAME FOLDER",
             ),
             _ => failure,
@@ -279,8 +279,8 @@ mod tests {
     "#;
 
     fn choose_from(text: &str, change: impl FnOnce(&mut Globals)) -> Result<Context, Failure> {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config.toml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config.toml");
         std::fs::write(&path, text).unwrap();
         let mut globals = Globals { config: Some(path), ..Globals::default() };
         change(&mut globals);

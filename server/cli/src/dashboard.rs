@@ -18,12 +18,12 @@ mod actions;
 mod auth;
 mod cache;
 mod choices;
+mod demo;
 mod eta;
 mod machines;
 mod notices;
 mod pages;
 mod racks;
-mod rehearsal;
 mod sign_in;
 mod terminal;
 mod timeline;
@@ -36,10 +36,10 @@ use tokio::net::TcpListener;
 use tokio::task::LocalSet;
 
 pub use actions::{ActionRequest, Actions, queue, run as perform};
-pub use auth::{Authenticator, Operator, Role, SignInError, Site, Viewer};
+pub use auth::{Authenticator, Role, SignInError, Site, User, Viewer};
 pub use cache::{FleetCache, follow};
+pub use demo::DemoPages;
 pub use pages::{SIGN_IN_BYTES_MAX, router};
-pub use rehearsal::RehearsalPages;
 
 use crate::args::{DashboardArgs, Globals};
 use crate::client::{Session, renewal};

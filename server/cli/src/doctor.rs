@@ -78,8 +78,8 @@ pub(crate) struct Diagnosis {
     pub(crate) sentence: String,
     /// The findings, with problems before warnings.
     pub(crate) findings: Vec<Finding>,
-    pub(crate) looked_at: Vec<&'static str>,
-    pub(crate) not_looked_at: Vec<SkippedCheck>,
+    pub(crate) completed_checks: Vec<&'static str>,
+    pub(crate) skipped_checks: Vec<SkippedCheck>,
 }
 
 impl Diagnosis {
@@ -97,8 +97,8 @@ impl Diagnosis {
 
     /// Records that the area `about` was checked, and its findings.
     fn record_checked(&mut self, about: &'static str, findings: impl IntoIterator<Item = Finding>) {
-        if !self.looked_at.contains(&about) {
-            self.looked_at.push(about);
+        if !self.completed_checks.contains(&about) {
+            self.completed_checks.push(about);
         }
         self.findings.extend(findings);
     }
@@ -112,7 +112,7 @@ impl Diagnosis {
     }
 
     fn record_skipped(&mut self, about: &'static str, why: impl Into<String>) {
-        self.not_looked_at.push(SkippedCheck { about, why: why.into() });
+        self.skipped_checks.push(SkippedCheck { about, why: why.into() });
     }
 
     /// Handles the absence of a usable context. This is not a problem on a server's host: there is
@@ -121,7 +121,7 @@ impl Diagnosis {
         match self.this_host {
             HostRole::NewServer if !is_expected => {
                 let why = "no fleet exists before the first start (muster server init). A client machine needs a \
-                     context; on a server's host: muster operator add NAME --role ROLE --to FOLDER, then copy the \
+                     context; on a server's host: muster user add NAME --role ROLE --to FOLDER, then copy the \
                      contents of FOLDER to ~/.config/muster here";
                 self.record_skipped("fleet", why);
             }
@@ -156,15 +156,15 @@ impl Diagnosis {
         }
         let count = |severity| self.findings.iter().filter(|finding| finding.severity == severity).count();
         lines.push(match (count(Severity::Problem), count(Severity::Warning)) {
-            (0, 0) if self.looked_at.is_empty() => "Nothing could be checked.".to_owned(),
+            (0, 0) if self.completed_checks.is_empty() => "Nothing could be checked.".to_owned(),
             (0, 0) => "No problems found.".to_owned(),
             (problems, warnings) => format!("Problems: {problems}. Warnings: {warnings}."),
         });
-        if !self.looked_at.is_empty() {
-            lines.push(format!("Checked: {}.", self.looked_at.join(", ")));
+        if !self.completed_checks.is_empty() {
+            lines.push(format!("Checked: {}.", self.completed_checks.join(", ")));
         }
         let skipped = self
-            .not_looked_at
+            .skipped_checks
             .iter()
             .map(|SkippedCheck { about, why }| format!("Not checked: {about}: {}", plain(why)));
         lines.extend(skipped);
@@ -190,7 +190,7 @@ pub(super) async fn run(
     }
     Ok(match diagnosis.has_problem() {
         true => Exit::Invalid,
-        false if diagnosis.looked_at.is_empty() => Exit::Failed,
+        false if diagnosis.completed_checks.is_empty() => Exit::Failed,
         false => Exit::Done,
     })
 }

@@ -166,7 +166,7 @@ impl Failure {
                 }
                 _ => {
                     "compare the context's ca_hash with `muster pin` on a server. If the fleet's CAs were rotated \
-                     since your last command, ask an administrator to add you again (`muster operator add`)"
+                     since your last command, ask an administrator to add you again (`muster user add`)"
                 }
             };
             return Some(Self::new(Exit::Invalid, format!("the server is not trusted: {cause}")).with_next(next));

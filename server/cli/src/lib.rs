@@ -54,7 +54,7 @@ use muster_secrets::backup::{Archive, Contents, Recipient};
 use tokio::runtime::Builder;
 
 use crate::args::{
-    Cli, Command, DoctorArgs, InitServerArgs, JoinServerArgs, RehearseArgs, RestoreArgs, ServeArgs, ServerCommand,
+    Cli, Command, DemoArgs, DoctorArgs, InitServerArgs, JoinServerArgs, RestoreArgs, ServeArgs, ServerCommand,
     StoppedArgs, StorageCommand,
 };
 use crate::console::Console;
@@ -76,7 +76,7 @@ pub struct Runners {
     /// Runs a server until it is shut down.
     pub serve: fn(ServeArgs) -> Task,
     /// Brings simulated machines to Ready, on the given context's fleet if there is one.
-    pub rehearse: fn(RehearseArgs, Option<Context>) -> Task,
+    pub demo: fn(DemoArgs, Option<Context>) -> Task,
     /// Initialises and starts the packaged service.
     pub init: fn(&InitServerArgs) -> Result<(), Failure>,
     /// Requests that this host join a fleet as a server.
@@ -99,7 +99,7 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
     let environment = Environment::from_process();
     let mut console = Console::from_stdio(&cli.globals, &environment);
     let limit = cli.globals.timeout;
-    if let Some(limit) = limit.filter(|_| !matches!(cli.command, Command::Rehearse(_))) {
+    if let Some(limit) = limit.filter(|_| !matches!(cli.command, Command::Demo(_))) {
         time_limit::end_process_after(limit);
     }
     let outcome = match cli.command {
@@ -108,13 +108,13 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             // everything else.
             done(block_on(Builder::new_multi_thread().worker_threads(1), (runners.serve)(args)))
         }
-        Command::Rehearse(args) => {
-            let args = RehearseArgs { timeout: limit, ..args };
+        Command::Demo(args) => {
+            let args = DemoArgs { timeout: limit, ..args };
             let fleet = args.on_fleet.then(|| context::choose(&cli.globals, &environment)).transpose();
             // An agent blocks its thread while it writes files, and here thousands of agents share
             // the threads.
             let mut threads = Builder::new_multi_thread();
-            fleet.and_then(|fleet| done(block_on(threads.worker_threads(64), (runners.rehearse)(args, fleet))))
+            fleet.and_then(|fleet| done(block_on(threads.worker_threads(64), (runners.demo)(args, fleet))))
         }
         Command::Server(ServerCommand::Init(args)) => done((runners.init)(&args)),
         Command::Server(ServerCommand::Join(args)) => done(block_on_all_cores((runners.join)(args))),

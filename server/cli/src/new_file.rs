@@ -15,13 +15,13 @@ use crate::exit::{Exit, Failure};
 /// # Errors
 /// Fails if the directory does not exist, or on any other I/O error.
 pub(crate) fn create_temp(path: &Path) -> io::Result<NamedTempFile> {
-    let folder = parent_dir(path);
-    if !folder.is_dir() {
-        let why = format!("directory {} does not exist", folder.display());
+    let directory = parent_dir(path);
+    if !directory.is_dir() {
+        let why = format!("directory {} does not exist", directory.display());
         return Err(io::Error::new(io::ErrorKind::NotFound, why));
     }
     let mode = std::fs::Permissions::from_mode(0o600);
-    tempfile::Builder::new().permissions(mode).prefix(".muster").tempfile_in(folder)
+    tempfile::Builder::new().permissions(mode).prefix(".muster").tempfile_in(directory)
 }
 
 /// Syncs the temporary file and renames it to `path`. On return the file is either durable or

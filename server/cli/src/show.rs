@@ -30,7 +30,7 @@ pub(super) use maintenance::{maintenance_lines, running_upgrade, step, upgrade_p
 pub(super) use node::{
     add_reported_facts, label, node_fields, node_name, node_table, other_host_name, phase_reason, shown_phase,
 };
-pub(super) use pool::{PoolItem, permit_table, pool_table};
+pub(super) use pool::{PoolItem, lock_table, pool_table};
 pub(super) use server::{server_fields, server_name, server_table};
 pub(super) use snapshot::{snapshot_summary, snapshot_table};
 pub(super) use status::{status_exit, status_fields, verdict_text};

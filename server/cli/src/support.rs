@@ -58,7 +58,7 @@ struct Bundle {
     files: Vec<BundleFile>,
     /// The items that could not be collected.
     missing: Vec<Missing>,
-    left_out: Vec<Missing>,
+    excluded: Vec<Missing>,
 }
 
 impl Bundle {
@@ -93,7 +93,7 @@ impl Bundle {
             table.render(false)
         };
         let mut text = list(["FILE", "DESCRIPTION"], &mut self.files.iter().map(|part| (&*part.path, &*part.what)));
-        for (header, items) in [(["NOT COLLECTED", "WHY"], &self.missing), (["LEFT OUT", "WHY"], &self.left_out)] {
+        for (header, items) in [(["NOT COLLECTED", "WHY"], &self.missing), (["LEFT OUT", "WHY"], &self.excluded)] {
             if !items.is_empty() {
                 text.push('\n');
                 text.push_str(&list(header, &mut items.iter().map(|item| (&*item.what, &*item.why))));
@@ -122,7 +122,7 @@ pub(super) async fn run(
     let measured = Box::pin(doctor::probe_all(inspection, globals, environment, console.now())).await;
     let diagnosis = Diagnosis::from_measurements(inspection, &measured);
     let mut bundle = Bundle {
-        left_out: LEFT_OUT.iter().map(|(what, why)| Missing { what: (*what).into(), why: (*why).into() }).collect(),
+        excluded: LEFT_OUT.iter().map(|(what, why)| Missing { what: (*what).into(), why: (*why).into() }).collect(),
         ..Bundle::default()
     };
     let mut names = Anonymizer::default();

@@ -21,7 +21,7 @@ use serde::Serialize;
 
 use crate::console::{plain, span};
 
-pub(crate) use disconnected::reason as away_reason;
+pub(crate) use disconnected::reason as disconnected_reason;
 
 /// Maximum number of names listed in one message.
 const LISTED_NAMES_MAX: usize = 3;
@@ -62,13 +62,13 @@ pub(crate) enum Kind {
     /// The servers reject this user.
     Refused,
     /// The voters have no quorum.
-    NoMajority,
+    NoQuorum,
     /// No leader was reached, although a quorum responded moments ago.
     NoLeader,
     /// A server does not respond to the leader.
     ServerDown,
     /// The fleet's data was rolled back to an earlier state.
-    DataWentBack,
+    DataRolledBack,
     /// Muster has paused a cluster because its records or clock may be wrong.
     SafetyPause,
     /// A condition of a cluster is False or Unknown.
@@ -79,15 +79,15 @@ pub(crate) enum Kind {
     /// A cluster's manifests could not be applied.
     ManifestsFailed,
     /// Several machines of one pool are disconnected.
-    PoolAway,
+    PoolDisconnected,
     /// A machine stopped responding, probably because it lost power or network.
     Silent,
     /// A machine's agent closed its connection unexpectedly, because it was killed or crashed.
-    AgentGone,
+    AgentCrashed,
     /// A machine's agent was stopped cleanly, for example during a shutdown.
     AgentStopped,
     /// A machine is disconnected, and no server observed the cause.
-    Away,
+    Disconnection,
     /// The Node of a joined machine was deleted.
     NodeMissing,
     /// A machine's agent is running, but its kubelet is not.
@@ -101,13 +101,13 @@ pub(crate) enum Kind {
     /// A machine's join has failed.
     Failed,
     /// A preflight failure, such as a missing kubeadm, blocks a machine's join.
-    Unfit,
+    PreflightFailing,
     /// A machine has been in one phase of its join for too long.
     Stuck,
     /// An upgrade or reboot has stopped and needs manual intervention.
     MaintenanceStopped,
     /// An upgrade, reboot or drain is paused or has made no progress for a long time.
-    MaintenanceWaits,
+    MaintenanceWaiting,
     /// A cluster has had no etcd snapshot for hours.
     SnapshotOld,
     /// A cluster's keys differ from those that an export of its latest snapshot would contain.
@@ -115,9 +115,9 @@ pub(crate) enum Kind {
     /// A machine or server is waiting for approval.
     Approval,
     /// Diskless workers are rejoining automatically.
-    ComingBack,
+    Rejoining,
     /// A cluster's certificates are still valid but will need attention.
-    CertificatesEnd,
+    CertificatesExpiring,
 }
 
 /// The severity of a problem.
@@ -177,7 +177,7 @@ pub(crate) enum MachineState {
     /// The machine is waiting for a decision, or has a problem while its agent is connected.
     NeedsAttention,
     /// The agent is disconnected, whether or not that needs attention yet.
-    Away,
+    Disconnection,
     /// The machine is progressing towards Ready without intervention.
     Joining,
     /// The machine is Ready and its agent is connected.

@@ -204,8 +204,8 @@ impl<M: Machine> Consensus<M> {
     pub(super) async fn transfer_leadership_to_any(&self) {
         let status = self.status();
         let others = status.members.iter().filter(|(id, member)| **id != status.id && member.voter);
-        let answers =
-            others.filter(|(_, member)| member.silence_ms.is_some_and(|silence| silence < TRANSFER_SILENCE_MAX_MS));
+        let answers = others
+            .filter(|(_, member)| member.last_contact_age_ms.is_some_and(|silence| silence < TRANSFER_SILENCE_MAX_MS));
         let best = answers.min_by_key(|(id, member)| (member.lag_entries.unwrap_or(u64::MAX), **id));
         if let Some((to, _)) = best.filter(|_| is_leader(self.raft())) {
             let handed_over = tokio::time::timeout(SHUTDOWN_TRANSFER_TIMEOUT, self.transfer_leadership(*to)).await;

@@ -321,11 +321,8 @@ fn refuse_gaps<M: Machine>(rpc: &AppendRequest<M>) -> Result<(), PeerError> {
 
 /// Confirms leadership with a quorum, and returns the index that a linearizable read must wait for.
 pub(super) async fn read_index<M: Machine>(raft: &Raft<M>) -> Result<u64, ReadError> {
-    let alone = raft
-        .metrics()
-        .borrow_watched()
-        .last_applied
-        .filter(|_| is_planted(Bug::ReadWithoutMajority) && is_leader(raft));
+    let alone =
+        raft.metrics().borrow_watched().last_applied.filter(|_| is_planted(Bug::ReadWithoutQuorum) && is_leader(raft));
     if let Some(id) = alone {
         return Ok(id.index);
     }

@@ -74,8 +74,8 @@ impl<M: Machine> Consensus<M> {
     /// sends no proposals.
     fn has_leader(&self, within: Duration) -> bool {
         let status = self.status();
-        let has_majority = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
-        status.leader.is_some_and(|leader| leader != status.id || has_majority)
+        let has_quorum = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
+        status.leader.is_some_and(|leader| leader != status.id || has_quorum)
     }
 }
 

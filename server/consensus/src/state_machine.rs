@@ -352,7 +352,10 @@ impl Machine for State {
 
     // Thousands of agents connect and disconnect at once when a server or a switch fails.
     fn can_wait(envelope: &CommandEnvelope) -> bool {
-        matches!(envelope.command, Command::RecordHello(_) | Command::JudgePreflight(_) | Command::RecordDetached(_))
+        matches!(
+            envelope.command,
+            Command::RecordHello(_) | Command::EvaluatePreflight(_) | Command::RecordDisconnection(_)
+        )
     }
 
     fn check_version(&self) -> Result<(), String> {

@@ -87,13 +87,13 @@ pub struct Member {
     /// Milliseconds since the member last responded; 0 for the leader itself. Known only on the
     /// leader, which contacts each member several times a second. On the leader, `None` means that
     /// the member has not responded yet.
-    pub silence_ms: Option<u64>,
+    pub last_contact_age_ms: Option<u64>,
     /// The offset of the member's clock from the voters' quorum in milliseconds; positive if ahead.
     /// The leader has this for all members, other servers only for voters.
     pub clock_offset_ms: Option<i64>,
     /// The error from the latest attempt to reach the member, if it failed. The leader contacts all
     /// members, other servers only voters.
-    pub trouble: Option<String>,
+    pub health_problem: Option<String>,
 }
 
 impl Status {
@@ -106,8 +106,8 @@ impl Status {
     /// Meaningful only on the leader: other servers count none.
     pub fn margin(&self, voters: &BTreeSet<ServerId>, within_ms: u64) -> QuorumMargin {
         let answers = |id: &&ServerId| {
-            let silence_ms = self.members.get(id).and_then(|member| member.silence_ms);
-            silence_ms.is_some_and(|silence_ms| silence_ms <= within_ms)
+            let last_contact_age_ms = self.members.get(id).and_then(|member| member.last_contact_age_ms);
+            last_contact_age_ms.is_some_and(|last_contact_age_ms| last_contact_age_ms <= within_ms)
         };
         QuorumMargin { answering: voters.iter().filter(answers).count(), needed: voters.len() / 2 + 1 }
     }
@@ -172,7 +172,7 @@ fn members<M: Machine>(
     let member = |(id, peer): (&ServerId, &Peer)| {
         let matched = metrics.replication.as_ref().and_then(|peers| peers.get(id)).copied().flatten();
         let lag_entries = metrics.last_log_index.zip(matched).map(|(last, matched)| last.saturating_sub(matched.index));
-        let silence_ms = metrics.replication.as_ref().and_then(|_| liveness.silence(*id).map(millis));
+        let last_contact_age_ms = metrics.replication.as_ref().and_then(|_| liveness.silence(*id).map(millis));
         let (voter, clock_offset_ms) = (voters.contains(id), clock_offset(*id));
         (
             *id,
@@ -180,9 +180,9 @@ fn members<M: Machine>(
                 peer: peer.clone(),
                 voter,
                 lag_entries,
-                silence_ms,
+                last_contact_age_ms,
                 clock_offset_ms,
-                trouble: liveness.last_error(*id),
+                health_problem: liveness.last_error(*id),
             },
         )
     };

@@ -18,7 +18,7 @@ pub struct ConvertedConfig {
     pub spec: ClusterSpec,
     /// The fields that were dropped, each with the reason. Their values are omitted, because some
     /// are tokens and keys.
-    pub left_out: Vec<String>,
+    pub excluded: Vec<String>,
     /// The remaining errors and warnings about the spec, each with its field.
     pub warnings: Vec<String>,
 }
@@ -66,7 +66,7 @@ pub fn is_kubeadm_file(text: &str) -> bool {
 /// Returns a [`KubeadmFileError`] if a document is not valid YAML, or if there is no
 /// `ClusterConfiguration` with a valid `kubernetesVersion`.
 pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
-    let (mut fields, mut left_out) = (KubeadmFields::default(), Vec::new());
+    let (mut fields, mut excluded) = (KubeadmFields::default(), Vec::new());
     let mut configuration = None;
     let numbered = documents(text).into_iter().enumerate();
     for (at, document) in
@@ -89,7 +89,7 @@ pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
             "KubeletConfiguration" => &mut fields.kubelet,
             "KubeProxyConfiguration" => &mut fields.proxy,
             _ => {
-                left_out.push(format!("{kind}: not supported in a cluster file"));
+                excluded.push(format!("{kind}: not supported in a cluster file"));
                 continue;
             }
         };
@@ -100,7 +100,7 @@ pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
         return Err(KubeadmFileError::NoVersion);
     }
     let version = KubernetesVersion::parse(&configuration.kubernetes_version)?;
-    let mut spec = ClusterSpec { pools: pools(&mut fields, &mut left_out), ..ClusterSpec::default() };
+    let mut spec = ClusterSpec { pools: pools(&mut fields, &mut excluded), ..ClusterSpec::default() };
     spec.name = take(&mut fields.cluster, "/clusterName").unwrap_or_else(|| "kubernetes".to_owned());
     spec.key_algorithm = take(&mut fields.cluster, "/encryptionAlgorithm").and_then(|word| word.parse().ok());
     spec.kubernetes.version = version.to_string();
@@ -112,7 +112,7 @@ pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
     spec.kubernetes.pod_subnet = networking.pod_subnet;
     spec.kubernetes.service_subnet = networking.service_subnet;
     spec.kubernetes.dns_domain = networking.dns_domain;
-    spec.kubeadm = drop_unsupported_fields(fields, &version, &cross_field_validation::known(&spec), &mut left_out);
+    spec.kubeadm = drop_unsupported_fields(fields, &version, &cross_field_validation::known(&spec), &mut excluded);
     if external_etcd_files(&spec.kubeadm).is_some() {
         // `kubeadm-certs` would have to hold the etcd client files, which Muster does not have.
         let control_planes = spec.pools.iter_mut().filter(|pool| pool.role == Role::ControlPlane);
@@ -124,7 +124,7 @@ pub fn read(text: &str) -> Result<ConvertedConfig, KubeadmFileError> {
     let mut faults = cluster_spec::faults(&spec);
     faults.retain(|fault| !is_open(&fault.field));
     faults.extend(cross_field_validation::warnings(&spec));
-    Ok(ConvertedConfig { warnings: cross_field_validation::format_faults(&faults), spec, left_out })
+    Ok(ConvertedConfig { warnings: cross_field_validation::format_faults(&faults), spec, excluded })
 }
 
 fn tree_of(document: &str) -> Option<Value> {
@@ -163,17 +163,17 @@ fn documents(text: &str) -> Vec<String> {
 
 /// Creates one pool for each role. The node that the file was written for becomes a named node of
 /// the control-plane pool.
-fn pools(fields: &mut KubeadmFields, left_out: &mut Vec<String>) -> Vec<Pool> {
+fn pools(fields: &mut KubeadmFields, excluded: &mut Vec<String>) -> Vec<Pool> {
     let name = take(&mut fields.init, "/nodeRegistration/name").filter(|name| !name.is_empty());
     let name = name.and_then(|name| {
         // kubeadm also converts the name to lower case.
         let name = NodeName::parse(&name.to_ascii_lowercase());
-        name.map_err(|_| left_out.push("init.nodeRegistration.name: it is not a DNS name".to_owned())).ok()
+        name.map_err(|_| excluded.push("init.nodeRegistration.name: it is not a DNS name".to_owned())).ok()
     });
     let address = take(&mut fields.init, "/localAPIEndpoint/advertiseAddress");
     let address = address.filter(|address| !node_specific_flags::is_local_host(address)).unwrap_or_default();
     if name.is_none() && !address.is_empty() {
-        left_out.push("init.localAPIEndpoint.advertiseAddress: it differs from node to node, and this node has no name: write both in spec.pools[].nodes".to_owned());
+        excluded.push("init.localAPIEndpoint.advertiseAddress: it differs from node to node, and this node has no name: write both in spec.pools[].nodes".to_owned());
     }
     let node = name.map(|name| NamedNode { address, ..NamedNode::new(name) });
     let mut pools = Pool::one_per_role();
@@ -194,7 +194,7 @@ fn drop_unsupported_fields(
     mut fields: KubeadmFields,
     version: &KubernetesVersion,
     known: &node_specific_flags::ClusterHosts,
-    left_out: &mut Vec<String>,
+    excluded: &mut Vec<String>,
 ) -> KubeadmFields {
     let first = |fields: &KubeadmFields| match validate_extra(version, fields) {
         Err(problems) => problems.0.into_iter().next(),
@@ -214,9 +214,9 @@ fn drop_unsupported_fields(
             _ => &mut fields.proxy,
         };
         remove(tree, rest);
-        left_out.push(format!("{path}: {reason}"));
+        excluded.push(format!("{path}: {reason}"));
     }
-    left_out.extend(spec_secrets::remove_secrets(&mut fields).iter().map(ToString::to_string));
+    excluded.extend(spec_secrets::remove_secrets(&mut fields).iter().map(ToString::to_string));
     let KubeadmFields { init, cluster, join, kubelet, proxy } = &mut fields;
     [init, cluster, join, kubelet, proxy].into_iter().for_each(prune_empty);
     fields
@@ -298,7 +298,7 @@ kind: Other
     #[test]
     fn kubeadm_file_converts_to_valid_cluster_spec() {
         assert!(is_kubeadm_file(FILE) && !is_kubeadm_file("apiVersion: muster/v1\nkind: Cluster\n"));
-        let ConvertedConfig { spec, left_out, .. } = read(FILE).unwrap();
+        let ConvertedConfig { spec, excluded, .. } = read(FILE).unwrap();
         assert_eq!(faults(&spec), []);
         assert_eq!((spec.name.as_str(), spec.kubernetes.endpoint.as_str()), ("prod", "k8s.prod:6443"));
         assert_eq!(spec.kubernetes.pod_subnet, "10.244.0.0/16");
@@ -314,7 +314,7 @@ kind: Other
             "proxy": { "mode": "ipvs" },
         });
         assert_eq!(kubeadm, expected);
-        let message = left_out.join("\n");
+        let message = excluded.join("\n");
         for field in ["init.bootstrapTokens: ", "init.certificateKey: ", "kubeletExtraArgs.node-ip: ", "Other: "] {
             assert!(message.contains(field), "{message}");
         }
@@ -328,15 +328,15 @@ kind: Other
             |args: Value| json!({ "nodeRegistration": { "criSocket": "unix:///a", "kubeletExtraArgs": args } });
         let args = json!([flag("node-ip"), flag("x"), flag("x"), flag("x"), flag("v")]);
         let fields = KubeadmFields { join: registration(args), ..KubeadmFields::default() };
-        let mut left_out = Vec::new();
+        let mut excluded = Vec::new();
         let kept = drop_unsupported_fields(
             fields,
             &KubernetesVersion::parse("v1.30.8").unwrap(),
             &node_specific_flags::ClusterHosts::default(),
-            &mut left_out,
+            &mut excluded,
         );
         assert_eq!(kept.join, registration(json!([flag("v")])));
-        assert_eq!(left_out.len(), 2, "{left_out:?}");
+        assert_eq!(excluded.len(), 2, "{excluded:?}");
     }
 
     #[test]
@@ -365,9 +365,9 @@ kind: Other
     #[test]
     fn flag_with_secret_is_dropped_and_reported() {
         let flags = "extraArgs: [{ name: oidc-client-secret, value: hunter2 }, { name: v, value: \"2\" }], certSANs";
-        let ConvertedConfig { spec, left_out, .. } = read(&FILE.replace("certSANs", flags)).unwrap();
+        let ConvertedConfig { spec, excluded, .. } = read(&FILE.replace("certSANs", flags)).unwrap();
         assert_eq!(spec.kubeadm.cluster["apiServer"]["extraArgs"], json!([{ "name": "v", "value": "2" }]));
-        let message = left_out.join("\n");
+        let message = excluded.join("\n");
         assert!(message.contains("cluster.apiServer.extraArgs[0]: ") && !message.contains("hunter2"), "{message}");
     }
 }

@@ -18,7 +18,7 @@
 //! - Existing clusters: `cluster_configuration` parses their stored configuration, and `import_compatibility`
 //!   checks whether they can be imported.
 //! - `join_command` builds a plain `kubeadm join` command for machines without an agent.
-//! - `manifests` and `operator_rbac` cover the other objects that Muster applies to a cluster.
+//! - `manifests` and `user_rbac` cover the other objects that Muster applies to a cluster.
 //!
 //! # Examples
 //!
@@ -51,7 +51,6 @@ pub mod labels;
 pub mod link_rbac;
 pub mod manifests;
 mod node_specific_flags;
-pub mod operator_rbac;
 pub mod pin;
 pub mod rbac;
 pub mod redacted;
@@ -61,6 +60,7 @@ pub mod subnets;
 pub mod suggestion;
 pub mod token;
 pub mod token_secret;
+pub mod user_rbac;
 pub mod version;
 
 pub use flags::host_files;

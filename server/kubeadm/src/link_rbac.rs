@@ -27,12 +27,12 @@ use super::token_secret::NAMESPACE;
 use super::version::KubernetesVersion;
 
 /// The Kubernetes group in the client certificates of the leader's link.
-pub const GROUP: &str = "muster:link";
+pub const GROUP: &str = "muster:controller";
 /// The name of every RBAC object in this module.
-const NAME: &str = "muster:link";
+const NAME: &str = "muster:controller";
 /// The name of the admission policy and its binding. It has no colon, because only RBAC objects
 /// allow one.
-const POLICY: &str = "muster-link";
+const POLICY: &str = "muster-controller";
 const RBAC: &str = "rbac.authorization.k8s.io";
 /// The first Kubernetes minor version in which ValidatingAdmissionPolicy is generally available.
 const POLICIES_MINOR: u32 = 30;

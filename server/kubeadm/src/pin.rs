@@ -25,7 +25,7 @@ pub enum PinError {
     },
     /// The kubeconfig contains no inline CA data.
     #[error("this kubeconfig has no inline CA data; give the CA file (certificate-authority) instead")]
-    KubeconfigWithoutAuthority,
+    KubeconfigWithoutCa,
     /// The certificate is in binary DER format.
     #[error("this is binary DER, not PEM; convert it with: openssl x509 -inform der -in FILE")]
     Der,
@@ -60,12 +60,8 @@ pub fn pins_of_file(content: &[u8]) -> Result<Vec<Pin>, PinError> {
     let content = content.strip_prefix(b"\xef\xbb\xbf").unwrap_or(content);
     let text = String::from_utf8_lossy(content);
     if !text.contains("-----BEGIN ") && text.lines().any(|line| line.trim_start().starts_with("clusters:")) {
-        let authorities = authorities_of_kubeconfig(&text);
-        return if authorities.is_empty() {
-            Err(PinError::KubeconfigWithoutAuthority)
-        } else {
-            pins_of_pem(&authorities)
-        };
+        let cas = cas_of_kubeconfig(&text);
+        return if cas.is_empty() { Err(PinError::KubeconfigWithoutCa) } else { pins_of_pem(&cas) };
     }
     pins_of_pem(content).map_err(|error| {
         let other = OTHER_FORMS.iter().find(|(label, _, _)| text.contains(&format!("-----BEGIN {label}-----")));
@@ -77,16 +73,16 @@ pub fn pins_of_file(content: &[u8]) -> Result<Vec<Pin>, PinError> {
 }
 
 /// Returns the deduplicated certificates in `clusters[].cluster.certificate-authority-data`.
-fn authorities_of_kubeconfig(text: &str) -> Vec<u8> {
+fn cas_of_kubeconfig(text: &str) -> Vec<u8> {
     let options = serde_saphyr::options! { with_snippet: false };
     let Ok(tree) = serde_saphyr::from_str_with_options::<serde_json::Value>(text, options) else { return Vec::new() };
-    let mut authorities: Vec<Vec<u8>> = Vec::new();
+    let mut cas: Vec<Vec<u8>> = Vec::new();
     for cluster in tree["clusters"].as_array().into_iter().flatten() {
         let data = cluster["cluster"]["certificate-authority-data"].as_str();
-        let authority = data.and_then(|data| STANDARD.decode(data.trim()).ok());
-        authorities.extend(authority.filter(|authority| !authorities.contains(authority)));
+        let ca = data.and_then(|data| STANDARD.decode(data.trim()).ok());
+        cas.extend(ca.filter(|ca| !cas.contains(ca)));
     }
-    authorities.join(&b'\n')
+    cas.join(&b'\n')
 }
 
 /// Computes the pins of all certificates in PEM text, in file order. Like kubeadm, it accepts
@@ -189,22 +185,22 @@ mod tests {
 
     #[test]
     fn kubeconfig_yields_pin_of_inline_ca() {
-        let authority = vectors::bytes("ca/openssl/req-p256.crt");
-        let data = STANDARD.encode(&authority);
+        let ca = vectors::bytes("ca/openssl/req-p256.crt");
+        let data = STANDARD.encode(&ca);
         let cluster = format!("{{name: a, cluster: {{server: \"https://a:1\", certificate-authority-data: {data}}}}}");
         let config = format!("apiVersion: v1\nkind: Config\nclusters: [{cluster}, {cluster}]\n");
-        assert_eq!(pins_of_file(config.as_bytes()), pins_of_pem(&authority));
+        assert_eq!(pins_of_file(config.as_bytes()), pins_of_pem(&ca));
         let by_path = "kind: Config\nclusters:\n- cluster: {certificate-authority: /ca.crt}\n";
-        assert_eq!(pins_of_file(by_path.as_bytes()), Err(PinError::KubeconfigWithoutAuthority));
+        assert_eq!(pins_of_file(by_path.as_bytes()), Err(PinError::KubeconfigWithoutCa));
     }
 
     #[test]
     fn bom_is_ignored_and_unsupported_formats_are_named() {
-        let authority = vectors::text("ca/openssl/req-p256.crt");
-        let pins = pins_of_pem(authority.as_bytes());
-        assert_eq!(pins_of_file(format!("\u{feff}{authority}").as_bytes()), pins);
+        let ca = vectors::text("ca/openssl/req-p256.crt");
+        let pins = pins_of_pem(ca.as_bytes());
+        assert_eq!(pins_of_file(format!("\u{feff}{ca}").as_bytes()), pins);
         for (label, command) in [("TRUSTED CERTIFICATE", "openssl x509"), ("PKCS7", "openssl pkcs7")] {
-            let other = authority.replace("BEGIN CERTIFICATE", &format!("BEGIN {label}"));
+            let other = ca.replace("BEGIN CERTIFICATE", &format!("BEGIN {label}"));
             let other = other.replace("END CERTIFICATE", &format!("END {label}"));
             let message = pins_of_file(other.as_bytes()).unwrap_err().to_string();
             assert!(message.contains(command), "{message}");

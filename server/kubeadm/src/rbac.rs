@@ -8,7 +8,7 @@
 //! The Roles bound here are created by `kubeadm init`.
 
 pub use muster_cluster::CsrApproval;
-use muster_cluster::upkeep::{APPROVES_RENEWALS, APPROVES_TOKENS};
+use muster_cluster::drift::{APPROVES_RENEWALS, APPROVES_TOKENS};
 use serde_json::{Value, json};
 
 use super::certs_secret;

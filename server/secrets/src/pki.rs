@@ -23,16 +23,14 @@ mod request;
 
 pub use anchors::{CurrentAnchors, FleetAnchors};
 pub use certificate::{certificates_to_pem, key_to_pem, not_after_ms};
-pub use cluster::{Authority as ClusterAuthority, ClusterPki, PkiFile, file};
+pub use cluster::{CertificateAuthority as ClusterCa, ClusterPki, PkiFile, file};
 pub use cluster_client::{ClientTerms, LINK_LIFETIME_MS, issue_for_link, issue_for_request, issue_until};
 pub use error::PkiError;
-pub use fleet::{Authority, FleetParts, FleetPki, NewFleet, Successor};
+pub use fleet::{CertificateAuthority, FleetParts, FleetPki, NewFleet, Successor};
 pub use import::{
-    AuthorityReport, CertificateReport, EXPIRES_SOON_MS, FileProblem, ImportError, ImportReport, Imported, KeyReport,
-    Problem, import, read_dir,
+    CaReport, CertificateReport, EXPIRES_SOON_MS, FileProblem, ImportError, ImportReport, Imported, KeyReport, Problem,
+    import, read_dir,
 };
-pub use issue::{
-    IssuedCertificate, LeafParams, NODE_LIFETIME_MS, NewIdentity, OPERATOR_LIFETIME_MS, SERVER_LIFETIME_MS,
-};
+pub use issue::{IssuedCertificate, LeafParams, NODE_LIFETIME_MS, NewIdentity, SERVER_LIFETIME_MS, USER_LIFETIME_MS};
 pub use muster_cluster::KeyAlgorithm;
 pub use request::{CertificateRequest, RequestError};

@@ -3,7 +3,7 @@
 //! Access is denied by default: a path that is not in the table is rejected, and a test fails if an
 //! RPC has no entry.
 
-use muster_state::record::OperatorRole;
+use muster_state::record::UserRole;
 
 /// A gRPC listener, which determines the kind of client that may connect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub enum Listener {
     /// Port 9444: clients with a node certificate.
     Nodes,
     /// Port 9445: clients with a user certificate.
-    Operators,
+    Users,
     /// Port 9446: clients with a server certificate.
     Peers,
 }
@@ -27,111 +27,108 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.join.v1.JoinService/PutSnapshot", Listener::Nodes),
     ("/muster.join.v1.JoinService/IssueKubeletCertificate", Listener::Nodes),
     ("/muster.join.v1.JoinService/Tunnel", Listener::Nodes),
-    ("/muster.admin.v1.AdminService/GetStatus", Listener::Operators),
-    ("/muster.admin.v1.AdminService/Watch", Listener::Operators),
-    ("/muster.admin.v1.AdminService/CreateCluster", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ImportCluster", Listener::Operators),
-    ("/muster.admin.v1.AdminService/SetClusterCredentials", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ApplyCluster", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ListClusters", Listener::Operators),
-    ("/muster.admin.v1.AdminService/DeleteCluster", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RemoveEtcdMember", Listener::Operators),
-    ("/muster.admin.v1.AdminService/IssueClusterCertificate", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ListNodes", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ApproveNode", Listener::Operators),
-    ("/muster.admin.v1.AdminService/DenyNode", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RetryNode", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RemoveNode", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RemoveWaiting", Listener::Operators),
-    ("/muster.admin.v1.AdminService/LockNode", Listener::Operators),
-    ("/muster.admin.v1.AdminService/UnlockNode", Listener::Operators),
-    ("/muster.admin.v1.AdminService/CreateToken", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ListTokens", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RevokeToken", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RenewToken", Listener::Operators),
-    ("/muster.admin.v1.AdminService/CreateJoinCommand", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ListPermits", Listener::Operators),
-    ("/muster.admin.v1.AdminService/FreePermit", Listener::Operators),
-    ("/muster.admin.v1.AdminService/OrderJob", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ListJobs", Listener::Operators),
-    ("/muster.admin.v1.AdminService/CancelJob", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RenewCertificates", Listener::Operators),
-    ("/muster.admin.v1.AdminService/PlanUpgrade", Listener::Operators),
-    ("/muster.admin.v1.AdminService/UpgradeCluster", Listener::Operators),
-    ("/muster.admin.v1.AdminService/PauseMaintenance", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ResumeMaintenance", Listener::Operators),
-    ("/muster.admin.v1.AdminService/CancelUpgrade", Listener::Operators),
-    ("/muster.admin.v1.AdminService/MaintainNodes", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ListEvents", Listener::Operators),
-    ("/muster.admin.v1.AdminService/WatchEvents", Listener::Operators),
-    ("/muster.admin.v1.AdminService/FollowLogs", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ListServers", Listener::Operators),
-    ("/muster.admin.v1.AdminService/CreateServerToken", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ApproveServer", Listener::Operators),
-    ("/muster.admin.v1.AdminService/PromoteServer", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RemoveServer", Listener::Operators),
-    ("/muster.admin.v1.AdminService/TransferLeader", Listener::Operators),
-    ("/muster.admin.v1.AdminService/FinishUpgrade", Listener::Operators),
-    ("/muster.admin.v1.AdminService/TakeSnapshot", Listener::Operators),
-    ("/muster.admin.v1.AdminService/TakeBackup", Listener::Operators),
-    ("/muster.admin.v1.AdminService/TakeEtcdSnapshot", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ExportEtcdSnapshot", Listener::Operators),
-    ("/muster.admin.v1.AdminService/AdoptNode", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ExportAudit", Listener::Operators),
-    ("/muster.admin.v1.AdminService/GetAuthorities", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RotateAuthorities", Listener::Operators),
-    ("/muster.admin.v1.AdminService/FinishRotation", Listener::Operators),
-    ("/muster.admin.v1.AdminService/GetSeal", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RotateDataKey", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RenewOperator", Listener::Operators),
-    ("/muster.admin.v1.AdminService/ListOperators", Listener::Operators),
-    ("/muster.admin.v1.AdminService/AddOperator", Listener::Operators),
-    ("/muster.admin.v1.AdminService/RevokeOperator", Listener::Operators),
-    ("/muster.admin.v1.AdminService/CreateDashboardLink", Listener::Operators),
-    ("/muster.internal.raft.v1.PeerService/Ask", Listener::Peers),
-    ("/muster.internal.raft.v1.PeerService/Converse", Listener::Peers),
+    ("/muster.admin.v1.AdminService/GetStatus", Listener::Users),
+    ("/muster.admin.v1.AdminService/Watch", Listener::Users),
+    ("/muster.admin.v1.AdminService/CreateCluster", Listener::Users),
+    ("/muster.admin.v1.AdminService/ImportCluster", Listener::Users),
+    ("/muster.admin.v1.AdminService/SetClusterCredentials", Listener::Users),
+    ("/muster.admin.v1.AdminService/ApplyCluster", Listener::Users),
+    ("/muster.admin.v1.AdminService/ListClusters", Listener::Users),
+    ("/muster.admin.v1.AdminService/DeleteCluster", Listener::Users),
+    ("/muster.admin.v1.AdminService/RemoveEtcdMember", Listener::Users),
+    ("/muster.admin.v1.AdminService/IssueClusterCertificate", Listener::Users),
+    ("/muster.admin.v1.AdminService/ListNodes", Listener::Users),
+    ("/muster.admin.v1.AdminService/ApproveNode", Listener::Users),
+    ("/muster.admin.v1.AdminService/DenyNode", Listener::Users),
+    ("/muster.admin.v1.AdminService/RetryNode", Listener::Users),
+    ("/muster.admin.v1.AdminService/RemoveNode", Listener::Users),
+    ("/muster.admin.v1.AdminService/RemovePendingNodes", Listener::Users),
+    ("/muster.admin.v1.AdminService/LockNode", Listener::Users),
+    ("/muster.admin.v1.AdminService/UnlockNode", Listener::Users),
+    ("/muster.admin.v1.AdminService/CreateToken", Listener::Users),
+    ("/muster.admin.v1.AdminService/ListTokens", Listener::Users),
+    ("/muster.admin.v1.AdminService/RevokeToken", Listener::Users),
+    ("/muster.admin.v1.AdminService/RenewToken", Listener::Users),
+    ("/muster.admin.v1.AdminService/CreateJoinCommand", Listener::Users),
+    ("/muster.admin.v1.AdminService/ListLocks", Listener::Users),
+    ("/muster.admin.v1.AdminService/ReleaseLock", Listener::Users),
+    ("/muster.admin.v1.AdminService/SubmitJob", Listener::Users),
+    ("/muster.admin.v1.AdminService/ListJobs", Listener::Users),
+    ("/muster.admin.v1.AdminService/CancelJob", Listener::Users),
+    ("/muster.admin.v1.AdminService/RenewCertificates", Listener::Users),
+    ("/muster.admin.v1.AdminService/PlanUpgrade", Listener::Users),
+    ("/muster.admin.v1.AdminService/UpgradeCluster", Listener::Users),
+    ("/muster.admin.v1.AdminService/PauseMaintenance", Listener::Users),
+    ("/muster.admin.v1.AdminService/ResumeMaintenance", Listener::Users),
+    ("/muster.admin.v1.AdminService/CancelUpgrade", Listener::Users),
+    ("/muster.admin.v1.AdminService/MaintainNodes", Listener::Users),
+    ("/muster.admin.v1.AdminService/ListEvents", Listener::Users),
+    ("/muster.admin.v1.AdminService/WatchEvents", Listener::Users),
+    ("/muster.admin.v1.AdminService/FollowLogs", Listener::Users),
+    ("/muster.admin.v1.AdminService/ListServers", Listener::Users),
+    ("/muster.admin.v1.AdminService/CreateServerToken", Listener::Users),
+    ("/muster.admin.v1.AdminService/ApproveServer", Listener::Users),
+    ("/muster.admin.v1.AdminService/PromoteServer", Listener::Users),
+    ("/muster.admin.v1.AdminService/RemoveServer", Listener::Users),
+    ("/muster.admin.v1.AdminService/TransferLeader", Listener::Users),
+    ("/muster.admin.v1.AdminService/FinishServerUpgrade", Listener::Users),
+    ("/muster.admin.v1.AdminService/TakeRaftSnapshot", Listener::Users),
+    ("/muster.admin.v1.AdminService/TakeBackup", Listener::Users),
+    ("/muster.admin.v1.AdminService/TakeEtcdSnapshot", Listener::Users),
+    ("/muster.admin.v1.AdminService/ExportEtcdSnapshot", Listener::Users),
+    ("/muster.admin.v1.AdminService/AdoptNode", Listener::Users),
+    ("/muster.admin.v1.AdminService/ExportAudit", Listener::Users),
+    ("/muster.admin.v1.AdminService/GetCaStatus", Listener::Users),
+    ("/muster.admin.v1.AdminService/RotateCa", Listener::Users),
+    ("/muster.admin.v1.AdminService/FinishCaRotation", Listener::Users),
+    ("/muster.admin.v1.AdminService/GetSeal", Listener::Users),
+    ("/muster.admin.v1.AdminService/RotateDataKey", Listener::Users),
+    ("/muster.admin.v1.AdminService/RenewUser", Listener::Users),
+    ("/muster.admin.v1.AdminService/ListUsers", Listener::Users),
+    ("/muster.admin.v1.AdminService/AddUser", Listener::Users),
+    ("/muster.admin.v1.AdminService/RevokeUser", Listener::Users),
+    ("/muster.admin.v1.AdminService/CreateDashboardLink", Listener::Users),
+    ("/muster.internal.raft.v1.PeerService/Invoke", Listener::Peers),
+    ("/muster.internal.raft.v1.PeerService/InvokeStream", Listener::Peers),
     ("/muster.internal.raft.v1.PeerService/Tunnel", Listener::Peers),
 ];
 
 /// The RPCs that non-administrator roles may call. All other RPCs require an administrator.
-const ROLES: &[(OperatorRole, &[&str])] = &[
+const ROLES: &[(UserRole, &[&str])] = &[
     (
-        OperatorRole::Look,
+        UserRole::Viewer,
         &[
             "GetStatus",
             "ListClusters",
             "ListNodes",
             "Watch",
             "ListTokens",
-            "ListPermits",
+            "ListLocks",
             "ListJobs",
             "ListEvents",
             "WatchEvents",
             "FollowLogs",
             "ExportAudit",
-            "GetAuthorities",
+            "GetCaStatus",
             "ListServers",
             "GetSeal",
-            "ListOperators",
+            "ListUsers",
             // These two affect only the caller.
-            "RenewOperator",
+            "RenewUser",
             "CreateDashboardLink",
             // The certificate's permissions are derived from the caller's role.
             "IssueClusterCertificate",
         ],
     ),
     // Some job kinds require a higher role.
-    (
-        OperatorRole::Approve,
-        &["OrderJob", "CancelJob", "ApproveNode", "DenyNode", "RetryNode", "LockNode", "UnlockNode"],
-    ),
+    (UserRole::Approver, &["SubmitJob", "CancelJob", "ApproveNode", "DenyNode", "RetryNode", "LockNode", "UnlockNode"]),
 ];
 
 /// Returns the minimum role required to call the RPC at `path`.
-pub fn required_role(path: &str) -> OperatorRole {
+pub fn required_role(path: &str) -> UserRole {
     let call = path.rsplit('/').next().unwrap_or_default();
     let row = ROLES.iter().find(|(_, calls)| calls.contains(&call));
-    row.map_or(OperatorRole::Administer, |(role, _)| *role)
+    row.map_or(UserRole::Admin, |(role, _)| *role)
 }
 
 /// Returns the name of the RPC at `path`, if it exists. The name comes from a static table, never
@@ -176,15 +173,15 @@ mod tests {
         for (_, calls) in ROLES {
             for call in *calls {
                 let path = format!("/muster.admin.v1.AdminService/{call}");
-                assert!(allows(Listener::Operators, &path), "{call} is not an RPC");
+                assert!(allows(Listener::Users, &path), "{call} is not an RPC");
             }
         }
         let role = |call: &str| required_role(&format!("/muster.admin.v1.AdminService/{call}"));
-        assert_eq!((role("ListNodes"), role("ApproveNode")), (OperatorRole::Look, OperatorRole::Approve));
+        assert_eq!((role("ListNodes"), role("ApproveNode")), (UserRole::Viewer, UserRole::Approver));
         for call in
-            ["CreateToken", "CreateJoinCommand", "TakeBackup", "RemoveNode", "AddOperator", "FreePermit", "Anything"]
+            ["CreateToken", "CreateJoinCommand", "TakeBackup", "RemoveNode", "AddUser", "ReleaseLock", "Anything"]
         {
-            assert_eq!(role(call), OperatorRole::Administer, "{call}");
+            assert_eq!(role(call), UserRole::Admin, "{call}");
         }
     }
 
@@ -200,14 +197,14 @@ mod tests {
 
     #[test]
     fn unlisted_rpc_is_rejected_on_every_listener() {
-        for listener in [Listener::Enrolment, Listener::Nodes, Listener::Operators, Listener::Peers] {
+        for listener in [Listener::Enrolment, Listener::Nodes, Listener::Users, Listener::Peers] {
             assert!(!allows(listener, "/muster.admin.v1.AdminService/Anything"));
             assert!(!allows(listener, "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"));
         }
         assert!(!allows(Listener::Nodes, "/muster.admin.v1.AdminService/GetStatus"));
         assert!(!allows(Listener::Enrolment, "/muster.join.v1.JoinService/Attach"));
-        for listener in [Listener::Enrolment, Listener::Nodes, Listener::Operators] {
-            assert!(!allows(listener, "/muster.internal.raft.v1.PeerService/Ask"));
+        for listener in [Listener::Enrolment, Listener::Nodes, Listener::Users] {
+            assert!(!allows(listener, "/muster.internal.raft.v1.PeerService/Invoke"));
         }
         assert!(!allows(Listener::Peers, "/muster.admin.v1.AdminService/GetStatus"));
     }

@@ -2,8 +2,8 @@
 
 mod approval;
 mod audit;
-mod authorities;
 mod call;
+mod cas;
 mod certificates;
 mod clusters;
 mod events;
@@ -13,7 +13,6 @@ mod kubectl;
 mod logs;
 mod maintenance;
 mod nodes;
-mod operators;
 mod overview;
 mod resolve;
 mod seal;
@@ -21,23 +20,24 @@ mod servers;
 mod snapshots;
 mod stream;
 mod tokens;
+mod users;
 mod watch;
 mod watch_events;
 
 use muster_proto::admin::v1::{
-    AddOperatorRequest, ApplyClusterRequest, ApplyClusterResponse, ApproveNodeRequest, ApproveServerRequest, AuditLine,
-    Authorities, BackupPart, CancelJobRequest, Cluster, ClusterCertificate, ClusterList, CreateClusterRequest,
+    AddUserRequest, ApplyClusterRequest, ApplyClusterResponse, ApproveNodeRequest, ApproveServerRequest, AuditLine,
+    BackupPart, CaStatus, CancelJobRequest, Cluster, ClusterCertificate, ClusterList, CreateClusterRequest,
     CreateDashboardLinkRequest, CreateJoinCommandRequest, CreateServerTokenRequest, CreateTokenRequest, DashboardLink,
-    DeleteClusterRequest, Event, EventList, ExportAuditRequest, FinishRotationRequest, FinishUpgradeRequest,
-    FollowLogsRequest, FreePermitRequest, FreePermitResponse, GetAuthoritiesRequest, GetSealRequest, GetStatusRequest,
-    ImportClusterRequest, IssueClusterCertificateRequest, Job, JobList, JoinCommand, ListClustersRequest,
-    ListEventsRequest, ListJobsRequest, ListNodesRequest, ListOperatorsRequest, ListPermitsRequest, ListServersRequest,
-    ListTokensRequest, LogLine, Node, NodeList, NodeRequest, Operator, OperatorCertificate, OperatorList,
-    OrderJobRequest, PermitList, RemoveEtcdMemberRequest, RemoveServerRequest, RemoveWaitingRequest,
-    RemoveWaitingResponse, RenewCertificatesRequest, RenewOperatorRequest, RenewTokenRequest, RevokeOperatorRequest,
-    RevokeTokenRequest, RotateAuthoritiesRequest, RotateDataKeyRequest, Seal, Server as ServerView, ServerList,
-    ServerRequest, SetClusterCredentialsRequest, Status as Overview, TakeBackupRequest, TakeSnapshotRequest,
-    TakeSnapshotResponse, Token, TokenList, TransferLeaderRequest, TransferLeaderResponse, WatchRequest, WatchResponse,
+    DeleteClusterRequest, Event, EventList, ExportAuditRequest, FinishCaRotationRequest, FinishServerUpgradeRequest,
+    FollowLogsRequest, GetCaStatusRequest, GetSealRequest, GetStatusRequest, ImportClusterRequest,
+    IssueClusterCertificateRequest, Job, JobList, JoinCommand, ListClustersRequest, ListEventsRequest, ListJobsRequest,
+    ListLocksRequest, ListNodesRequest, ListServersRequest, ListTokensRequest, ListUsersRequest, LockList, LogLine,
+    Node, NodeList, NodeRequest, ReleaseLockRequest, ReleaseLockResponse, RemoveEtcdMemberRequest,
+    RemovePendingNodesRequest, RemovePendingNodesResponse, RemoveServerRequest, RenewCertificatesRequest,
+    RenewTokenRequest, RenewUserRequest, RevokeTokenRequest, RevokeUserRequest, RotateCaRequest, RotateDataKeyRequest,
+    Seal, Server as ServerView, ServerList, ServerRequest, SetClusterCredentialsRequest, Status as Overview,
+    SubmitJobRequest, TakeBackupRequest, TakeRaftSnapshotRequest, TakeRaftSnapshotResponse, Token, TokenList,
+    TransferLeaderRequest, TransferLeaderResponse, User, UserCertificate, UserList, WatchRequest, WatchResponse,
     admin_service_server::AdminService,
 };
 use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
@@ -132,8 +132,11 @@ impl AdminService for Admin {
         nodes::decide(&self.server, request, NodeOperation::Remove).await
     }
 
-    async fn remove_waiting(&self, request: Request<RemoveWaitingRequest>) -> RpcResult<RemoveWaitingResponse> {
-        nodes::remove_waiting(&self.server, request).await
+    async fn remove_pending_nodes(
+        &self,
+        request: Request<RemovePendingNodesRequest>,
+    ) -> RpcResult<RemovePendingNodesResponse> {
+        nodes::remove_pending_nodes(&self.server, request).await
     }
 
     async fn lock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
@@ -164,12 +167,12 @@ impl AdminService for Admin {
         tokens::join_command(&self.server, request).await
     }
 
-    async fn list_permits(&self, request: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
-        clusters::list_permits(&self.server, request)
+    async fn list_locks(&self, request: Request<ListLocksRequest>) -> RpcResult<LockList> {
+        clusters::list_locks(&self.server, request)
     }
 
-    async fn free_permit(&self, request: Request<FreePermitRequest>) -> RpcResult<FreePermitResponse> {
-        jobs::free_permit(&self.server, request).await
+    async fn release_lock(&self, request: Request<ReleaseLockRequest>) -> RpcResult<ReleaseLockResponse> {
+        jobs::release_lock(&self.server, request).await
     }
 
     async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
@@ -200,7 +203,7 @@ impl AdminService for Admin {
         maintenance::nodes(&self.server, request).await
     }
 
-    async fn order_job(&self, request: Request<OrderJobRequest>) -> RpcResult<Job> {
+    async fn submit_job(&self, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
         jobs::order(&self.server, request).await
     }
 
@@ -244,11 +247,14 @@ impl AdminService for Admin {
         servers::transfer(&self.server, request).await
     }
 
-    async fn finish_upgrade(&self, request: Request<FinishUpgradeRequest>) -> RpcResult<ServerList> {
-        servers::finish_upgrade(&self.server, request).await
+    async fn finish_server_upgrade(&self, request: Request<FinishServerUpgradeRequest>) -> RpcResult<ServerList> {
+        servers::finish_server_upgrade(&self.server, request).await
     }
 
-    async fn take_snapshot(&self, request: Request<TakeSnapshotRequest>) -> RpcResult<TakeSnapshotResponse> {
+    async fn take_raft_snapshot(
+        &self,
+        request: Request<TakeRaftSnapshotRequest>,
+    ) -> RpcResult<TakeRaftSnapshotResponse> {
         servers::snapshot(&self.server, request).await
     }
 
@@ -282,16 +288,16 @@ impl AdminService for Admin {
         audit::export(&self.server, request).await
     }
 
-    async fn get_authorities(&self, request: Request<GetAuthoritiesRequest>) -> RpcResult<Authorities> {
-        authorities::get(&self.server, request).await
+    async fn get_ca_status(&self, request: Request<GetCaStatusRequest>) -> RpcResult<CaStatus> {
+        cas::get(&self.server, request).await
     }
 
-    async fn rotate_authorities(&self, request: Request<RotateAuthoritiesRequest>) -> RpcResult<Authorities> {
-        authorities::rotate(&self.server, request).await
+    async fn rotate_ca(&self, request: Request<RotateCaRequest>) -> RpcResult<CaStatus> {
+        cas::rotate(&self.server, request).await
     }
 
-    async fn finish_rotation(&self, request: Request<FinishRotationRequest>) -> RpcResult<Authorities> {
-        authorities::finish(&self.server, request).await
+    async fn finish_ca_rotation(&self, request: Request<FinishCaRotationRequest>) -> RpcResult<CaStatus> {
+        cas::finish(&self.server, request).await
     }
 
     async fn get_seal(&self, request: Request<GetSealRequest>) -> RpcResult<Seal> {
@@ -302,24 +308,24 @@ impl AdminService for Admin {
         seal::rotate(&self.server, request).await
     }
 
-    async fn renew_operator(&self, request: Request<RenewOperatorRequest>) -> RpcResult<OperatorCertificate> {
-        operators::renew(&self.server, request).await
+    async fn renew_user(&self, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
+        users::renew(&self.server, request).await
     }
 
-    async fn list_operators(&self, request: Request<ListOperatorsRequest>) -> RpcResult<OperatorList> {
-        operators::list(&self.server, request)
+    async fn list_users(&self, request: Request<ListUsersRequest>) -> RpcResult<UserList> {
+        users::list(&self.server, request)
     }
 
-    async fn add_operator(&self, request: Request<AddOperatorRequest>) -> RpcResult<OperatorCertificate> {
-        operators::add(&self.server, request).await
+    async fn add_user(&self, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
+        users::add(&self.server, request).await
     }
 
-    async fn revoke_operator(&self, request: Request<RevokeOperatorRequest>) -> RpcResult<Operator> {
-        operators::revoke(&self.server, request).await
+    async fn revoke_user(&self, request: Request<RevokeUserRequest>) -> RpcResult<User> {
+        users::revoke(&self.server, request).await
     }
 
     async fn create_dashboard_link(&self, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
-        operators::link(&self.server, request)
+        users::link(&self.server, request)
     }
 }
 

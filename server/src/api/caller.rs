@@ -20,7 +20,7 @@ pub struct NodeCaller {
 
 /// A user, identified by their client certificate.
 #[derive(Clone, Debug)]
-pub struct OperatorCaller {
+pub struct UserCaller {
     /// The SPIFFE id, used in the audit log and to scope request ids.
     pub spiffe: String,
     /// The user name from the SPIFFE id.
@@ -34,15 +34,15 @@ pub fn node<T>(request: &Request<T>) -> Result<NodeCaller, Status> {
 }
 
 /// Returns the calling user, or `UNAUTHENTICATED` if the caller has no user certificate.
-pub fn operator<T>(request: &Request<T>) -> Result<OperatorCaller, Status> {
-    let spiffe = &peer(request, Role::Operator)?.spiffe;
-    Ok(OperatorCaller { spiffe: spiffe.to_string(), name: spiffe.id().to_owned() })
+pub fn user<T>(request: &Request<T>) -> Result<UserCaller, Status> {
+    let spiffe = &peer(request, Role::User)?.spiffe;
+    Ok(UserCaller { spiffe: spiffe.to_string(), name: spiffe.id().to_owned() })
 }
 
 /// Returns the details of the calling user's certificate, or `UNAUTHENTICATED` if the caller has no
 /// user certificate.
-pub fn operator_peer<T>(request: &Request<T>) -> Result<&Peer, Status> {
-    peer(request, Role::Operator)
+pub fn user_peer<T>(request: &Request<T>) -> Result<&Peer, Status> {
+    peer(request, Role::User)
 }
 
 /// Returns the caller's IP address.

@@ -25,9 +25,9 @@ use tonic::{Request, Response, Status, Streaming};
 use self::unapproved_limits::UnapprovedLimits;
 use super::{caller, wire::statement};
 use crate::{
-    ledger::Stopped,
     operations::{Server, enrol_machine, signing},
     peers::backend::SignError,
+    store::Stopped,
     web::metrics::{self, AuthenticationFailure},
 };
 
@@ -102,7 +102,7 @@ fn count_authentication_failure(reason: Reason) {
         | Reason::TokenSpent
         | Reason::TokenExpired
         | Reason::TokenRevoked
-        | Reason::NotYourToken => AuthenticationFailure::Token,
+        | Reason::TokenNodeMismatch => AuthenticationFailure::Token,
         Reason::ServerTokenUnknown | Reason::ServerTokenSpent | Reason::ServerTokenExpired => {
             AuthenticationFailure::Token
         }
@@ -176,7 +176,7 @@ async fn run_enrolment(
         return Ok(issued(server, &enrolled.node, certificate));
     }
     let _stream = unapproved_limits.reserve_machine_stream(server, &enrolled.node)?;
-    let mut watch = server.ledger.watch_node(&enrolled.node);
+    let mut watch = server.store.watch_node(&enrolled.node);
     let closing = Instant::now() + PENDING_TIMEOUT;
     let node = loop {
         if let Some(node) = is_admitted(server, &enrolled.node, &csr)? {
@@ -259,7 +259,7 @@ async fn next(requests: &mut Streaming<EnrolRequest>, deadline: Instant) -> Resu
 /// Returns the node id of the machine with this id and CSR once it is approved, or `None` while it
 /// is pending. Fails if it was denied, locked or removed.
 fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId>, EnrolError> {
-    server.ledger.read(|state| {
+    server.store.read(|state| {
         // A returning worker continues on this stream, so that its TPM does not have to sign again.
         let worker = || {
             let key = unapproved_limits::key_of(csr)?;
@@ -270,7 +270,7 @@ fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId
                  node; retrying";
             return Err(EnrolError::Refused(refused(Reason::Unavailable, text.into(), true)));
         };
-        let refusal = match (&node.locked, &node.standing) {
+        let refusal = match (&node.locked, &node.approval_status) {
             (Some(reason), _) => Refusal::Locked(reason.clone()),
             (None, ApprovalStatus::Denied(reason)) => Refusal::Denied(reason.clone()),
             (None, ApprovalStatus::Pending { .. }) if node.probed_ms.is_some() => {
@@ -288,21 +288,21 @@ fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId
 }
 
 fn pending(server: &Server, id: &NodeId) -> Pending {
-    let (key_fingerprint, message) = server.ledger.read(|state| {
+    let (key_fingerprint, message) = server.store.read(|state| {
         state.nodes.get(id).map(|node| (node.identity.key.to_string(), node.message.to_string())).unwrap_or_default()
     });
     Pending { node_id: id.to_string(), key_fingerprint, message }
 }
 
 fn issued(server: &Server, id: &NodeId, certificate: Certificate) -> Issued {
-    let generation = server.ledger.read(|state| state.nodes.get(id).map_or(1, |node| node.identity.generation));
+    let generation = server.store.read(|state| state.nodes.get(id).map_or(1, |node| node.identity.generation));
     let (urls, anchors) = (server.urls(), server.anchors.get());
     Issued {
         node_id: id.to_string(),
         fleet: server.fleet.to_string(),
         certificate_chain: certificate.chain.into_iter().map(|der| der.0).collect(),
         fleet_root: anchors.root().to_vec(),
-        former_root: anchors.former().map(|former| former.root().to_vec()).unwrap_or_default(),
+        previous_root: anchors.former().map(|former| former.root().to_vec()).unwrap_or_default(),
         node_urls: urls.nodes,
         generation,
         enrolment_urls: urls.enrolment,

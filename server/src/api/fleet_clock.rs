@@ -4,11 +4,11 @@ use std::{fmt, time::Duration};
 
 use rustls::{pki_types::UnixTime, time_provider::TimeProvider};
 
-use crate::ledger::Ledger;
+use crate::store::StateStore;
 
-/// A rustls time provider backed by `Ledger::clock_ms`, so that a server whose own clock has jumped
+/// A rustls time provider backed by `StateStore::clock_ms`, so that a server whose own clock has jumped
 /// still accepts the same certificates as its peers.
-pub struct FleetClock(pub Ledger);
+pub struct FleetClock(pub StateStore);
 
 impl fmt::Debug for FleetClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -32,17 +32,17 @@ impl InProcessClient {
         Self { service, runtime: Handle::current() }
     }
 
-    /// Returns a channel that calls the service as `operator`, whom the caller must have
+    /// Returns a channel that calls the service as `user`, whom the caller must have
     /// authenticated.
     ///
     /// Like a network connection, the channel closes when the user's certificate expires or the
     /// user is revoked.
     #[must_use]
-    pub fn channel(&self, operator: &Peer) -> Channel {
-        let (this, operator) = (self.clone(), operator.clone());
+    pub fn channel(&self, user: &Peer) -> Channel {
+        let (this, user) = (self.clone(), user.clone());
         let connector = Connector::new(move |_| {
             let (client_io, server_io) = duplex(BUFFER_SIZE);
-            let accepted = Accepted::in_process(server_io, operator.clone());
+            let accepted = Accepted::in_process(server_io, user.clone());
             let served = Server::builder()
                 .layer(GrpcMetrics::from_descriptors())
                 .serve_with_incoming(this.service.clone(), tokio_stream::once(Ok::<_, io::Error>(accepted)));

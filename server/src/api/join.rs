@@ -8,7 +8,7 @@ use std::{pin::Pin, sync::Arc, time::Duration};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use muster_proto::join::v1::{
     AgentMessage, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest,
-    RenewResponse, ServerMessage, SnapshotPiece, TunnelFrame, agent_message::Message as FromAgent,
+    RenewResponse, ServerMessage, SnapshotChunk, TunnelFrame, agent_message::Message as FromAgent,
     join_service_server::JoinService,
 };
 use muster_proto::tunnel::{self, Tunnel};
@@ -65,15 +65,15 @@ impl JoinService for Join {
 
     async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
         let (caller, server) = (self.caller(&request)?, Arc::clone(&self.server));
-        let (id, mut watch) = (caller.id.clone(), server.ledger.watch_node(&caller.id));
+        let (id, mut watch) = (caller.id.clone(), server.store.watch_node(&caller.id));
         let is_allowed = move |state: &State| {
             state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key))
         };
-        if !server.ledger.read(&is_allowed) {
+        if !server.store.read(&is_allowed) {
             return Err(Status::failed_precondition("only a joined, unlocked control plane may offer a tunnel"));
         }
         let revoked = async move {
-            let allowed = async { while server.ledger.read(&is_allowed) && watch.changed().await.is_ok() {} };
+            let allowed = async { while server.store.read(&is_allowed) && watch.changed().await.is_ok() {} };
             server.stopping.run_until_cancelled(allowed).await;
         };
         let (revoked, (sender, frames)) = (futures_util::FutureExt::shared(revoked), tunnel::channel());
@@ -107,7 +107,7 @@ impl JoinService for Join {
         Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
     }
 
-    async fn put_snapshot(&self, request: Request<SnapshotPiece>) -> Result<Response<PutSnapshotResponse>, Status> {
+    async fn put_snapshot(&self, request: Request<SnapshotChunk>) -> Result<Response<PutSnapshotResponse>, Status> {
         let piece = wire::snapshot::parse_piece(self.caller(&request)?, request.into_inner());
         snapshots::receive(&self.server, piece).await.map_err(status::signing_status)?;
         Ok(Response::new(PutSnapshotResponse {}))
@@ -126,9 +126,9 @@ impl JoinService for Join {
 
     async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
         let node = self.caller(&request)?;
-        let RenewRequest { csr_der, generation, lasting_key } = request.into_inner();
-        let lasting_key = lasting_key.map(wire::statement::lasting_key_proof);
-        let renewal = Some(Renewal { key: node.key, generation, csr: csr_der.into(), lasting_key });
+        let RenewRequest { csr_der, generation, device_key } = request.into_inner();
+        let device_key = device_key.map(wire::statement::device_key_proof);
+        let renewal = Some(Renewal { key: node.key, generation, csr: csr_der.into(), device_key });
         let renewed = signing::certify(&self.server, node.id, renewal).await;
         let (generation, certificate) = renewed.map_err(identity_status)?;
         let certificate_chain = certificate.chain.into_iter().map(|der| der.0).collect();

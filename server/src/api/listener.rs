@@ -71,7 +71,7 @@ const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
 ///
 /// Within [`HANDSHAKE_STEP_TIMEOUT`], a network gets more turns than it can have pre-handshake connections, so
 /// unresponsive clients cannot hold all turns.
-const HANDSHAKE_PERMIT_HOLD_MAX: Duration = Duration::from_millis(50);
+const HANDSHAKE_LOCK_HOLD_MAX: Duration = Duration::from_millis(50);
 /// How long a connection may wait for a handshake turn after its `ClientHello`. Clients give up
 /// after 10 s.
 const HANDSHAKE_QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -265,9 +265,9 @@ impl Acceptor {
     ) -> Option<Accepted> {
         let _ = stream.set_nodelay(true);
         let started = read_client_hello(stream, remote).await?;
-        let handshake_permits = async { (network_limit.0.acquire().await, self.handshakes.acquire().await) };
-        let handshake_permits = timeout(HANDSHAKE_QUEUE_TIMEOUT, handshake_permits).await.ok()?;
-        let stream = self.finish_handshake(started, remote, handshake_permits).await?;
+        let handshake_locks = async { (network_limit.0.acquire().await, self.handshakes.acquire().await) };
+        let handshake_locks = timeout(HANDSHAKE_QUEUE_TIMEOUT, handshake_locks).await.ok()?;
+        let stream = self.finish_handshake(started, remote, handshake_locks).await?;
         let peer = match stream.get_ref().1.peer_certificates() {
             None => None,
             Some(chain) => Some(Peer::from_certificates(chain).ok()?),
@@ -289,13 +289,13 @@ impl Acceptor {
         &self,
         started: Box<StartHandshake<TcpStream>>,
         remote: SocketAddr,
-        handshake_permits: T,
+        handshake_locks: T,
     ) -> Option<TlsStream<TcpStream>> {
         let mut handshake = pin!(timeout(HANDSHAKE_STEP_TIMEOUT, started.into_stream(self.tls.clone())));
         let outcome = tokio::select! {
             outcome = &mut handshake => outcome,
-            () = sleep(HANDSHAKE_PERMIT_HOLD_MAX) => {
-                drop(handshake_permits);
+            () = sleep(HANDSHAKE_LOCK_HOLD_MAX) => {
+                drop(handshake_locks);
                 handshake.await
             }
         };

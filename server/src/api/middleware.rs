@@ -79,19 +79,19 @@ struct Checks {
     refusals: RefusedCalls,
     /// The server state and a token that is cancelled once the server is ready. Set only for the
     /// admin listener.
-    operators: Option<(Arc<Server>, CancellationToken)>,
+    users: Option<(Arc<Server>, CancellationToken)>,
 }
 
 /// Wraps `service` in the access checks of `listener`.
 pub fn guard<S: Grpc>(service: S, listener: Listener) -> Guarded<S> {
-    Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), operators: None }) }
+    Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), users: None }) }
 }
 
 /// Wraps the admin service in its access checks, which include the caller's role, and adds fleet
 /// headers to responses. Most calls wait until `serves` is cancelled.
-pub fn guard_operators<S: Grpc>(service: S, server: Server, serves: CancellationToken) -> Guarded<S> {
-    let (listener, operators) = (Listener::Operators, Some((Arc::new(server), serves)));
-    Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), operators }) }
+pub fn guard_users<S: Grpc>(service: S, server: Server, serves: CancellationToken) -> Guarded<S> {
+    let (listener, users) = (Listener::Users, Some((Arc::new(server), serves)));
+    Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), users }) }
 }
 
 impl<S: Grpc> Service<Request> for Guarded<S> {
@@ -108,16 +108,16 @@ impl<S: Grpc> Service<Request> for Guarded<S> {
         Box::pin(async move {
             let (call, attempt) = (begin_call(&request), CallAttempt::of(&request));
             let mut refused = check_access(checks.listener, &request);
-            if let Some((server, serves)) = checks.operators.as_ref().filter(|_| refused.is_none()) {
+            if let Some((server, serves)) = checks.users.as_ref().filter(|_| refused.is_none()) {
                 refused = wait_to_serve(serves, request.uri().path()).await;
-                refused = refused.or_else(|| check_operator(server, &request));
+                refused = refused.or_else(|| check_user(server, &request));
             }
             let mut answer = match refused {
                 None => service.call(request).await?,
                 Some(refused) => refused.into_http(),
             };
             checks.refusals.note(&attempt, answer.headers());
-            if let Some((server, _)) = &checks.operators {
+            if let Some((server, _)) = &checks.users {
                 add_fleet_headers(server, answer.headers_mut());
             }
             Ok(hold_connection(answer, call))
@@ -129,7 +129,7 @@ impl<S: Grpc> Service<Request> for Guarded<S> {
 ///
 /// The role is read from the state on every call, because a certificate does not show whether it
 /// was revoked.
-fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
+fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
     // Check the certificate, not the Raft membership: a voter that starts without a quorum must
     // still serve `muster server list --stale`.
     if !server.identity.peer().votes {
@@ -142,10 +142,10 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
         return Some(Status::unauthenticated("this call requires a user certificate"));
     };
     let (name, key) = (peer.spiffe.id(), Digest(*peer.spki_fingerprint.as_bytes()));
-    match server.ledger.read(|state| state.role_of_operator(name, &key)) {
+    match server.store.read(|state| state.role_of_user(name, &key)) {
         Some(role) if role >= needed => {
             connection.close_when(|| {
-                let left_ms = peer.not_after_ms.saturating_sub(server.ledger.clock_ms());
+                let left_ms = peer.not_after_ms.saturating_sub(server.store.clock_ms());
                 let (server, name) = (server.clone(), name.to_owned());
                 async move {
                     // A stream must not outlive the certificate that opened it.
@@ -155,13 +155,13 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
             None
         }
         Some(_) => {
-            let why = format!("user {name} may not do this; `muster operator list` shows each user's role");
+            let why = format!("user {name} may not do this; `muster user list` shows each user's role");
             Some(Status::permission_denied(why))
         }
         None => {
             let why = format!(
                 "user {name} with key {key} has no access to this fleet: it was revoked, or never added. An \
-                 administrator, or root on a voter's host, can run `muster operator add`"
+                 administrator, or root on a voter's host, can run `muster user add`"
             );
             Some(Status::permission_denied(why))
         }
@@ -170,8 +170,8 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
 
 /// Waits until `key` is no longer accepted for the user `name`.
 pub async fn until_revoked(server: &Server, name: &str, key: &Digest) {
-    let mut fleet = server.ledger.watch_fleet();
-    while server.ledger.read(|state| state.role_of_operator(name, key)).is_some() {
+    let mut fleet = server.store.watch_fleet();
+    while server.store.read(|state| state.role_of_user(name, key)).is_some() {
         if fleet.changed().await.is_err() {
             // The server is stopping and closes its connections itself.
             std::future::pending::<()>().await;
@@ -207,21 +207,21 @@ async fn wait_to_serve(serves: &CancellationToken, path: &str) -> Option<Status>
 }
 
 fn add_fleet_headers(server: &Server, headers: &mut HeaderMap) {
-    let servers = server.ledger.read(|state| server.url_settings.operator_urls(state, server.id)).join(",");
+    let servers = server.store.read(|state| server.url_settings.user_urls(state, server.id)).join(",");
     if let Ok(servers) = HeaderValue::try_from(servers)
         && servers.len() <= SERVERS_BYTES_MAX
     {
         headers.insert(SERVERS, servers);
     }
-    let removed: Vec<String> = server.ledger.read(|state| state.removed_servers().map(|id| id.to_string()).collect());
+    let removed: Vec<String> = server.store.read(|state| state.removed_servers().map(|id| id.to_string()).collect());
     if !removed.is_empty()
         && let Ok(removed) = HeaderValue::try_from(format!("{}/{}", server.fleet, removed.join(",")))
     {
         headers.insert(REMOVED, removed);
     }
-    if let Some(silence) = server.ledger.unconfirmed_for() {
-        let silence_ms = u64::try_from(silence.as_millis()).unwrap_or(u64::MAX);
-        headers.insert(UNCONFIRMED, silence_ms.into());
+    if let Some(silence) = server.store.unconfirmed_for() {
+        let last_contact_age_ms = u64::try_from(silence.as_millis()).unwrap_or(u64::MAX);
+        headers.insert(UNCONFIRMED, last_contact_age_ms.into());
     }
 }
 

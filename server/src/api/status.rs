@@ -4,9 +4,9 @@ use muster_state::Refusal;
 use tonic::{Code, Status, metadata::MetadataValue};
 
 use crate::{
-    ledger::{MembershipError, ProposeError, ReadError},
     operations::OperationError,
     peers::backend::SignError,
+    store::{MembershipError, ProposeError, ReadError},
 };
 
 /// The gRPC metadata key for the machine-readable reason code of an error.
@@ -20,7 +20,9 @@ pub fn operation_status(error: OperationError) -> Status {
             with_reason(Code::InvalidArgument, format!("{field}: {problem}"), "Invalid")
         }
         OperationError::NotFound(message) => with_reason(Code::NotFound, message, "NotFound"),
-        OperationError::FailedPrecondition(message) => with_reason(Code::FailedPrecondition, message, "NotNow"),
+        OperationError::FailedPrecondition(message) => {
+            with_reason(Code::FailedPrecondition, message, "FailedPrecondition")
+        }
         OperationError::NotAVoter(why) => with_reason(Code::Unavailable, why.to_string(), "NotAVoter"),
         OperationError::LeaderUnavailable(why) => with_reason(Code::Unavailable, why.to_string(), "NotLeader"),
         OperationError::Group(error) => membership_status(&error),
@@ -83,18 +85,18 @@ pub fn refusal_status(refusal: &Refusal) -> Status {
         Refusal::NotFound { .. } => Code::NotFound,
         Refusal::Exists { .. } | Refusal::NameTaken { .. } => Code::AlreadyExists,
         Refusal::Changed { .. }
-        | Refusal::SeenDiffers { .. }
-        | Refusal::FingerprintDiffers { .. }
+        | Refusal::FactsChanged { .. }
+        | Refusal::FingerprintMismatch { .. }
         | Refusal::Epoch(_)
         | Refusal::RequestReused(_) => Code::Aborted,
         Refusal::Invalid { .. } => Code::InvalidArgument,
-        Refusal::Full { .. } | Refusal::NoRoom { .. } => Code::ResourceExhausted,
+        Refusal::Full { .. } | Refusal::NoCapacity { .. } => Code::ResourceExhausted,
         Refusal::TokenUnknown
         | Refusal::TokenSpent(_)
         | Refusal::TokenExpired(_)
         | Refusal::TokenRevoked(_)
         | Refusal::TokenMismatch { .. }
-        | Refusal::KeyOfAnother { .. }
+        | Refusal::KeyInUse { .. }
         | Refusal::Denied(_)
         | Refusal::ServerTokenUnknown
         | Refusal::ServerTokenSpent(_)
@@ -103,19 +105,19 @@ pub fn refusal_status(refusal: &Refusal) -> Status {
         | Refusal::Locked(_) => Code::PermissionDenied,
         Refusal::DuplicateHardware { .. }
         | Refusal::WrongPhase { .. }
-        | Refusal::PermitHeld { .. }
+        | Refusal::LockHeld { .. }
         | Refusal::NoEvidence { .. }
         | Refusal::Fleet(_)
         | Refusal::Etcd(_)
         | Refusal::NeedsForce(_)
         | Refusal::ClusterInUse { .. }
         | Refusal::ServerRemoved(_)
-        | Refusal::ServerStanding { .. }
-        | Refusal::ServerWentBack { .. }
+        | Refusal::ServerStatus { .. }
+        | Refusal::ServerRolledBack { .. }
         | Refusal::WrongGeneration { .. }
         | Refusal::NotYet { .. }
-        | Refusal::UpgradeWaits(_)
-        | Refusal::ProgramTooOld { .. } => Code::FailedPrecondition,
+        | Refusal::UpgradeBlocked(_)
+        | Refusal::VersionTooOld { .. } => Code::FailedPrecondition,
     };
     with_reason(code, refusal.to_string(), refusal.reason_code())
 }

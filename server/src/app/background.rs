@@ -7,9 +7,9 @@ use muster_state::{Change, command::RecordCopy, version::Version};
 use tokio::{sync::mpsc, time::sleep};
 
 use crate::{
-    ledger::Ledger,
-    operations::{Server, group, renew_authorities, reseal_secrets},
+    operations::{Server, group, renew_ca_certificates, reseal_secrets},
     peers::Peer,
+    store::StateStore,
 };
 
 /// The interval between checks of cluster CAs. A new machine takes longer than this to need them.
@@ -32,18 +32,18 @@ const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 pub(super) async fn renew_unused_cluster_cas(server: Server) {
     let lead = async |server: Server| {
         loop {
-            if let Err(err) = renew_authorities::run(&server).await {
+            if let Err(err) = renew_ca_certificates::run(&server).await {
                 tracing::warn!(err = %format!("{err:#}"), "failed to renew cluster CA certificates");
             }
             sleep(CA_CHECK_INTERVAL).await;
         }
     };
-    server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
+    server.store.while_leading(|store| lead(Server { store, ..server.clone() })).await;
 }
 
 /// Logs and records processes that claim the identity of a running server, for example on a cloned
 /// machine. They are already rejected, but an administrator should be informed.
-pub(super) async fn report_clones(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>) {
+pub(super) async fn report_clones(store: StateStore, mut seen: mpsc::Receiver<(u64, Peer)>) {
     while let Some((server, Peer { address })) = seen.recv().await {
         tracing::error!(
             server,
@@ -51,7 +51,7 @@ pub(super) async fn report_clones(ledger: Ledger, mut seen: mpsc::Receiver<(u64,
             "rejected a second process that claims this server's identity with a copy of its data. Stop it, wipe \
              its data directory, and add it as a new server with `muster server join`"
         );
-        if let Err(err) = ledger.propose(RecordCopy { server, address }).await {
+        if let Err(err) = store.propose(RecordCopy { server, address }).await {
             tracing::warn!(err = %err, "failed to record the cloned server");
         }
         sleep(CLONE_REPORT_INTERVAL).await;
@@ -64,7 +64,7 @@ pub(super) async fn monitor_quorum(server: Server) {
     loop {
         let moment = Instant::now();
         if group::view(&server).await.is_ok_and(|seen| seen.has_quorum(VOTER_SILENCE_MAX_MS)) {
-            server.ledger.record_quorum_contact(moment);
+            server.store.record_quorum_contact(moment);
         }
         sleep(QUORUM_CHECK_INTERVAL).await;
     }
@@ -73,12 +73,12 @@ pub(super) async fn monitor_quorum(server: Server) {
 /// Saves a Raft snapshot as soon as the state version changes. Later binaries then never replay log
 /// entries of the old version, and need not support it.
 pub(super) async fn snapshot_on_version_change(server: Server) {
-    let mut watch = server.ledger.watch(|change| *change == Change::Fleet);
+    let mut watch = server.store.watch(|change| *change == Change::Fleet);
     // Start from the default, not the current version: the server may have stopped before that
     // snapshot was saved.
     let mut saved = Version::default();
     loop {
-        let now = server.ledger.read(|state| state.version);
+        let now = server.store.read(|state| state.version);
         if now == saved {
             if watch.changed().await.is_err() {
                 return;
@@ -127,9 +127,9 @@ mod tests {
     async fn snapshot_is_saved_for_version_activated_before_start() {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let server = test_server.server.clone();
-        assert_eq!(server.ledger.status().snapshot_index, None);
+        assert_eq!(server.store.status().snapshot_index, None);
         let saved = async {
-            while server.ledger.status().snapshot_index.is_none() {
+            while server.store.status().snapshot_index.is_none() {
                 sleep(Duration::from_millis(5)).await;
             }
         };

@@ -100,8 +100,9 @@ impl LocalIdentity {
     /// Fails if the certificate cannot be signed or stored. The old one then stays in use.
     pub(super) fn reissue(&self, pki: &FleetPki, now_ms: u64) -> anyhow::Result<()> {
         let (Inner { config, key, cell, .. }, server) = (&*self.0, self.membership()?.server);
-        let made_ms = cell.peer().not_after_ms.saturating_sub(SERVER_LIFETIME_MS);
-        let as_before = self.is_current(pki, now_ms).then(|| certify(config, key, pki, server, made_ms).ok()).flatten();
+        let created_ms = cell.peer().not_after_ms.saturating_sub(SERVER_LIFETIME_MS);
+        let as_before =
+            self.is_current(pki, now_ms).then(|| certify(config, key, pki, server, created_ms).ok()).flatten();
         let chain = match as_before {
             Some(chain) => chain,
             None => certify(config, key, pki, server, now_ms)?,
@@ -156,7 +157,7 @@ impl LocalIdentity {
     /// start before that.
     pub(super) async fn renew(self, server: Server) {
         loop {
-            let (peer, now_ms) = (self.0.cell.peer(), server.ledger.clock_ms());
+            let (peer, now_ms) = (self.0.cell.peer(), server.store.clock_ms());
             let is_over = !(peer.not_before_ms..=peer.not_after_ms).contains(&now_ms)
                 || !self.is_issued_by(&server.anchors.get());
             if server.keys().is_err() && (is_over || now_ms >= peer.renew_at_ms()) {
@@ -169,7 +170,7 @@ impl LocalIdentity {
                 }
             }
             let pause = if is_over { OVERDUE_PAUSE } else { RENEW_PAUSE };
-            let mut watch = server.ledger.watch(|change| *change == Change::Fleet);
+            let mut watch = server.store.watch(|change| *change == Change::Fleet);
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
                 // The CAs may have changed. Pause while this server loads them in response to the

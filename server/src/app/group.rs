@@ -19,12 +19,12 @@ use super::{Running, background};
 use crate::{
     api::{self, fleet_clock::FleetClock},
     config::Config,
-    ledger::Ledger,
     peers::{
         Client, Credentials, RaftAccess, forwarding,
         service::{self, PeerServer},
         start_check::{Announcer, PeerHistories, StartError, StartId},
     },
+    store::StateStore,
 };
 
 /// The error with which a superseded process stops. Two processes must never run as the same
@@ -36,7 +36,7 @@ const SUPERSEDED_MESSAGE: &str = "another process runs as this server with a cop
 /// The Raft log and the peer connections. No peer traffic flows before [`Group::join_peers`].
 pub(super) struct Group {
     pub(super) consensus: Consensus<State>,
-    pub(super) ledger: Ledger,
+    pub(super) store: StateStore,
     pub(super) client: Client,
     /// Signals each open peer connection to verify its peer's certificate again.
     pub(super) reverify: watch::Sender<()>,
@@ -55,9 +55,9 @@ pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
     let client = Client::new(access.clone(), memory.clone());
     let options = muster_consensus::Options::new(&config.server.data_dir, id);
     let consensus = muster_consensus::open(options, Arc::new(client.clone())).await?;
-    let ledger = Ledger::new(consensus.clone());
+    let store = StateStore::new(consensus.clone());
     let (reverify, stop_listener) = Default::default();
-    Ok(Group { consensus, ledger, client, reverify, access, memory, stop_listener })
+    Ok(Group { consensus, store, client, reverify, access, memory, stop_listener })
 }
 
 impl Group {
@@ -71,14 +71,14 @@ impl Group {
         let Running { config, server, own, id, stop_reason, shutdown, .. } = running;
         let (id, fleet, start) = (*id, server.fleet.to_string(), StartId::new(self.consensus.generation()));
         let advertised = Peer { address: config.server.peer_address() };
-        let (anchors, ledger, identity) = (server.anchors.clone(), self.ledger.clone(), own.cell());
-        let clock: Arc<dyn TimeProvider> = Arc::new(FleetClock(self.ledger.clone()));
+        let (anchors, store, identity) = (server.anchors.clone(), self.store.clone(), own.cell());
+        let clock: Arc<dyn TimeProvider> = Arc::new(FleetClock(self.store.clone()));
         let credentials = Credentials {
             fleet: fleet.clone(),
             id,
             start,
             advertised: advertised.clone(),
-            servers: CurrentVerifier::new(move || anchors.get().server_verifier().pinning(identity_keys(&ledger))),
+            servers: CurrentVerifier::new(move || anchors.get().server_verifier().pinning(identity_keys(&store))),
             reverify: self.reverify.subscribe(),
             identity,
             clock,
@@ -110,7 +110,7 @@ impl Group {
         let (peer_server, stop_listener) = (service::service(peer_server), self.stop_listener.clone());
         let serving = api::peers::serve(peer_server, socket, credentials, servers, disconnected, stop_listener)?;
         tokio::spawn(serving);
-        running.spawn(background::report_clones(self.ledger.clone(), seen));
+        running.spawn(background::report_clones(self.store.clone(), seen));
         announcer.until_accepted().await.map_err(|why| start_error(why, id))?;
         let stop_reason = stop_reason.clone();
         running.spawn(async move {
@@ -151,8 +151,8 @@ impl Group {
 }
 
 /// Returns the recorded identity key of each server, by ID. A server's TLS key is its identity key.
-pub(super) fn identity_keys(ledger: &Ledger) -> Vec<(String, Pin)> {
-    ledger.read(|state| state.servers.values().map(|it| (it.id.to_string(), Pin::from_bytes(it.key.0))).collect())
+pub(super) fn identity_keys(store: &StateStore) -> Vec<(String, Pin)> {
+    store.read(|state| state.servers.values().map(|it| (it.id.to_string(), Pin::from_bytes(it.key.0))).collect())
 }
 
 fn start_error(why: StartError, id: u64) -> anyhow::Error {

@@ -10,8 +10,8 @@ use tokio::{sync::watch, time::interval};
 use crate::{
     api::wire::condition,
     clock::now_ms,
-    ledger::Ledger,
     sessions::Sessions,
+    store::StateStore,
     web::{self, Check, HealthReporter, fleet::FleetSampler, metrics},
 };
 
@@ -40,7 +40,7 @@ struct HealthInputs {
     /// The reason why the server is sealed, if it is.
     sealed: Option<String>,
     /// The state store, once it is open.
-    ledger: Option<Ledger>,
+    store: Option<StateStore>,
     /// This server's certificate, once it is known.
     own_identity: Option<Arc<IdentityCell>>,
     /// Whether the server is serving: its peers have accepted it and its state has caught up.
@@ -51,7 +51,7 @@ impl Stage {
     /// Creates the initial stage, in which the server is still sealed.
     pub(super) fn starting() -> Self {
         let sealed = Some("looking for the seal key".to_owned());
-        Self(watch::Sender::new(HealthInputs { sealed, ledger: None, own_identity: None, serves: false }))
+        Self(watch::Sender::new(HealthInputs { sealed, store: None, own_identity: None, serves: false }))
     }
 
     /// Records that the seal key is missing or wrong.
@@ -65,8 +65,8 @@ impl Stage {
     }
 
     /// Records that the Raft log is open.
-    pub(super) fn opened(&self, ledger: &Ledger) {
-        self.0.send_modify(|seen| seen.ledger = Some(ledger.clone()));
+    pub(super) fn opened(&self, store: &StateStore) {
+        self.0.send_modify(|seen| seen.store = Some(store.clone()));
     }
 
     /// Records this server's certificate.
@@ -86,33 +86,33 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
         (FleetSampler::default(), metrics::Raft::default(), interval(CHECK_INTERVAL));
     for look in 0_usize.. {
         tick.tick().await;
-        let HealthInputs { sealed, ledger, own_identity, serves } = stage.0.borrow().clone();
+        let HealthInputs { sealed, store, own_identity, serves } = stage.0.borrow().clone();
         metrics::sealed(sealed.is_some());
-        let status = ledger.as_ref().map(|ledger| ledger.status());
-        let silence = ledger.as_ref().and_then(Ledger::unconfirmed_for).filter(|_| serves);
-        metrics::has_majority(serves && silence.is_none());
+        let status = store.as_ref().map(|store| store.status());
+        let silence = store.as_ref().and_then(StateStore::unconfirmed_for).filter(|_| serves);
+        metrics::has_quorum(serves && silence.is_none());
         let mut checks = checks(status.as_ref(), sealed, serves, silence);
-        if let (Some(ledger), Some(status), Some(own_identity)) = (&ledger, &status, own_identity) {
-            checks.extend([certificate(&own_identity.peer(), ledger.clock_ms()), clock(status, now_ms())]);
+        if let (Some(store), Some(status), Some(own_identity)) = (&store, &status, own_identity) {
+            checks.extend([certificate(&own_identity.peer(), store.clock_ms()), clock(status, now_ms())]);
         }
         reporter.report(checks);
-        if let (Some(ledger), Some(status)) = (ledger, status) {
+        if let (Some(store), Some(status)) = (store, status) {
             let now = raft_metrics(&status);
             metrics::raft(&before, &now);
             before = now;
-            let apart = ledger.read(|state| 1 + state.nodes.len() / NODES_PER_SCAN_SECOND).min(SCAN_INTERVAL_MAX_S);
+            let apart = store.read(|state| 1 + state.nodes.len() / NODES_PER_SCAN_SECOND).min(SCAN_INTERVAL_MAX_S);
             if look.is_multiple_of(apart) {
-                let fleet_ms = ledger.now_ms();
-                ledger.read(|state| {
+                let fleet_ms = store.now_ms();
+                store.read(|state| {
                     sampler.sample(state, fleet_ms);
                     let clusters = state.clusters.values();
                     sampler.record_conditions(
                         clusters.map(|it| (it.spec.name.as_str(), condition::of_cluster(state, it, fleet_ms))),
                     );
                 });
-                connected(&ledger, &sessions);
+                connected(&store, &sessions);
             } else {
-                ledger.read(|state| sampler.count_events(state));
+                store.read(|state| sampler.count_events(state));
             }
         }
     }
@@ -124,7 +124,7 @@ fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence
         return vec![Check::new("seal", sealed), Check::new("log", Some("not open yet".to_owned()))];
     };
     let leader = status.leader.is_none().then(|| {
-        let silent = status.members.iter().find_map(|(id, member)| Some((id, member.trouble.as_ref()?)));
+        let silent = status.members.iter().find_map(|(id, member)| Some((id, member.health_problem.as_ref()?)));
         silent.map_or("no leader is known".to_owned(), |(id, why)| format!("no leader is known; server {id}: {why}"))
     });
     let lag = status.last_log_index.unwrap_or_default().saturating_sub(status.applied_index.unwrap_or_default());
@@ -139,7 +139,7 @@ fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence
         Check::new("seal", sealed),
         Check::new("start", start),
         Check::new("leader", leader),
-        Check::new(web::MAJORITY, silence),
+        Check::new(web::QUORUM, silence),
         Check::new("applied", behind),
     ]
 }
@@ -193,9 +193,9 @@ fn raft_metrics(status: &Status) -> metrics::Raft {
     }
 }
 
-fn connected(ledger: &Ledger, sessions: &Sessions) {
+fn connected(store: &StateStore, sessions: &Sessions) {
     let attached = sessions.attached();
-    let roles = ledger.read(|state| {
+    let roles = store.read(|state| {
         let role = |id| state.nodes.get(id).and_then(|node| node.placement()).map(|placement| placement.role);
         attached.iter().map(role).collect::<Vec<_>>()
     });
@@ -207,7 +207,7 @@ fn connected(ledger: &Ledger, sessions: &Sessions) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::testing::{mk_member, mk_status};
+    use crate::store::testing::{mk_member, mk_status};
 
     fn failed(serves: bool, silence: Option<u64>) -> Vec<&'static str> {
         let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
@@ -218,7 +218,7 @@ mod tests {
     #[test]
     fn readiness_requires_serving_and_quorum() {
         assert_eq!(failed(true, None), [""; 0]);
-        assert_eq!(failed(true, Some(70)), ["majority"], "a leader without a quorum is not ready");
+        assert_eq!(failed(true, Some(70)), ["quorum"], "a leader without a quorum is not ready");
         assert_eq!(failed(false, None), ["start"], "it waits for others");
     }
 

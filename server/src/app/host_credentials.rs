@@ -8,8 +8,8 @@ use muster_common::files;
 use muster_secrets::pki::{FleetAnchors, LeafParams, certificates_to_pem, key_to_pem};
 use muster_state::{
     Digest, State,
-    command::AddOperator,
-    record::{HOST_USER_PREFIX, OperatorRole, operator_of_host},
+    command::AddUser,
+    record::{HOST_USER_PREFIX, UserRole, host_user},
 };
 use muster_trust::{Peer, Pin};
 use parking_lot::Mutex;
@@ -43,13 +43,13 @@ impl<'a> FirstContext<'a> {
     /// Fails if the context name is taken or a file cannot be written.
     pub fn write(&self, config: &Path, name: &str) -> anyhow::Result<()> {
         let server = self.server;
-        let folder = config.parent().context("the configuration file has no parent directory")?;
-        fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
+        let directory = config.parent().context("the configuration file has no parent directory")?;
+        fs::create_dir_all(directory).with_context(|| directory.display().to_string())?;
         // Make the CLI on this host try this server first.
-        let mut learned = server.urls().operators;
-        learned.sort_by_key(|url| !server.url_settings.own.operators.contains(url));
+        let mut learned = server.urls().users;
+        learned.sort_by_key(|url| !server.url_settings.own.users.contains(url));
         let (certificate, key) = (format!("{name}.crt"), format!("{name}.key"));
-        if self.was_revoked() && !folder.join(&key).exists() {
+        if self.was_revoked() && !directory.join(&key).exists() {
             return Ok(());
         }
         let context = Context {
@@ -61,9 +61,9 @@ impl<'a> FirstContext<'a> {
             key: key.as_str().into(),
         };
         // Write the context first, so that its files stay untouched if the name is taken.
-        let former_pin = server.anchors.get().former().map(FleetAnchors::pin);
-        let former_pin = former_pin.map(|pin| pin.to_string());
-        if write_first_context(config, name, &context, former_pin.as_deref())? == Outcome::NameTaken {
+        let previous_pin = server.anchors.get().former().map(FleetAnchors::pin);
+        let previous_pin = previous_pin.map(|pin| pin.to_string());
+        if write_first_context(config, name, &context, previous_pin.as_deref())? == Outcome::NameTaken {
             anyhow::bail!(
                 "{} has a context {name:?} of another fleet, or with other credentials; it was not changed. To \
                  manage this fleet from here, move that file's directory away or set MUSTER_CONFIG to another path, \
@@ -71,36 +71,36 @@ impl<'a> FirstContext<'a> {
                 config.display(),
             );
         }
-        self.certify(&folder.join(certificate), &folder.join(key))
+        self.certify(&directory.join(certificate), &directory.join(key))
     }
 
     /// Registers the host user with the fleet, unless its key is already registered. A revoked user
     /// stays revoked.
-    pub(super) async fn add_operator(&self) {
+    pub(super) async fn add_user(&self) {
         let written = self.written.lock().clone();
         // Another user's credentials are renewed, but not registered.
         let Some((name, key)) = written.filter(|(name, _)| *name == name_of(self.server)) else { return };
-        let (ledger, id) = (&self.server.ledger, self.server.id);
-        if ledger.read(|state| state.operators.get(&name).is_some_and(|operator| operator.key == key)) {
+        let (store, id) = (&self.server.store, self.server.id);
+        if store.read(|state| state.users.get(&name).is_some_and(|user| user.key == key)) {
             return;
         }
-        let command = AddOperator { name, key, role: OperatorRole::Administer, server: Some(id) };
-        if let Err(err) = ledger.propose(command).await {
+        let command = AddUser { name, key, role: UserRole::Admin, server: Some(id) };
+        if let Err(err) = store.propose(command).await {
             tracing::warn!(err = %err, "failed to register this host's user; retrying");
         }
     }
 
     fn was_revoked(&self) -> bool {
         let name = name_of(self.server);
-        let revoked = |state: &State| state.operators.get(&name).is_some_and(|operator| operator.revoked_ms.is_some());
-        self.server.ledger.read(revoked)
+        let revoked = |state: &State| state.users.get(&name).is_some_and(|user| user.revoked_ms.is_some());
+        self.server.store.read(revoked)
     }
 
     /// Returns whether `name` is the host user of a removed server.
     fn belongs_to_removed_server(&self, name: &str) -> bool {
         let server = name.strip_prefix(HOST_USER_PREFIX).and_then(|id| id.parse::<u64>().ok());
-        let is_removed = |state: &State| Some(state.servers.get(&server?)?.standing.is_removed());
-        self.server.ledger.read(is_removed).unwrap_or(false)
+        let is_removed = |state: &State| Some(state.servers.get(&server?)?.approval_status.is_removed());
+        self.server.store.read(is_removed).unwrap_or(false)
     }
 
     fn wrote(&self, name: String, key: Digest) {
@@ -109,7 +109,7 @@ impl<'a> FirstContext<'a> {
 
     /// Renews the certificate unless at least a third of its lifetime is left.
     fn certify(&self, certificate: &Path, key: &Path) -> anyhow::Result<()> {
-        let (pki, now_ms) = (&self.server.keys()?.pki, self.server.ledger.clock_ms());
+        let (pki, now_ms) = (&self.server.keys()?.pki, self.server.store.clock_ms());
         // Discard a certificate and key with another fleet ID. A restored fleet has the same pin
         // but a new ID.
         let present = read(certificate).filter(|peer| peer.spiffe.fleet() == self.server.fleet.as_str());
@@ -131,7 +131,7 @@ impl<'a> FirstContext<'a> {
         }
         let write =
             |path: &Path, mode, pem: &[u8]| files::replace(path, mode, pem).with_context(|| path.display().to_string());
-        let terms = LeafParams::operator(&name);
+        let terms = LeafParams::user(&name);
         let chain = match existing_key {
             Some(key) => pki.certify(&key.request()?, &terms, now_ms)?.chain,
             None => {
@@ -149,7 +149,7 @@ impl<'a> FirstContext<'a> {
 
 /// Returns the name of the server's host user.
 fn name_of(server: &Server) -> String {
-    operator_of_host(server.id)
+    host_user(server.id)
 }
 
 fn read(certificate: &Path) -> Option<Peer> {
@@ -172,7 +172,7 @@ fn read_key(path: &Path) -> Option<IdentityKey> {
 #[cfg(test)]
 mod tests {
     use muster_secrets::pki::FleetPki;
-    use muster_state::command::RevokeOperator;
+    use muster_state::command::RevokeUser;
 
     use super::*;
     use crate::operations::{test_server::TestServer, urls::UrlSettings};
@@ -184,20 +184,19 @@ mod tests {
         let (server, temp_dir) = (&test_server.server, tempfile::tempdir().unwrap());
         let (config, key) = (temp_dir.path().join("config.toml"), temp_dir.path().join("local.key"));
         let context = FirstContext::of(server).unwrap();
-        let commands = || server.ledger.read(|state| state.operators["server-1"].revoked_ms.is_none());
+        let commands = || server.store.read(|state| state.users["server-1"].revoked_ms.is_none());
         context.write(&config, "local").unwrap();
-        context.add_operator().await;
-        let ann =
-            AddOperator { name: "ann".into(), key: Digest([1; 32]), role: OperatorRole::Administer, server: None };
-        server.ledger.propose(ann).await.unwrap();
-        server.ledger.propose(RevokeOperator { name: "server-1".into(), with_all_but: None }).await.unwrap();
+        context.add_user().await;
+        let ann = AddUser { name: "ann".into(), key: Digest([1; 32]), role: UserRole::Admin, server: None };
+        server.store.propose(ann).await.unwrap();
+        server.store.propose(RevokeUser { name: "server-1".into(), with_all_but: None }).await.unwrap();
         fs::remove_file(&key).unwrap();
         context.write(&config, "local").unwrap();
-        context.add_operator().await;
+        context.add_user().await;
         assert!(!key.exists() && !commands());
         fs::write(&key, "").unwrap();
         context.write(&config, "local").unwrap();
-        context.add_operator().await;
+        context.add_user().await;
         assert!(read_key(&key).is_some() && commands());
         test_server.stop().await;
     }
@@ -215,8 +214,8 @@ mod tests {
         assert_eq!(read(&certificate).unwrap(), first);
 
         // Simulate a power failure after a different key was written.
-        let other = FleetPki::generate("other", server.ledger.clock_ms()).unwrap().pki;
-        let other = other.issue(&LeafParams::operator("server-1"), server.ledger.clock_ms()).unwrap();
+        let other = FleetPki::generate("other", server.store.clock_ms()).unwrap().pki;
+        let other = other.issue(&LeafParams::user("server-1"), server.store.clock_ms()).unwrap();
         fs::write(&key, key_to_pem(&other.key).as_bytes()).unwrap();
         write();
         let of_key = read_key(&key).unwrap().fingerprint();
@@ -224,11 +223,11 @@ mod tests {
         fs::write(&key, &its_key).unwrap();
 
         // Simulate 2 years without a renewal.
-        let now_ms = server.ledger.clock_ms();
+        let now_ms = server.store.clock_ms();
         let old_ms = now_ms - 2 * 366 * 24 * 3600 * 1000;
         let request = read_key(&key).unwrap().request().unwrap();
         let old = FleetPki::generate(server.fleet.as_str(), old_ms).unwrap().pki;
-        let old = old.certify(&request, &LeafParams::operator("server-1"), old_ms).unwrap();
+        let old = old.certify(&request, &LeafParams::user("server-1"), old_ms).unwrap();
         fs::write(&certificate, certificates_to_pem(&old.chain)).unwrap();
         write();
         let second = read(&certificate).unwrap();

@@ -40,7 +40,7 @@ const ENROLMENT: Limits = Limits { connections: 16_000, per_network: 2_048, idle
 /// share one address, but no address can take all slots.
 const NODES: Limits = Limits { connections: 24_000, per_network: 8_000, idle: Some(IDLE_MAX) };
 /// Limits for users and pipelines.
-const OPERATORS: Limits = Limits { connections: 512, per_network: 256, idle: Some(IDLE_MAX) };
+const USERS: Limits = Limits { connections: 512, per_network: 256, idle: Some(IDLE_MAX) };
 /// Limits for agentless machines, which each fetch one file within seconds. A rack may share one
 /// address.
 const DISCOVERY: Limits = Limits { connections: 4_096, per_network: 512, idle: None };
@@ -57,18 +57,18 @@ const ENROLMENT_MESSAGE_MAX: usize = 32 * 1024;
 const FROM_AGENTS_MAX: usize = 256 * 1024;
 /// The maximum message size from users. It fits an imported PKI and a cluster file with thousands
 /// of named nodes.
-const FROM_OPERATORS_MAX: usize = 4 * 1024 * 1024;
+const FROM_USERS_MAX: usize = 4 * 1024 * 1024;
 /// The maximum message size to agents. It fits an instruction with its payloads. tonic has no
 /// default limit.
 const TO_AGENTS_MAX: usize = 16 * 1024 * 1024;
 /// The maximum message size to users, which matches the CLI's limit. A list of 10,000 nodes with
 /// their facts and steps is about 30 MiB.
-const TO_OPERATORS_MAX: usize = 64 * 1024 * 1024;
+const TO_USERS_MAX: usize = 64 * 1024 * 1024;
 /// A peer that disappears silently is noticed within the keep-alive interval plus its timeout.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum concurrent calls per user connection. The CLI needs only a few.
-const OPERATORS_CALLS: u32 = 32;
+const USERS_CALLS: u32 = 32;
 /// The maximum concurrent calls per node connection: its stream and a renewal.
 const MACHINES_CALLS: u32 = 2;
 /// The maximum concurrent calls per connection of an unapproved machine: one enrolment.
@@ -91,7 +91,7 @@ pub(super) struct Machines {
 /// All sockets except the peer socket.
 pub(super) struct Sockets {
     pub(super) machines: Machines,
-    pub(super) operators: TcpListener,
+    pub(super) users: TcpListener,
     pub(super) discovery: Option<Web>,
     pub(super) dashboard: Option<TcpListener>,
 }
@@ -113,22 +113,22 @@ pub(super) struct Listen<'a> {
 impl Listen<'_> {
     /// Starts the admin API listener. Most calls block until `serves` is cancelled. The returned
     /// future completes when the listener has drained.
-    pub(super) fn to_operators(
+    pub(super) fn to_users(
         &self,
         socket: TcpListener,
         serves: &CancellationToken,
     ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
-        self.listen(Listener::Operators, socket, OPERATORS, self.for_operators(serves))
+        self.listen(Listener::Users, socket, USERS, self.for_users(serves))
     }
 
-    fn for_operators(&self, serves: &CancellationToken) -> GuardedAdminService {
+    fn for_users(&self, serves: &CancellationToken) -> GuardedAdminService {
         let admin = AdminServiceServer::new(Admin { server: self.server.clone() })
-            .max_decoding_message_size(FROM_OPERATORS_MAX)
-            .max_encoding_message_size(TO_OPERATORS_MAX);
-        middleware::guard_operators(admin, self.server.clone(), serves.clone())
+            .max_decoding_message_size(FROM_USERS_MAX)
+            .max_encoding_message_size(TO_USERS_MAX);
+        middleware::guard_users(admin, self.server.clone(), serves.clone())
     }
 
-    /// Starts the dashboard listener, whose calls block like those of [`Listen::to_operators`]. The
+    /// Starts the dashboard listener, whose calls block like those of [`Listen::to_users`]. The
     /// returned future completes when the listener has drained.
     pub(super) fn to_browsers(
         &self,
@@ -140,7 +140,7 @@ impl Listen<'_> {
         let tls = Arc::new(https_config(certificate.clone())?);
         let incoming = with_address(accept(socket, tls, BROWSERS, self.shutdown.clone()));
         let dashboard_sessions =
-            DashboardSessions::new(self.server.clone(), sign_in, InProcessClient::new(self.for_operators(serves)));
+            DashboardSessions::new(self.server.clone(), sign_in, InProcessClient::new(self.for_users(serves)));
         let (stop, served) =
             (self.shutdown.clone(), dashboard::serve(incoming, dashboard_sessions, self.shutdown.clone()));
         Ok(async {
@@ -197,21 +197,21 @@ impl Listen<'_> {
         let role = match listener {
             Listener::Enrolment => None,
             Listener::Nodes => Some(Role::Node),
-            Listener::Operators => Some(Role::Operator),
+            Listener::Users => Some(Role::User),
             Listener::Peers => Some(Role::Server),
         };
         let verifier = role.map(|role| self.server.anchors.caller_verifier(role));
         let mut tls = server_config_with(self.identity.clone(), verifier)?;
-        tls.time_provider = Arc::new(FleetClock(self.server.ledger.clone()));
+        tls.time_provider = Arc::new(FleetClock(self.server.store.clone()));
         // Re-register the socket with the work runtime. It was created on the main runtime, and
         // would wake that one.
         let socket = TcpListener::from_std(socket.into_std()?)?;
         let incoming = accept(socket, Arc::new(tls), limits, self.shutdown.clone());
-        let (stop, is_machines) = (self.shutdown.clone(), listener != Listener::Operators);
+        let (stop, is_machines) = (self.shutdown.clone(), listener != Listener::Users);
         let calls = match listener {
             Listener::Enrolment => ENROLMENT_CALLS,
             Listener::Nodes | Listener::Peers => MACHINES_CALLS,
-            Listener::Operators => OPERATORS_CALLS,
+            Listener::Users => USERS_CALLS,
         };
         let window = is_machines.then_some(MACHINES_WINDOW_BYTES);
         // tonic applies `grpc-timeout` until the response headers are sent. On expiry it drops the

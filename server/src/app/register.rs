@@ -10,7 +10,7 @@ use muster_state::{Bytes, Refusal, command::RecordServer, version};
 use super::{certificate::LocalIdentity, threads::StopReason};
 use crate::{
     config::Config,
-    ledger::{Ledger, ProposeError},
+    store::{ProposeError, StateStore},
 };
 
 /// The retry interval. Retrying faster is useless while there is no leader.
@@ -37,9 +37,9 @@ pub(super) fn start(
 }
 
 /// Proposes the registration until it is applied. A permanent rejection stops the server.
-pub(super) async fn run(ledger: Ledger, start: RecordServer, stop_reason: StopReason) {
+pub(super) async fn run(store: StateStore, start: RecordServer, stop_reason: StopReason) {
     loop {
-        match ledger.propose(start.clone()).await {
+        match store.propose(start.clone()).await {
             Ok(()) => return,
             Err(ProposeError::Refused(refusal)) if is_final(&refusal) => {
                 stop_reason.end(anyhow!("the fleet rejected this server: {refusal}"));
@@ -56,10 +56,10 @@ fn is_final(refusal: &Refusal) -> bool {
     matches!(
         refusal,
         Refusal::ServerRemoved(_)
-            | Refusal::ServerStanding { .. }
-            | Refusal::FingerprintDiffers { .. }
-            | Refusal::ServerWentBack { .. }
-            | Refusal::ProgramTooOld { .. }
+            | Refusal::ServerStatus { .. }
+            | Refusal::FingerprintMismatch { .. }
+            | Refusal::ServerRolledBack { .. }
+            | Refusal::VersionTooOld { .. }
             | Refusal::Invalid { .. }
     )
 }

@@ -16,7 +16,7 @@ const LISTEN_BACKLOG: u32 = 4096;
 pub struct Sockets {
     pub(super) enrolment: TcpListener,
     pub(super) nodes: TcpListener,
-    pub(super) operators: TcpListener,
+    pub(super) users: TcpListener,
     pub(super) peers: TcpListener,
     pub(super) http: TcpListener,
     pub(super) discovery: Option<TcpListener>,
@@ -36,7 +36,7 @@ impl Sockets {
     /// Binds all configured listeners. For port 0, the kernel chooses a free port.
     pub fn bind(config: &Config) -> anyhow::Result<Self> {
         // Destructure without `..`, so that adding a port without binding it fails to compile.
-        let Ports { enrolment, nodes, operators, peers, http } = config.server.ports;
+        let Ports { enrolment, nodes, users, peers, http } = config.server.ports;
         let bind = |what: &str, port: u16| {
             let address = config.server.socket(port);
             listen(address).with_context(|| format!("{what} listener: {address} can't be bound"))
@@ -45,7 +45,7 @@ impl Sockets {
         Ok(Self {
             enrolment: bind("enrolment", enrolment)?,
             nodes: bind("node", nodes)?,
-            operators: bind("operator", operators)?,
+            users: bind("user", users)?,
             peers: bind("peer", peers)?,
             http: bind("HTTP", http)?,
             discovery: bind_if("discovery", config.discovery.port)?,
@@ -58,7 +58,7 @@ impl Sockets {
         let ports = &mut config.server.ports;
         ports.enrolment = self.enrolment.local_addr()?.port();
         ports.nodes = self.nodes.local_addr()?.port();
-        ports.operators = self.operators.local_addr()?.port();
+        ports.users = self.users.local_addr()?.port();
         ports.peers = self.peers.local_addr()?.port();
         ports.http = self.http.local_addr()?.port();
         for (socket, https) in [(&self.discovery, &mut config.discovery), (&self.dashboard, &mut config.dashboard)] {

@@ -68,7 +68,7 @@ fn decide(
 ) -> anyhow::Result<Start> {
     let data_dir = paths.data_dir.display();
     match (identity, was_used, marker) {
-        (Some(identity), _, _) if *identity.standing() == MembershipStatus::Applicant => bail!(
+        (Some(identity), _, _) if *identity.approval_status() == MembershipStatus::Applicant => bail!(
             "{data_dir} holds an unfinished request to join a fleet: run the same `muster server join …` again, \
              even if the request was approved since, and run `muster serve` once it succeeds"
         ),
@@ -125,9 +125,9 @@ mod tests {
     use super::*;
     use crate::identity::Membership;
 
-    fn mk_identity(standing: MembershipStatus) -> Identity {
+    fn mk_identity(approval_status: MembershipStatus) -> Identity {
         let temp_dir = tempfile::tempdir().unwrap();
-        Identity::create(temp_dir.path(), SealKey::from_bytes(&[1; 32]).unwrap(), standing).unwrap().0
+        Identity::create(temp_dir.path(), SealKey::from_bytes(&[1; 32]).unwrap(), approval_status).unwrap().0
     }
 
     fn mk_member(server: u64) -> Identity {
@@ -157,8 +157,9 @@ mod tests {
 
     #[test]
     fn interrupted_first_start_resumes() {
-        for standing in [true, false] {
-            let founder = decide(Some(mk_identity(MembershipStatus::Founder)), standing, None, mk_paths()).unwrap();
+        for approval_status in [true, false] {
+            let founder =
+                decide(Some(mk_identity(MembershipStatus::Founder)), approval_status, None, mk_paths()).unwrap();
             assert_eq!(founder.server(), 1);
         }
         assert!(matches!(decide(Some(mk_member(3)), false, None, mk_paths()), Ok(Start::Resume(_))));

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::anyhow;
-use muster_state::{Change, State, record::ServerStanding};
+use muster_state::{Change, State, record::ServerStatus};
 use tokio::{sync::watch, time::Instant};
 
 use super::{certificate::LocalIdentity, threads::StopReason};
@@ -30,11 +30,11 @@ pub(super) async fn run(
     reverify: watch::Sender<()>,
     stop_reason: StopReason,
 ) {
-    let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_) | Change::Fleet));
+    let mut watch = server.store.watch(|change| matches!(change, Change::Server(_) | Change::Fleet));
     let (mut leaving, mut signalled) = (RemovalProgress::default(), None);
     loop {
         load_keys(&server, &own);
-        let trusted = (server.anchors.get(), super::group::identity_keys(&server.ledger));
+        let trusted = (server.anchors.get(), super::group::identity_keys(&server.store));
         if signalled.replace(trusted.clone()) != Some(trusted) {
             reverify.send_replace(());
         }
@@ -65,12 +65,12 @@ pub(super) async fn keep_certificate(server: &Server, own: &LocalIdentity) {
 /// Loads any new keys that the state holds for this server. With them the server issues itself a
 /// voter's certificate, which the leader must see before promoting it.
 pub(super) fn load_keys(server: &Server, own: &LocalIdentity) {
-    let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return };
+    let Some(fleet) = server.store.read(|state| state.fleet.clone()) else { return };
     server.refresh_trust_anchors();
     if let Err(err) = own.store_ca_certificates(&server.anchors.get()) {
         tracing::warn!(err = %format!("{err:#}"), "failed to store the fleet's CA certificates");
     }
-    let (had_keys, now_ms) = (server.keyring.keys().is_some(), server.ledger.clock_ms());
+    let (had_keys, now_ms) = (server.keyring.keys().is_some(), server.store.clock_ms());
     match server.keyring.refresh(&fleet, now_ms) {
         Ok(true) => {
             let Some(keys) = server.keyring.keys().filter(|keys| !had_keys || !own.is_current(&keys.pki, now_ms))
@@ -92,7 +92,7 @@ pub(super) fn load_keys(server: &Server, own: &LocalIdentity) {
 
 /// Persists the other members' addresses, for a start at which no other source is available.
 fn store_peer_addresses(server: &Server, own: &LocalIdentity, id: u64) {
-    let servers = server.ledger.read(|state| others(state, id));
+    let servers = server.store.read(|state| others(state, id));
     // Keep what is on disk: the state may not have caught up yet.
     if servers.is_empty() {
         return;
@@ -103,7 +103,7 @@ fn store_peer_addresses(server: &Server, own: &LocalIdentity, id: u64) {
 }
 
 fn others(state: &State, id: u64) -> BTreeMap<u64, KnownServer> {
-    let members = state.servers.values().filter(|server| server.id != id && server.standing.is_member());
+    let members = state.servers.values().filter(|server| server.id != id && server.approval_status.is_member());
     let known = members.map(|server| {
         let enrolment_urls = server.urls.enrolment.clone();
         (server.id, KnownServer { address: server.address.clone(), enrolment_urls })
@@ -121,11 +121,11 @@ impl RemovalProgress {
     /// Returns whether the state lists this server as removed and the Raft group no longer needs
     /// its vote.
     fn is_complete(&mut self, server: &Server, id: u64) -> bool {
-        let standing = server.ledger.read(|state| state.servers.get(&id).map(|record| record.standing));
-        if !matches!(standing, Some(ServerStanding::Removed { .. })) {
+        let approval_status = server.store.read(|state| state.servers.get(&id).map(|record| record.approval_status));
+        if !matches!(approval_status, Some(ServerStatus::Removed { .. })) {
             return false;
         }
-        let status = server.ledger.status();
+        let status = server.store.status();
         if status.leader.is_some() {
             self.without_leader = None;
         } else if self.without_leader.is_none() {

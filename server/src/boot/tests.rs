@@ -27,14 +27,14 @@ fn mk_url_settings() -> UrlSettings {
 
 /// Creates a package directory with one agent binary and one archive.
 fn mk_package() -> tempfile::TempDir {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let digest = hex::encode(Sha256::digest(AGENT));
     for name in ["muster-agent-x86_64", "x86_64.cpio.gz"] {
-        std::fs::write(folder.path().join(name), AGENT).unwrap();
+        std::fs::write(directory.path().join(name), AGENT).unwrap();
     }
     let sums = format!("{digest}  muster-agent-x86_64\n{digest}  x86_64.cpio.gz\n");
-    std::fs::write(folder.path().join("SHA256SUMS"), sums).unwrap();
-    folder
+    std::fs::write(directory.path().join("SHA256SUMS"), sums).unwrap();
+    directory
 }
 
 #[tokio::test]

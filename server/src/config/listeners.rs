@@ -9,11 +9,11 @@ impl Config {
         // Destructure without `..`, so that adding a section or port without listing it here fails
         // to compile.
         let Self { server, discovery, dashboard, boot: _, snapshots: _, seal: _, log: _, file: _ } = self;
-        let Ports { enrolment, nodes, operators, peers, http } = server.ports;
+        let Ports { enrolment, nodes, users, peers, http } = server.ports;
         [
             ("enrolment", Some(enrolment)),
             ("nodes", Some(nodes)),
-            ("operators", Some(operators)),
+            ("users", Some(users)),
             ("peers", Some(peers)),
             ("http", Some(http)),
             ("discovery.port", discovery.port),

@@ -16,9 +16,9 @@ pub(super) fn print(config: &Config) -> String {
 {boot}
 [snapshots]
 # Maximum total size of all etcd snapshots. A single snapshot may use a quarter of it.
-ceiling_mib = {ceiling_mib}
+max_size_mib = {max_size_mib}
 # Space to keep free for the Raft log on the disk of data_dir.
-keep_free_mib = {keep_free_mib}
+min_free_mib = {min_free_mib}
 
 {seal}
 [log]
@@ -33,8 +33,8 @@ traces = {traces}
         discovery = discovery(config),
         dashboard = dashboard(config),
         boot = boot(&config.boot),
-        ceiling_mib = snapshots.ceiling_mib,
-        keep_free_mib = snapshots.keep_free_mib,
+        max_size_mib = snapshots.max_size_mib,
+        min_free_mib = snapshots.min_free_mib,
         seal = seal(config),
         format = quoted(&log.format.to_string()),
         level = quoted(&log.level),
@@ -43,7 +43,7 @@ traces = {traces}
 }
 
 fn server(server: &Server) -> String {
-    let Ports { enrolment, nodes, operators, peers, http } = server.ports;
+    let Ports { enrolment, nodes, users, peers, http } = server.ports;
     format!(
         r#"[server]
 # Server id, assigned by the fleet and stored in data_dir. If set, it must match the stored id.
@@ -57,7 +57,7 @@ listen = {listen}
 # HOST:PORT of every server, as advertised to machines, agents and users. Empty: only this server.
 enrolment_urls = {enrolment_urls}
 node_urls = {node_urls}
-operator_urls = {operator_urls}
+user_urls = {user_urls}
 # HOST:PORT of other servers' peer listeners. Only needed if all servers changed address at once.
 peer_addresses = {peer_addresses}
 # How long a learner must keep up before it gets the data keys and becomes a voter.
@@ -66,7 +66,7 @@ promote_after = {promote_after}
 [server.ports]
 enrolment = {enrolment}
 nodes = {nodes}
-operators = {operators}
+users = {users}
 # Other servers; mutual TLS.
 peers = {peers}
 # /livez /readyz /metrics /boot; plain HTTP, serves no secrets.
@@ -78,7 +78,7 @@ http = {http}
         advertise = optional("advertise", server.advertise.as_deref(), &server.advertised_host()),
         enrolment_urls = list(&server.enrolment_urls),
         node_urls = list(&server.node_urls),
-        operator_urls = list(&server.operator_urls),
+        user_urls = list(&server.user_urls),
         peer_addresses = list(&server.peer_addresses),
         promote_after = quoted(&server.promote_after.to_string()),
     )

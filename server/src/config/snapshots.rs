@@ -7,15 +7,15 @@ use serde::{Deserialize, Serialize};
 #[serde(deny_unknown_fields, default)]
 pub struct Snapshots {
     /// The maximum total size of all clusters' snapshots, in MiB.
-    pub ceiling_mib: u32,
+    pub max_size_mib: u32,
     /// The space to keep free on the data directory's disk, in MiB.
-    pub keep_free_mib: u32,
+    pub min_free_mib: u32,
 }
 
 impl Default for Snapshots {
     fn default() -> Self {
         // One snapshot may use a quarter of the ceiling, and etcd recommends at most 8 GiB. A Raft
         // snapshot is at most 1 GiB, and is written while the previous one still exists.
-        Self { ceiling_mib: 32 * 1024, keep_free_mib: 2 * 1024 }
+        Self { max_size_mib: 32 * 1024, min_free_mib: 2 * 1024 }
     }
 }

@@ -14,7 +14,7 @@ fn mk_full() -> Config {
     config.server.advertise = Some("boot.prod".to_owned());
     config.server.enrolment_urls = vec!["a.prod:9443".to_owned(), "[2001:db8::1]:9443".to_owned()];
     config.server.node_urls = vec!["10.0.0.5:9444".to_owned()];
-    config.server.operator_urls = vec!["a.prod:9445".to_owned()];
+    config.server.user_urls = vec!["a.prod:9445".to_owned()];
     config.discovery = Https {
         port: Some(9447),
         url: Some("join.prod:443".to_owned()),
@@ -23,7 +23,7 @@ fn mk_full() -> Config {
     };
     config.dashboard = Https { port: Some(9448), ..config.discovery.clone() };
     config.boot = Boot { files: PathBuf::from("/srv/boot"), urls: vec!["boot.prod:80".to_owned()], ..Boot::default() };
-    config.snapshots = Snapshots { ceiling_mib: 100, keep_free_mib: 7 };
+    config.snapshots = Snapshots { max_size_mib: 100, min_free_mib: 7 };
     config.seal = Seal {
         kind: SealKind::Passphrase,
         path: Some(PathBuf::from("/run/a \"quoted\" path")),
@@ -99,7 +99,7 @@ fn unknown_key_error_has_location_and_suggestion() {
 fn duplicate_port_is_rejected() {
     assert_eq!(
         parse("[server.ports]\noperators = 9443\n").unwrap_err(),
-        "server.toml:2: server.ports.operators: port 9443 is already used by enrolment"
+        "server.toml:2: server.ports.users: port 9443 is already used by enrolment"
     );
     assert_eq!(
         parse("[discovery]\nurl = \"a.example:9080\"\nport = 9080\n").unwrap_err(),
@@ -221,7 +221,7 @@ fn urls_default_to_advertised_address() {
     server.advertise = Some("boot.prod".to_owned());
     assert_eq!(server.urls().nodes, ["https://boot.prod:9444"]);
     server.advertise = Some("2001:db8::7".to_owned());
-    assert_eq!(server.urls().operators, ["https://[2001:db8::7]:9445"]);
+    assert_eq!(server.urls().users, ["https://[2001:db8::7]:9445"]);
     server.node_urls = vec!["a:9444".to_owned(), "b:9444".to_owned()];
     assert_eq!(server.urls().nodes, ["https://a:9444", "https://b:9444"]);
 }

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use tokio::task::AbortHandle;
 
 use super::*;
-use crate::operations::found_fleet;
+use crate::operations::create_fleet;
 
 /// A simulated process that only records why it was terminated.
 #[derive(Default)]
@@ -42,7 +42,7 @@ impl Simulated for Process {
 
 struct Server {
     consensus: Consensus<State>,
-    ledger: Ledger,
+    store: StateStore,
     process: Arc<Process>,
     _temp_dir: TempDir,
 }
@@ -70,8 +70,8 @@ async fn open(mesh: &Mesh<State>, id: ServerId) -> Server {
     let temp_dir = tempfile::tempdir().unwrap();
     let consensus = muster_consensus::open(Options::new(temp_dir.path(), id), Arc::new(mesh.end(id))).await.unwrap();
     mesh.connect(id, consensus.peer());
-    let ledger = Ledger::new(consensus.clone());
-    Server { consensus, ledger, process: Arc::default(), _temp_dir: temp_dir }
+    let store = StateStore::new(consensus.clone());
+    Server { consensus, store, process: Arc::default(), _temp_dir: temp_dir }
 }
 
 /// Starts an initialised fleet of `voters` voters, each running the consistency check.
@@ -89,37 +89,37 @@ async fn mk_group(voters: u8) -> Group {
         founder.consensus.add_learner(id.into(), peer(id)).await.unwrap();
     }
     founder.consensus.change_voters((1..=voters).map(u64::from).collect()).await.unwrap();
-    let found = found_fleet::build(&SealKey::from_bytes(&[7; 32]).unwrap(), 1, 1_800_000_000_000).unwrap();
-    founder.ledger.propose(found).await.unwrap();
-    founder.ledger.propose(mk_record(1)).await.unwrap();
+    let found = create_fleet::build(&SealKey::from_bytes(&[7; 32]).unwrap(), 1, 1_800_000_000_000).unwrap();
+    founder.store.propose(found).await.unwrap();
+    founder.store.propose(mk_record(1)).await.unwrap();
     for id in 2..=voters {
-        join(&founder.ledger, id).await;
+        join(&founder.store, id).await;
     }
     let stop = CancellationToken::new();
     for (server, id) in servers.iter().zip(1..) {
         server.consensus.wait_ready(LONG).await.unwrap();
         process::spawn_in(
             server.process.clone(),
-            stop.clone().run_until_cancelled_owned(run(server.ledger.clone(), id)),
+            stop.clone().run_until_cancelled_owned(run(server.store.clone(), id)),
         );
     }
     Group { mesh, servers, stop }
 }
 
-async fn join(ledger: &Ledger, id: u8) {
+async fn join(store: &StateStore, id: u8) {
     let (token, key_sha256) = (format!("s{id}").as_str().into(), Digest([id; 32]));
     let RecordServer { key, sealing_key, address, urls, version, knows, .. } = mk_record(id);
     let (server, from) = (u64::from(id), String::new());
-    ledger.propose(CreateServerToken { id: token, key_sha256, ttl_ms: 3_600_000 }).await.unwrap();
+    store.propose(CreateServerToken { id: token, key_sha256, ttl_ms: 3_600_000 }).await.unwrap();
     let presented = Some((format!("s{id}").as_str().into(), key_sha256));
     let csr = Bytes(vec![id]);
-    ledger
+    store
         .propose(RequestServer { token: presented, key, csr, sealing_key, address, urls, version, knows, from })
         .await
         .unwrap();
-    ledger.propose(ApproveServer { server, fingerprint: key }).await.unwrap();
-    ledger.propose(mk_record(id)).await.unwrap();
-    ledger.propose(PromoteServer { server }).await.unwrap();
+    store.propose(ApproveServer { server, fingerprint: key }).await.unwrap();
+    store.propose(mk_record(id)).await.unwrap();
+    store.propose(PromoteServer { server }).await.unwrap();
 }
 
 impl Group {
@@ -130,10 +130,10 @@ impl Group {
     /// Proposes entries through server `from` until `windows` windows have ended or that server
     /// stops.
     async fn write(&self, from: usize, windows: u64) {
-        let ledger = &self.servers[from].ledger;
-        let until = ledger.status().applied_index.unwrap_or(0) + windows * 256;
-        while ledger.status().applied_index.unwrap_or(0) < until && self.why(from).is_none() {
-            ledger.propose(Sweep {}).await.unwrap();
+        let store = &self.servers[from].store;
+        let until = store.status().applied_index.unwrap_or(0) + windows * 256;
+        while store.status().applied_index.unwrap_or(0) < until && self.why(from).is_none() {
+            store.propose(Sweep {}).await.unwrap();
         }
     }
 
@@ -145,8 +145,13 @@ impl Group {
     }
 
     fn reported_divergences(&self, at: usize) -> Vec<Option<u64>> {
-        self.servers[at].ledger.read(|state| {
-            state.events.iter().filter(|event| event.reason == Reason::StatesDiffer).map(|event| event.server).collect()
+        self.servers[at].store.read(|state| {
+            state
+                .events
+                .iter()
+                .filter(|event| event.reason == Reason::StateDiverged)
+                .map(|event| event.server)
+                .collect()
         })
     }
 }
@@ -162,7 +167,7 @@ async fn consistent_replicas_keep_running() {
     let group = mk_group(3).await;
     group.write(0, 3).await;
     let decided =
-        || group.servers[2].ledger.read(|state| state.comparisons.values().filter_map(|one| one.agreed).count());
+        || group.servers[2].store.read(|state| state.comparisons.values().filter_map(|one| one.agreed).count());
     until(|| (decided() >= 2).then_some(())).await;
     assert!((0..3).all(|server| group.why(server).is_none()));
     assert_eq!(group.reported_divergences(0), []);
@@ -180,7 +185,7 @@ async fn assert_diverged_server_stops(wrong_leads: bool) {
     let wrong = if wrong_leads { leader } else { (leader + 1) % 3 };
     let right = (wrong + 1) % 3;
     corrupt_state(&group.servers[wrong], 1);
-    group.servers[right].ledger.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
+    group.servers[right].store.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
     group.write(right, 1).await;
     let why = until(|| group.why(wrong)).await;
     let id = wrong as u64 + 1;
@@ -212,9 +217,9 @@ async fn lagging_diverged_server_reports_hash_before_stopping() {
     let group = mk_group(3).await;
     group.mesh.isolate(3);
     corrupt_state(&group.servers[2], 1);
-    group.servers[0].ledger.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
+    group.servers[0].store.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
     group.write(0, 1).await;
-    until(|| group.servers[0].ledger.read(|state| state.comparisons.values().find_map(|one| one.agreed))).await;
+    until(|| group.servers[0].store.read(|state| state.comparisons.values().find_map(|one| one.agreed))).await;
     group.mesh.heal();
     until(|| group.why(2)).await;
     until(|| (group.reported_divergences(0) == [Some(3)]).then_some(())).await;
@@ -223,11 +228,11 @@ async fn lagging_diverged_server_reports_hash_before_stopping() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn all_voters_stop_when_no_majority_agrees() {
+async fn all_voters_stop_when_no_quorum_agrees() {
     let group = mk_group(3).await;
     corrupt_state(&group.servers[0], 1);
     corrupt_state(&group.servers[1], 2);
-    group.servers[2].ledger.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
+    group.servers[2].store.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
     group.write(2, 1).await;
     for server in 0..3 {
         let why = until(|| group.why(server)).await;

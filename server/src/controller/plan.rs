@@ -5,19 +5,19 @@
 //! applied.
 
 mod certificates;
+mod drift;
 mod init;
 mod join;
+mod locks;
 mod maintenance;
-mod permits;
 mod preflight;
-mod upkeep;
 
 use std::collections::BTreeSet;
 
 use muster_cluster::Cause;
 use muster_state::{
     ClusterId, Command, NodeId, State,
-    command::{JobOutcome, RecordDetached, Report, RetryNode, Sweep},
+    command::{JobOutcome, RecordDisconnection, Report, RetryNode, Sweep},
     record::{Job, Node, StreamEnd},
 };
 
@@ -77,14 +77,14 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
         planned.push(PlannedAction::propose(Sweep {}));
     }
     planned.extend(retries(view));
-    planned.extend(permits::fail_steps_without_permit(view));
+    planned.extend(locks::fail_steps_without_lock(view));
     planned.extend(preflight::plan(view));
     for cluster in view.state.clusters.values() {
         planned.extend(init::plan(view, cluster));
         planned.extend(join::plan(view, cluster));
-        planned.extend(permits::plan(view, cluster));
+        planned.extend(locks::plan(view, cluster));
         planned.extend(certificates::plan(view, cluster));
-        planned.extend(upkeep::plan(view, cluster));
+        planned.extend(drift::plan(view, cluster));
         planned.extend(maintenance::plan(view, cluster));
     }
     planned
@@ -97,7 +97,7 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
 pub fn end_streams_of_lost_servers(state: &State, lost: &BTreeSet<u64>) -> Vec<PlannedAction> {
     let ended = state.nodes.values().filter_map(|node| {
         let stream = node.attached.filter(|at| lost.contains(&at.server))?;
-        Some(PlannedAction::propose(RecordDetached { node: node.id.clone(), stream, how: StreamEnd::Unseen }))
+        Some(PlannedAction::propose(RecordDisconnection { node: node.id.clone(), stream, how: StreamEnd::Unseen }))
     });
     ended.collect()
 }

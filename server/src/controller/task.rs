@@ -14,8 +14,8 @@ use tokio::task::JoinSet;
 
 use super::plan::{PlanInput, PlannedAction, end_streams_of_lost_servers, plan};
 use crate::{
-    ledger::{Ledger, ProposeError},
     operations::{OperationError, Server, mint_token, snapshots},
+    store::{ProposeError, StateStore},
 };
 
 /// The interval between checks for due retries and expiries, which no state change triggers.
@@ -40,11 +40,11 @@ const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
 
 /// Runs the controller loop during each Raft term in which this server is the leader.
 pub async fn run(server: Server) {
-    server.ledger.while_leading(|ledger| run_term(Server { ledger, ..server.clone() })).await;
+    server.store.while_leading(|store| run_term(Server { store, ..server.clone() })).await;
 }
 
 async fn run_term(server: Server) {
-    let mut watch = server.ledger.watch(|change| !matches!(change, Change::Event(_)));
+    let mut watch = server.store.watch(|change| !matches!(change, Change::Event(_)));
     let mut swept: Option<Instant> = None;
     let (mut silent, mut pause) = (BTreeMap::new(), PAUSE_MIN);
     loop {
@@ -81,9 +81,9 @@ fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) 
 /// Computes and executes one plan. `silent` tracks when this leader first found each server
 /// unresponsive.
 async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
-    let live = live_servers(&server.ledger);
-    let (started, now_ms, clock_ms) = (Instant::now(), server.ledger.now_ms(), server.ledger.clock_ms());
-    let (planned, nodes) = server.ledger.read(|state| {
+    let live = live_servers(&server.store);
+    let (started, now_ms, clock_ms) = (Instant::now(), server.store.now_ms(), server.store.clock_ms());
+    let (planned, nodes) = server.store.read(|state| {
         // Propose only this command, so that nothing is planned with a wrong wall-clock time.
         if let Some(command) = RecordClock::due(state, now_ms, clock_ms) {
             return (vec![PlannedAction::Propose(Box::new(command.into()))], state.nodes.len());
@@ -112,16 +112,18 @@ async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Ins
 
 /// Returns the servers whose agent streams count as connected: this server and those that respond
 /// to it.
-fn live_servers(ledger: &Ledger) -> BTreeSet<u64> {
-    let status = ledger.status();
-    let is_responsive = |silence_ms: Option<u64>| silence_ms.is_some_and(|silence| silence <= SILENCE_MAX_MS);
-    let others = status.members.iter().filter(|(_, member)| is_responsive(member.silence_ms)).map(|(id, _)| *id);
+fn live_servers(store: &StateStore) -> BTreeSet<u64> {
+    let status = store.status();
+    let is_responsive =
+        |last_contact_age_ms: Option<u64>| last_contact_age_ms.is_some_and(|silence| silence <= SILENCE_MAX_MS);
+    let others =
+        status.members.iter().filter(|(_, member)| is_responsive(member.last_contact_age_ms)).map(|(id, _)| *id);
     others.chain([status.id]).collect()
 }
 
 async fn execute(server: &Server, planned: PlannedAction) {
     let result = match planned {
-        PlannedAction::Propose(command) => server.ledger.propose(*command).await.map(drop),
+        PlannedAction::Propose(command) => server.store.propose(*command).await.map(drop),
         PlannedAction::Mint { cluster, node } => {
             let minted = mint_token::run(server, &cluster, Purpose::Node(node), mint_token::NODE_TOKEN_TTL_MS).await;
             keep_propose_error(minted.map(drop), "failed to create a bootstrap token")

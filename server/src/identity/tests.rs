@@ -84,13 +84,13 @@ fn damaged_identity_file_is_rejected() {
 fn identity_format_1_matches_golden_json() {
     let stored = IdentityFile {
         format: 1,
-        standing: MembershipStatus::Member(mk_membership()),
+        approval_status: MembershipStatus::Member(mk_membership()),
         fingerprint: Digest([7; 32]),
         identity_key: Bytes(vec![1, 2]),
         sealing_key: Bytes(vec![3, 4]),
     };
     let golden = concat!(
-        r#"{"format":1,"standing":{"member":{"server":2,"fleet":"f","root":"AQ==","intermediates":{"server":"Ag=="},"#,
+        r#"{"format":1,"approval_status":{"member":{"server":2,"fleet":"f","root":"AQ==","intermediates":{"server":"Ag=="},"#,
         r#""chain":["Aw==","Ag==","AQ=="],"servers":{"1":{"address":"192.0.2.1:9446","enrolment_urls":[]}}}},"#,
         r#""fingerprint":"0707070707070707070707070707070707070707070707070707070707070707","#,
         r#""identity_key":"AQI=","sealing_key":"AwQ="}"#

@@ -82,7 +82,7 @@ async fn handle_existing_server(config: &Config, identity: &Identity, joins: Pin
     }
     let why = format!("this machine already belongs to another fleet: {}", found.describe());
     let next = if found.is_unused() {
-        "run this again with --give-up-fleet, which deletes that fleet".to_owned()
+        "run this again with --discard-fleet, which deletes that fleet".to_owned()
     } else {
         format!("if that fleet is no longer needed: {}", delete_hint(data_dir))
     };
@@ -127,7 +127,7 @@ impl LogSummary {
     }
 
     fn from_state(state: &State, id: u64) -> Self {
-        let created = state.fleet.as_ref().and_then(|fleet| i64::try_from(fleet.founded_ms).ok());
+        let created = state.fleet.as_ref().and_then(|fleet| i64::try_from(fleet.created_ms).ok());
         let created = created.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
         Self {
             id,

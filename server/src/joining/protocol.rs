@@ -171,7 +171,7 @@ impl Applicant<'_> {
 
     fn proof(&self, challenge: Challenge) -> Result<Proof, JoinError> {
         let own = |err: &dyn std::fmt::Display| JoinError::Own(anyhow::anyhow!("{err}"));
-        let ServerUrls { enrolment, nodes, operators } = self.urls.clone();
+        let ServerUrls { enrolment, nodes, users } = self.urls.clone();
         let statement = ServerStatement {
             nonce: challenge.nonce,
             fleet: challenge.fleet,
@@ -180,9 +180,9 @@ impl Applicant<'_> {
             peer_address: self.address.clone(),
             enrolment_urls: enrolment,
             node_urls: nodes,
-            operator_urls: operators,
+            user_urls: users,
             version: program::version(),
-            knows_state: version::newest().0.into(),
+            max_state_version: version::newest().0.into(),
         }
         .encode_to_vec();
         let signature = self.key.sign(&statement).map_err(|err| own(&err))?;

@@ -62,7 +62,7 @@ impl Access {
     /// Returns an error if Muster has neither the cluster's CA key nor a kubeconfig, or if they are
     /// invalid.
     pub(super) fn new(server: &Server, cluster: &Cluster, identity: Identity) -> Result<Self, LinkError> {
-        if server.ledger.read(|state| is_simulated(state, cluster)) {
+        if server.store.read(|state| is_simulated(state, cluster)) {
             return Ok(Self::Simulated(server.simulator.api(server, &cluster.id, identity == Identity::Anonymous)));
         }
         let credential = match identity {
@@ -76,8 +76,8 @@ impl Access {
             let message = format!("Muster does not hold the CA key, so it needs a kubeconfig: {fix}");
             return Err(LinkError::down(LinkCondition::NoKey, message));
         }
-        let authority = link_identity::authority(cluster).unwrap_or_default();
-        Ok(Self::Real(Box::new(Transport::new(Some(server.clone()), authority, credential)?)))
+        let ca = link_identity::ca(cluster).unwrap_or_default();
+        Ok(Self::Real(Box::new(Transport::new(Some(server.clone()), ca, credential)?)))
     }
 
     /// Creates a client for one destination.
@@ -116,7 +116,7 @@ impl Access {
 /// have joined it.
 pub(super) fn is_simulated(state: &State, cluster: &Cluster) -> bool {
     let mut planes = state.control_planes(&cluster.id).filter(|node| node.has_joined()).peekable();
-    cluster.credentials.is_none() && planes.peek().is_some() && planes.all(|node| node.rehearsed)
+    cluster.credentials.is_none() && planes.peek().is_some() && planes.all(|node| node.simulated)
 }
 
 fn simulated_client(api: SimulatedApi, node_name: String) -> ApiClient {
@@ -135,7 +135,7 @@ fn simulated_client(api: SimulatedApi, node_name: String) -> ApiClient {
 /// Connects to a cluster's API for a short-lived operation.
 pub(super) async fn connect(server: &Server, cluster: &Cluster, identity: Identity) -> Result<kube::Client, LinkError> {
     let access = Access::new(server, cluster, identity)?;
-    let destinations = server.ledger.read(|state| destinations(state, cluster));
+    let destinations = server.store.read(|state| destinations(state, cluster));
     Ok(access.connect(destinations).await?.api.client)
 }
 

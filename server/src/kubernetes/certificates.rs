@@ -14,15 +14,15 @@ use muster_kubeadm::{
 };
 use muster_state::{
     ClusterId, State,
-    command::{CertificatesStep, MoveCertificates, ReplaceCertificateKey},
+    command::{AdvanceCertsSecret, CertificatesStep, ReplaceCertificateKey},
     record::{Cluster, LinkCondition},
 };
 use zeroize::Zeroizing;
 
 use super::{error::LinkError, secrets};
 use crate::{
-    ledger::ProposeError,
     operations::{Server, certificates_object, sealed_secret::Secret},
+    store::ProposeError,
 };
 
 /// The polling interval. Watching state changes is not enough, because an upload also expires over
@@ -42,11 +42,11 @@ enum CertsAction {
 
 /// Reconciles the `kubeadm-certs` Secret until an error occurs.
 pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
-    let mut watch = server.ledger.watch(|_| true);
+    let mut watch = server.store.watch(|_| true);
     loop {
-        let now_ms = server.ledger.now_ms();
+        let now_ms = server.store.now_ms();
         let found = server
-            .ledger
+            .store
             .read(|state| Some((next_action(state, cluster, now_ms)?, state.clusters.get(cluster)?.clone())));
         match found {
             Some((CertsAction::Upload, record)) => upload(&client, server, &record).await?,
@@ -79,7 +79,7 @@ fn failing(err: &anyhow::Error) -> LinkError {
 /// Uploads `kubeadm-certs`. Creates its owner token first, so that the Secret expires even if
 /// Muster never deletes it.
 async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
-    let owner = certificates_object::owner(&cluster.id, server.ledger.clock_ms()).map_err(|err| failing(&err))?;
+    let owner = certificates_object::owner(&cluster.id, server.store.clock_ms()).map_err(|err| failing(&err))?;
     let name = owner.name().to_owned();
     let uid = secrets::put(client, &name, owner.to_body()).await?;
     let object = certificates_object::render(server, cluster, &Owner { name, uid }).map_err(|err| failing(&err))?;
@@ -91,7 +91,7 @@ async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(
 /// Ends the join window. A rejected proposal is ignored, because the window may have reopened.
 async fn end_window(server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
     let command = next_key(server, &cluster.id).map_err(|err| failing(&err))?;
-    match server.ledger.propose(command).await {
+    match server.store.propose(command).await {
         Ok(()) | Err(ProposeError::Refused(_)) => Ok(()),
         Err(err) => Err(err.into()),
     }
@@ -111,5 +111,5 @@ async fn delete(client: &Client, server: &Server, cluster: &Cluster) -> Result<(
 }
 
 async fn record_step(server: &Server, cluster: &ClusterId, to: CertificatesStep) -> Result<(), LinkError> {
-    Ok(server.ledger.propose(MoveCertificates { cluster: cluster.clone(), to }).await?)
+    Ok(server.store.propose(AdvanceCertsSecret { cluster: cluster.clone(), to }).await?)
 }

@@ -8,7 +8,7 @@ use kube::Client;
 use muster_kubeadm::discovery::{CLUSTER_INFO, CLUSTER_INFO_BINDING, CLUSTER_INFO_NAMESPACE};
 use muster_state::{
     ClusterId, State,
-    command::RecordLink,
+    command::RecordApiAccess,
     record::{Cluster, LinkCondition},
 };
 
@@ -48,7 +48,7 @@ pub(super) async fn reconcile(
     let mut was_closed = false;
     loop {
         let mut public = is_public(anonymous).await?;
-        let closes = public && server.ledger.read(|state| is_to_be_closed(state, id));
+        let closes = public && server.store.read(|state| is_to_be_closed(state, id));
         if closes {
             close(client).await?;
             public = is_still_public(anonymous).await?;
@@ -56,9 +56,9 @@ pub(super) async fn reconcile(
         record_public_access(server, id, public).await?;
         if was_closed && closes && !public {
             let text = format!("cluster-info was public again, for at most {} s", CLOSED_CHECK_INTERVAL.as_secs());
-            settings::record_correction(&server.ledger, id, text).await?;
+            settings::record_correction(&server.store, id, text).await?;
         }
-        was_closed = !public && server.ledger.read(|state| is_to_be_closed(state, id));
+        was_closed = !public && server.store.read(|state| is_to_be_closed(state, id));
         tokio::select! {
             () = tokio::time::sleep(if was_closed { CLOSED_CHECK_INTERVAL } else { CHECK_INTERVAL }) => {}
             // If revoking has just failed because another binding grants access, wait for the next
@@ -74,7 +74,7 @@ fn is_to_be_closed(state: &State, id: &ClusterId) -> bool {
 
 async fn until_close_requested(server: &Server, id: &ClusterId) -> Result<(), LinkError> {
     let close_requested =
-        server.ledger.until(cluster_change_filter(id), |state| is_to_be_closed(state, id).then_some(()));
+        server.store.until(cluster_change_filter(id), |state| is_to_be_closed(state, id).then_some(()));
     close_requested.await.map_err(|_| LinkError::Undecided("the server is shutting down".into()))
 }
 
@@ -112,10 +112,10 @@ pub(super) async fn close(client: &Client) -> Result<bool, LinkError> {
 
 async fn record_public_access(server: &Server, id: &ClusterId, public: bool) -> Result<(), LinkError> {
     let known = |cluster: &Cluster| cluster.link.as_ref().and_then(|link| link.cluster_info_public);
-    if server.ledger.read(|state| state.clusters.get(id).and_then(known)) == Some(public) {
+    if server.store.read(|state| state.clusters.get(id).and_then(known)) == Some(public) {
         return Ok(());
     }
     let (condition, message) = (LinkCondition::Connected, String::new());
-    let command = RecordLink { cluster: id.clone(), condition, message, cluster_info_public: Some(public) };
-    Ok(server.ledger.propose(command).await?)
+    let command = RecordApiAccess { cluster: id.clone(), condition, message, cluster_info_public: Some(public) };
+    Ok(server.store.propose(command).await?)
 }

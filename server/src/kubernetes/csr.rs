@@ -32,7 +32,7 @@ use super::{
 };
 use crate::{
     clock::now_ms,
-    ledger::{Ledger, ProposeError},
+    store::{ProposeError, StateStore},
 };
 
 /// The maximum number of tracked CSRs that await manual approval. A tracked CSR is proposed only
@@ -50,13 +50,13 @@ const TOKEN_CACHE_TTL: Duration = Duration::from_millis(limits::TOKEN_CACHE_TTL_
 /// list.
 pub(super) async fn watch(
     client: Client,
-    ledger: &Ledger,
+    store: &StateStore,
     cluster: &ClusterId,
     listed: &CancellationToken,
 ) -> Result<Infallible, LinkError> {
     let (api, nodes, mut watcher) = (Api::all(client.clone()), Api::all(client.clone()), Watcher::new(client));
     let (waiting, held, token_deleted_at) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
-    let mut requests = Requests { api: &api, nodes: &nodes, ledger, cluster, waiting, held, token_deleted_at };
+    let mut requests = Requests { api: &api, nodes: &nodes, store, cluster, waiting, held, token_deleted_at };
     let mut ticks = tokio::time::interval(HELD_POLL_INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
@@ -78,7 +78,7 @@ pub(super) async fn watch(
 struct Requests<'a> {
     api: &'a Api<CertificateSigningRequest>,
     nodes: &'a Api<Node>,
-    ledger: &'a Ledger,
+    store: &'a StateStore,
     cluster: &'a ClusterId,
     /// The UIDs of CSRs that await manual approval.
     waiting: BTreeSet<String>,
@@ -108,8 +108,8 @@ impl Requests<'_> {
     }
 
     async fn check_held(&mut self) -> Result<(), LinkError> {
-        let now_ms = self.ledger.now_ms();
-        let actions: Vec<(String, NextAction)> = self.ledger.read(|state| {
+        let now_ms = self.store.now_ms();
+        let actions: Vec<(String, NextAction)> = self.store.read(|state| {
             let action = |(uid, held): (&String, &HeldRequest)| {
                 (uid.clone(), state.next_csr_action(self.cluster, uid, &held.claim, now_ms))
             };
@@ -181,12 +181,12 @@ impl Requests<'_> {
             return Ok(());
         }
         let mut claim = csr_claim::from_csr(&request);
-        let line = self.ledger.read(|state| state.join_command_node_name(self.cluster, &claim).cloned());
+        let line = self.store.read(|state| state.join_command_node_name(self.cluster, &claim).cloned());
         if let Some(name) = line {
             claim.node_is_ready = nodes::find(self.nodes, &name).await?.is_some_and(|node| node.ready);
         }
-        let now_ms = self.ledger.now_ms();
-        let action = self.ledger.read(|state| state.next_csr_action(self.cluster, &uid, &claim, now_ms));
+        let now_ms = self.store.now_ms();
+        let action = self.store.read(|state| state.next_csr_action(self.cluster, &uid, &claim, now_ms));
         let waits = match action {
             NextAction::KeepWaiting | NextAction::AwaitCaches => true,
             NextAction::CheckOtherRequests => round == Round::Any,
@@ -196,14 +196,14 @@ impl Requests<'_> {
             return self.hold(uid, HeldRequest { request, claim });
         }
         self.held.remove(&uid);
-        let initial_verdict = self.ledger.read(|state| state.judge_csr(self.cluster, &uid, &claim));
+        let initial_verdict = self.store.read(|state| state.judge_csr(self.cluster, &uid, &claim));
         // Requests that are ignored or already waiting are not proposed to the Raft log.
         if self.waiting.contains(&uid) || initial_verdict == CsrDecision::Ignore {
             return Ok(());
         }
         let (cluster, name, digest) = (self.cluster.clone(), request.name_any(), csr_claim::digest(&request));
         let decide = DecideCsr { cluster, uid: uid.clone(), name, digest, claim: claim.clone() };
-        let decided = self.ledger.propose(decide).await;
+        let decided = self.store.propose(decide).await;
         // A rejected proposal for one request must not block the others.
         if let Err(ProposeError::Refused(why)) = &decided {
             tracing::warn!(request = ?request.name_any(), err = %why, "skipping a certificate request");

@@ -8,7 +8,7 @@ use super::{
     bounded::TooLong,
     route::{ConnectError, Evidence},
 };
-use crate::ledger::ProposeError;
+use crate::store::ProposeError;
 
 /// An error from a Kubernetes API request or from the link.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

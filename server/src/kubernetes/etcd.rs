@@ -14,14 +14,14 @@ use std::time::Duration;
 use muster_cluster::etcd::MemberReport;
 use muster_state::{
     ClusterId, Phase, State,
-    command::{EndEtcdRemoval, EtcdSeen, ObserveEtcd},
-    record::{EtcdMember, EtcdRemoval, PermitKind, WatchedMember},
+    command::{EndEtcdRemoval, EtcdObserved, ObserveEtcd},
+    record::{EtcdMember, EtcdRemoval, LockKind, WatchedMember},
 };
 
 use self::client::EtcdError;
 pub(super) use self::observer::{Observed, Observer};
 use super::{cluster_change_filter, health, task::Shared};
-use crate::{ledger::ProposeError, operations::Server};
+use crate::{operations::Server, store::ProposeError};
 
 /// The interval between observations during a join or a removal.
 const BUSY_INTERVAL: Duration = Duration::from_secs(2);
@@ -35,16 +35,16 @@ const REMOVAL_TIMEOUT_MS: u64 = 5 * 60 * 1000;
 /// Monitors the etcd of one cluster until the future is dropped.
 pub(super) async fn monitor(shared: &Shared) {
     let Shared { server, id, .. } = shared;
-    let mut watch = server.ledger.watch(cluster_change_filter(id));
+    let mut watch = server.store.watch(cluster_change_filter(id));
     let mut watcher = Watcher { server, id, observer: Observer::new(server, id), failures: 0 };
     loop {
-        let after = server.ledger.read(|state| state.last_event);
+        let after = server.store.read(|state| state.last_event);
         let observed = Box::pin(watcher.observer.observe()).await;
         let is_healthy = health::record_etcd(shared, &observed).await;
         if let Err(err) = Box::pin(watcher.act(after, observed)).await {
             tracing::debug!(cluster = %id, %err, "failed to record an etcd observation");
         }
-        let is_busy = server.ledger.read(|state| is_busy(state, id));
+        let is_busy = server.store.read(|state| is_busy(state, id));
         health::wait_for_next_probe(if is_busy { BUSY_INTERVAL } else { health::interval(is_healthy) }, &mut watch)
             .await;
     }
@@ -70,14 +70,17 @@ impl Watcher<'_> {
             Observed::NoAccess => Ok(()),
             Observed::Report(report) if report.has_quorum => {
                 self.failures = 0;
-                self.record_observation(after, EtcdSeen::Members(report.members.into_iter().map(watched).collect()))
-                    .await?;
+                self.record_observation(
+                    after,
+                    EtcdObserved::Members(report.members.into_iter().map(watched).collect()),
+                )
+                .await?;
                 self.execute_removals().await
             }
             failed @ (Observed::Report(_) | Observed::Failed(_)) => {
                 self.failures = self.failures.saturating_add(1);
                 if self.failures >= FAILURE_THRESHOLD {
-                    self.record_observation(after, EtcdSeen::Nothing(failed.problem())).await?;
+                    self.record_observation(after, EtcdObserved::Nothing(failed.problem())).await?;
                     self.abandon_stale_removals().await?;
                 }
                 Ok(())
@@ -85,10 +88,10 @@ impl Watcher<'_> {
         }
     }
 
-    async fn record_observation(&self, after: u64, seen: EtcdSeen) -> Result<(), ProposeError> {
+    async fn record_observation(&self, after: u64, seen: EtcdObserved) -> Result<(), ProposeError> {
         let command = ObserveEtcd { cluster: self.id.clone(), after, seen };
-        if self.server.ledger.read(|state| command.changes_state(state)) {
-            self.server.ledger.propose(command).await?;
+        if self.server.store.read(|state| command.changes_state(state)) {
+            self.server.store.propose(command).await?;
         }
         Ok(())
     }
@@ -117,7 +120,7 @@ impl Watcher<'_> {
     }
 
     fn removals(&self) -> Vec<EtcdRemoval> {
-        self.server.ledger.read(|state| {
+        self.server.store.read(|state| {
             let view = state.clusters.get(self.id).and_then(|cluster| cluster.etcd.as_ref());
             view.map(|view| view.removals.clone()).unwrap_or_default()
         })
@@ -125,11 +128,11 @@ impl Watcher<'_> {
 
     async fn end(&self, removal: EtcdRemoval, problem: String) -> Result<(), ProposeError> {
         let command = EndEtcdRemoval { cluster: self.id.clone(), member: removal.member, problem };
-        self.server.ledger.propose(command).await
+        self.server.store.propose(command).await
     }
 
     fn is_old(&self, removal: &EtcdRemoval) -> bool {
-        self.server.ledger.now_ms().saturating_sub(removal.since_ms) >= REMOVAL_TIMEOUT_MS
+        self.server.store.now_ms().saturating_sub(removal.since_ms) >= REMOVAL_TIMEOUT_MS
     }
 }
 
@@ -137,6 +140,6 @@ impl Watcher<'_> {
 fn is_busy(state: &State, id: &ClusterId) -> bool {
     let Some(cluster) = state.clusters.get(id) else { return false };
     let decided = cluster.etcd.as_ref().is_some_and(|view| !view.removals.is_empty());
-    let held = cluster.permit(PermitKind::EtcdJoin).holder.is_some();
-    decided || held || state.control_planes(id).any(|node| node.phase == Phase::WaitingForEtcdPermit)
+    let held = cluster.lock(LockKind::EtcdJoin).holder.is_some();
+    decided || held || state.control_planes(id).any(|node| node.phase == Phase::WaitingForEtcdLock)
 }

@@ -25,7 +25,7 @@ use tokio::time::sleep;
 
 use self::{api_servers::ApiServers, components::Components};
 use super::{cluster_change_filter, etcd::Observed, task::Shared};
-use crate::{ledger::Watch, operations::cluster_version};
+use crate::{operations::cluster_version, store::Watch};
 
 /// The minimum interval between probes, however often the cluster's record changes.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -54,9 +54,9 @@ pub(super) async fn wait_for_next_probe(interval: Duration, watch: &mut Watch) {
 
 /// Probes one cluster until the future is dropped.
 pub(super) async fn monitor(shared: &Shared) {
-    let ledger = &shared.server.ledger;
+    let store = &shared.server.store;
     let (mut servers, mut components) = (ApiServers::default(), Components::default());
-    let mut watch = ledger.watch(cluster_change_filter(&shared.id));
+    let mut watch = store.watch(cluster_change_filter(&shared.id));
     // The link usually connects within this time, so that the first probe can use it.
     let _ = tokio::time::timeout(MIN_INTERVAL, async {
         while shared.nodes.lock().current().is_none() {
@@ -70,7 +70,7 @@ pub(super) async fn monitor(shared: &Shared) {
             tokio::join!(Box::pin(servers.probe(shared, &pods)), Box::pin(components.probe(shared)));
         health.conditions.extend(others);
         let is_healthy = record(shared, health.conditions, Some(health.api_server_versions)).await;
-        follow_version(shared).await;
+        record_cluster_version(shared).await;
         wait_for_next_probe(interval(is_healthy), &mut watch).await;
     }
 }
@@ -80,7 +80,7 @@ pub(super) async fn monitor(shared: &Shared) {
 pub(super) async fn record_etcd(shared: &Shared, observed: &Observed) -> bool {
     let conditions = {
         let (quotas, nodes) = (shared.etcd_quotas.lock(), shared.nodes.lock());
-        shared.server.ledger.read(|state| {
+        shared.server.store.read(|state| {
             let cluster = state.clusters.get(&shared.id)?;
             Some(etcd::conditions(state, cluster, observed, &quotas, nodes.current()))
         })
@@ -91,8 +91,8 @@ pub(super) async fn record_etcd(shared: &Shared, observed: &Observed) -> bool {
 /// Resets the conditions that are True to Unknown, because no leader has observed the cluster
 /// recently.
 pub(super) async fn expire(shared: &Shared) {
-    let ledger = &shared.server.ledger;
-    let known = ledger.read(|state| Some(state.clusters.get(&shared.id)?.health.conditions.clone()));
+    let store = &shared.server.store;
+    let known = store.read(|state| Some(state.clusters.get(&shared.id)?.health.conditions.clone()));
     let observed = known.into_iter().flatten().filter(|(_, condition)| condition.status == True);
     let stale = || Condition::new(Unknown, "Stale", "not probed since Muster was without a leader");
     let conditions = observed.map(|(kind, _)| (kind, stale())).collect();
@@ -136,7 +136,7 @@ async fn record(shared: &Shared, observed: Conditions, versions: Option<BTreeMap
     let mut recorder = shared.recorder.lock().await;
     let is_healthy = observed.values().all(|condition| condition.status.is_healthy());
     let known =
-        shared.server.ledger.read(|state| Some(state.clusters.get(&shared.id)?.health.clone())).unwrap_or_default();
+        shared.server.store.read(|state| Some(state.clusters.get(&shared.id)?.health.clone())).unwrap_or_default();
     let now = Instant::now();
     let admitted =
         observed.into_iter().filter(|(kind, new)| recorder.admits(*kind, new, known.conditions.get(kind), now));
@@ -147,24 +147,24 @@ async fn record(shared: &Shared, observed: Conditions, versions: Option<BTreeMap
 }
 
 async fn propose(shared: &Shared, health: ClusterHealth) {
-    let (ledger, command) = (&shared.server.ledger, RecordHealth { cluster: shared.id.clone(), health });
-    if ledger.read(|state| command.changes_state(state))
-        && let Err(err) = ledger.propose(command).await
+    let (store, command) = (&shared.server.store, RecordHealth { cluster: shared.id.clone(), health });
+    if store.read(|state| command.changes_state(state))
+        && let Err(err) = store.propose(command).await
     {
         tracing::debug!(cluster = %shared.id, %err, "failed to record cluster conditions");
     }
 }
 
 /// Updates the Kubernetes version in the cluster's spec to match the oldest API server.
-async fn follow_version(shared: &Shared) {
+async fn record_cluster_version(shared: &Shared) {
     let kubelets: Option<BTreeMap<String, String>> = shared.nodes.lock().current().map(|nodes| {
         let planes = nodes.iter().filter(|(_, node)| node.is_control_plane);
         planes.map(|(name, node)| (name.clone(), node.status.kubelet_version.clone())).collect()
     });
-    let ledger = &shared.server.ledger;
-    let due = ledger.read(|state| cluster_version::follow(state, state.clusters.get(&shared.id)?, &kubelets?));
+    let store = &shared.server.store;
+    let due = store.read(|state| cluster_version::follow(state, state.clusters.get(&shared.id)?, &kubelets?));
     if let Some(command) = due
-        && let Err(err) = ledger.propose(command).await
+        && let Err(err) = store.propose(command).await
     {
         tracing::debug!(cluster = %shared.id, %err, "failed to record the cluster version");
     }

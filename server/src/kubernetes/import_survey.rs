@@ -136,7 +136,7 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
     }
     // Skip the old endpoint, which may be gone. Fall back to the control planes if the new one is
     // firewalled.
-    let mut destinations = server.ledger.read(|state| access::destinations(state, cluster));
+    let mut destinations = server.store.read(|state| access::destinations(state, cluster));
     destinations.retain(|destination| !destination.node_name.is_empty());
     destinations.insert(0, Destination::at(Target::from_endpoint(endpoint)));
     let failed = |error: LinkError| format!("{endpoint}: {error}");
@@ -159,7 +159,7 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
 fn connect(kubeconfig: &Kubeconfig) -> Result<Client, String> {
     let server: Endpoint = kubeconfig.server.parse().map_err(|err| format!("server {err}"))?;
     let credential = link_identity::from_login(&kubeconfig.login).map_err(|err| err.to_string())?;
-    let api = Transport::new(None, &kubeconfig.authority, Some(credential));
+    let api = Transport::new(None, &kubeconfig.ca, Some(credential));
     let api = api.and_then(|transport| transport.client(Destination::at(Target::from_endpoint(&server))));
     Ok(api.map_err(|error| error.to_string())?.client)
 }

@@ -11,7 +11,7 @@ use kube::Client;
 use muster_cluster::Relabel;
 use muster_state::{
     State,
-    command::RecordLink,
+    command::RecordApiAccess,
     record::{Cluster, LinkCondition},
 };
 use tokio::time::sleep;
@@ -100,22 +100,22 @@ pub(super) async fn maintain(shared: &Shared) {
 /// Records the link's condition, and returns whether it changed. A failure is ignored, because the
 /// next attempt records the condition again.
 async fn record(shared: &Shared, condition: LinkCondition, message: String) -> bool {
-    let command = RecordLink { cluster: shared.id.clone(), condition, message, cluster_info_public: None };
-    let is_changed = shared.server.ledger.read(|state| command.changes_state(state));
-    if is_changed && let Err(err) = shared.server.ledger.propose(command).await {
+    let command = RecordApiAccess { cluster: shared.id.clone(), condition, message, cluster_info_public: None };
+    let is_changed = shared.server.store.read(|state| command.changes_state(state));
+    if is_changed && let Err(err) = shared.server.store.propose(command).await {
         tracing::debug!(cluster = %shared.id, err = %err, "failed to record the link condition");
     }
     is_changed
 }
 
 fn read<T>(shared: &Shared, value: fn(&State, &Cluster) -> T) -> Option<T> {
-    shared.server.ledger.read(|state| Some(value(state, state.clusters.get(&shared.id)?)))
+    shared.server.store.read(|state| Some(value(state, state.clusters.get(&shared.id)?)))
 }
 
 /// Waits until `value` differs from `known`.
 async fn changed<T: PartialEq>(shared: &Shared, known: Option<T>, value: fn(&State, &Cluster) -> T) {
     let differs = |state: &State| (state.clusters.get(&shared.id).map(|it| value(state, it)) != known).then_some(());
-    if shared.server.ledger.until(is_cluster_or_node_change, differs).await.is_err() {
+    if shared.server.store.until(is_cluster_or_node_change, differs).await.is_err() {
         // The server is stopping, which will drop this future.
         std::future::pending::<()>().await;
     }
@@ -143,9 +143,9 @@ impl Link<'_> {
         let (nodes_listed, requests_listed) = (CancellationToken::new(), CancellationToken::new());
         let work = async {
             tokio::try_join!(
-                Box::pin(watch.run(client.clone(), &server.ledger, id, &nodes_listed)),
-                nodes::relabel(client.clone(), &server.ledger, id, &mut self.relabel),
-                only_if(approves, Box::pin(csr::watch(client.clone(), &server.ledger, id, &requests_listed))),
+                Box::pin(watch.run(client.clone(), &server.store, id, &nodes_listed)),
+                nodes::relabel(client.clone(), &server.store, id, &mut self.relabel),
+                only_if(approves, Box::pin(csr::watch(client.clone(), &server.store, id, &requests_listed))),
                 tokens::reconcile(client.clone(), server, id),
                 certificates::reconcile(client.clone(), server, id),
                 token_drift::reconcile(client.clone(), server, id),

@@ -21,11 +21,11 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs the cluster's drain rounds and surveys until a result cannot be committed.
 pub(super) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
-    let ledger = &server.ledger;
-    let (mut watch, mut etcd) = (ledger.watch(cluster_change_filter(id)), Observer::new(server, id));
+    let store = &server.store;
+    let (mut watch, mut etcd) = (store.watch(cluster_change_filter(id)), Observer::new(server, id));
     loop {
-        let started_ms = ledger.now_ms();
-        let due = ledger.read(|state| {
+        let started_ms = store.now_ms();
+        let due = store.read(|state| {
             let cluster = state.clusters.get(id)?;
             let plan = state.plan_maintenance(cluster, started_ms)?.plan;
             Some((plan.round.then(|| state.drain_round(cluster, started_ms)), plan.survey))
@@ -38,12 +38,12 @@ pub(super) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
         };
         if let Some(round) = round {
             let result = Box::pin(drain::round(client, &round)).await.map_err(|error| error.to_string());
-            ledger.propose(RecordDrain { cluster: id.clone(), round, started_ms, result }).await?;
+            store.propose(RecordDrain { cluster: id.clone(), round, started_ms, result }).await?;
         }
         if surveys {
-            let started_ms = ledger.now_ms();
+            let started_ms = store.now_ms();
             let result = Box::pin(preflight::survey(client, &mut etcd)).await.map_err(|error| error.to_string());
-            ledger.propose(RecordSurvey { cluster: id.clone(), started_ms, result }).await?;
+            store.propose(RecordSurvey { cluster: id.clone(), started_ms, result }).await?;
         }
         sleep(BUSY_INTERVAL).await;
     }

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use kube::Client;
-use muster_kubeadm::operator_rbac;
+use muster_kubeadm::user_rbac;
 use muster_state::{
     ClusterId, State,
     command::{Applied, RecordApplied},
@@ -38,17 +38,17 @@ pub(super) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infalli
     };
     let mut failures = 0;
     loop {
-        let next = server.ledger.until(cluster_change_filter(id), due).await;
+        let next = server.store.until(cluster_change_filter(id), due).await;
         let (revision, cluster) = next.map_err(|stopped| LinkError::Undecided(stopped.to_string()))?;
         let problem = Box::pin(apply_manifests(server, &cluster)).await.err();
         failures = if problem.is_some() { failures + 1 } else { 0 };
         let applied = Applied::Manifests { revision, problem };
-        server.ledger.propose(RecordApplied { cluster: id.clone(), applied }).await?;
+        server.store.propose(RecordApplied { cluster: id.clone(), applied }).await?;
         if failures > 0 {
             // Corrected manifests do not wait for the backoff.
             let is_replaced = |state: &State| due(state).is_none_or(|(next, _)| next != revision).then_some(());
             let backoff = Duration::from_millis(backoff_ms(failures));
-            let _ = timeout(backoff, server.ledger.until(cluster_change_filter(id), is_replaced)).await;
+            let _ = timeout(backoff, server.store.until(cluster_change_filter(id), is_replaced)).await;
         }
     }
 }
@@ -57,12 +57,12 @@ pub(super) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infalli
 ///
 /// # Errors
 /// Returns a message if connecting, applying the bindings or committing the result fails.
-pub async fn bind_operators(server: &Server, cluster: &Cluster) -> Result<(), String> {
-    let identity = Identity::Administrator("binding the operators' groups");
+pub async fn bind_users(server: &Server, cluster: &Cluster) -> Result<(), String> {
+    let identity = Identity::Administrator("binding the users' groups");
     let client = connect(server, cluster, identity).await.map_err(|error| error.to_string())?;
-    apply(&client, &operator_rbac::bindings()).await?;
-    let done = RecordApplied { cluster: cluster.id.clone(), applied: Applied::OperatorBindings };
-    server.ledger.propose(done).await.map_err(|err| err.to_string())
+    apply(&client, &user_rbac::bindings()).await?;
+    let done = RecordApplied { cluster: cluster.id.clone(), applied: Applied::UserBindings };
+    server.store.propose(done).await.map_err(|err| err.to_string())
 }
 
 async fn apply_manifests(server: &Server, cluster: &Cluster) -> Result<(), String> {

@@ -19,7 +19,7 @@ use kube::{
 use muster_cluster::labelling::kubelet_may_set;
 use muster_state::{
     ClusterId, NodeId, NodeName,
-    command::{ObserveNodes, RecordKept, RecordLabels},
+    command::{ObserveNodes, RecordDriftCheck, RecordLabels},
     limits,
     record::{ApiNode, Node as Record, Relabel},
 };
@@ -32,7 +32,7 @@ use super::{
     http_calls::with_timeout,
     watcher::{Event, LISTED_MAX, Watcher, too_many_objects},
 };
-use crate::ledger::Ledger;
+use crate::store::StateStore;
 
 /// The interval between checks for pool label or taint changes that Nodes still need.
 const RELABEL_INTERVAL: Duration = Duration::from_secs(2);
@@ -89,14 +89,14 @@ impl<'a> NodeWatch<'a> {
     pub(super) async fn run(
         &mut self,
         client: Client,
-        ledger: &Ledger,
+        store: &StateStore,
         cluster: &ClusterId,
         listed: &CancellationToken,
     ) -> Result<Infallible, LinkError> {
         // The end of the previous connection surfaces as one error.
         let mut may_fail_once = self.listing.is_none() && self.cache.lock().is_watching.is_some();
         if may_fail_once {
-            self.record_all(ledger, cluster).await?;
+            self.record_all(store, cluster).await?;
             listed.cancel();
         }
         let api = Api::all(client);
@@ -112,24 +112,24 @@ impl<'a> NodeWatch<'a> {
             match event {
                 Event::Init => self.listing = Some(Nodes::new()),
                 Event::InitApply(node) => {
-                    self.missing_labels.extend(missing_pool_labels(ledger, cluster, &node));
+                    self.missing_labels.extend(missing_pool_labels(store, cluster, &node));
                     self.listing.get_or_insert_default().extend([cached(&node)]);
                 }
                 Event::InitDone => {
                     let (nodes, is_watching) = (self.listing.take().unwrap_or_default(), self.watcher.is_watching());
                     is_watching.store(true, Ordering::Relaxed);
                     *self.cache.lock() = NodeCache { nodes, is_watching: Some(is_watching) };
-                    self.record_all(ledger, cluster).await?;
+                    self.record_all(store, cluster).await?;
                     listed.cancel();
                 }
                 Event::Apply(node) => {
-                    self.missing_labels.extend(missing_pool_labels(ledger, cluster, &node));
+                    self.missing_labels.extend(missing_pool_labels(store, cluster, &node));
                     self.cache.lock().nodes.extend([cached(&node)]);
                     if self.cache.lock().nodes.len() > LISTED_MAX {
                         return Err(too_many_objects(api.resource_url()));
                     }
                     record_changes(
-                        ledger,
+                        store,
                         cluster,
                         name(&node).map(|it| (it, Some(read(&node)))).into_iter().collect(),
                         false,
@@ -138,7 +138,7 @@ impl<'a> NodeWatch<'a> {
                 }
                 Event::Delete(node) => {
                     self.cache.lock().nodes.remove(&cached(&node).0);
-                    record_changes(ledger, cluster, name(&node).map(|it| (it, None)).into_iter().collect(), false)
+                    record_changes(store, cluster, name(&node).map(|it| (it, None)).into_iter().collect(), false)
                         .await?;
                 }
             }
@@ -147,13 +147,13 @@ impl<'a> NodeWatch<'a> {
 
     fn record_all<'b>(
         &self,
-        ledger: &'b Ledger,
+        store: &'b StateStore,
         cluster: &'b ClusterId,
     ) -> impl Future<Output = Result<(), LinkError>> + use<'b> {
         let cache = self.cache.lock();
         let seen =
             cache.nodes.iter().filter_map(|(name, it)| Some((NodeName::parse(name).ok()?, Some(it.status.clone()))));
-        record_changes(ledger, cluster, seen.collect(), true)
+        record_changes(store, cluster, seen.collect(), true)
     }
 }
 
@@ -165,12 +165,12 @@ fn cached(node: &Node) -> (String, CachedNode) {
 /// Returns the pool labels that are missing from this Node and that its kubelet is not allowed to
 /// set.
 fn missing_pool_labels(
-    ledger: &Ledger,
+    store: &StateStore,
     cluster: &ClusterId,
     node: &Node,
 ) -> Option<(String, BTreeMap<String, String>)> {
     let name = name(node)?;
-    let wanted = ledger.read(|state| {
+    let wanted = store.read(|state| {
         // If Muster's node has not been instructed to join yet, the Node with this name is another
         // machine.
         let record = state.node_named(cluster, &name).filter(|record| !record.steps.is_empty())?;
@@ -188,19 +188,19 @@ fn missing_pool_labels(
 /// reconnects.
 pub(super) async fn relabel(
     client: Client,
-    ledger: &Ledger,
+    store: &StateStore,
     cluster: &ClusterId,
     unfinished: &mut Option<Relabel>,
 ) -> Result<Infallible, LinkError> {
     let api = Api::all(client);
     loop {
-        *unfinished = ledger.read(|state| state.relabel_next(state.clusters.get(cluster)?, unfinished.as_ref()));
+        *unfinished = store.read(|state| state.relabel_next(state.clusters.get(cluster)?, unfinished.as_ref()));
         match unfinished.clone() {
             Some(relabel) if relabel_all(&api, &relabel, &mut Vec::new()).await? => {
-                ledger.propose(RecordLabels { cluster: cluster.clone(), relabel }).await?;
+                store.propose(RecordLabels { cluster: cluster.clone(), relabel }).await?;
                 *unfinished = None;
             }
-            None if restore_labels(&api, ledger, cluster).await? => {}
+            None if restore_labels(&api, store, cluster).await? => {}
             Some(_) | None => tokio::time::sleep(RELABEL_INTERVAL).await,
         }
     }
@@ -208,9 +208,9 @@ pub(super) async fn relabel(
 
 /// Restores missing labels and taints on the Nodes that are due for a check. Returns `false` if no
 /// check was due or it must be retried.
-async fn restore_labels(api: &Api<Node>, ledger: &Ledger, cluster: &ClusterId) -> Result<bool, LinkError> {
-    let now_ms = ledger.now_ms();
-    let Some(relabel) = ledger.read(|state| state.labels_due(state.clusters.get(cluster)?, now_ms)) else {
+async fn restore_labels(api: &Api<Node>, store: &StateStore, cluster: &ClusterId) -> Result<bool, LinkError> {
+    let now_ms = store.now_ms();
+    let Some(relabel) = store.read(|state| state.labels_due(state.clusters.get(cluster)?, now_ms)) else {
         return Ok(false);
     };
     let mut changed = Vec::new();
@@ -220,7 +220,7 @@ async fn restore_labels(api: &Api<Node>, ledger: &Ledger, cluster: &ClusterId) -
     let nodes =
         if is_done { relabel.nodes } else { changed.iter().filter_map(|name| NodeName::parse(name).ok()).collect() };
     if !nodes.is_empty() {
-        ledger.propose(RecordKept { cluster: cluster.clone(), nodes, set_again }).await?;
+        store.propose(RecordDriftCheck { cluster: cluster.clone(), nodes, set_again }).await?;
     }
     Ok(is_done)
 }
@@ -261,14 +261,14 @@ async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result
 /// latest watch event, so a caller that finds the name taken must check again.
 pub(super) async fn check_name_taken(
     client: &Client,
-    ledger: &Ledger,
+    store: &StateStore,
     cluster: &ClusterId,
     id: &NodeId,
 ) -> Result<(), LinkError> {
-    let name = ledger.read(|state| state.nodes.get(id)?.placement().map(|placement| placement.name.clone()));
+    let name = store.read(|state| state.nodes.get(id)?.placement().map(|placement| placement.name.clone()));
     let Some(name) = name else { return Ok(()) };
     let seen = find(&Api::all(client.clone()), &name).await?;
-    record_changes(ledger, cluster, [(name, seen)].into(), false).await
+    record_changes(store, cluster, [(name, seen)].into(), false).await
 }
 
 /// Gets the current status of the named Node, or `None` if it does not exist.
@@ -282,8 +282,13 @@ pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiN
 
 /// Proposes the observations that differ from the state. If `all` is true, Nodes missing from
 /// `seen` are recorded as gone.
-async fn record_changes(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes, all: bool) -> Result<(), LinkError> {
-    let changes: Vec<(NodeName, Option<ApiNode>)> = ledger.read(|state| {
+async fn record_changes(
+    store: &StateStore,
+    cluster: &ClusterId,
+    mut seen: ApiNodes,
+    all: bool,
+) -> Result<(), LinkError> {
+    let changes: Vec<(NodeName, Option<ApiNode>)> = store.read(|state| {
         // A simulated Node has no kubelet, so its status is no evidence about its machine.
         if state.clusters.get(cluster).is_none_or(|cluster| is_simulated(state, cluster)) {
             return Vec::new();
@@ -304,7 +309,7 @@ async fn record_changes(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes
         seen.into_iter().filter(|(name, now)| is_changed(name, now)).collect()
     });
     for part in changes.chunks(limits::OBSERVED_MAX) {
-        ledger.propose(ObserveNodes { cluster: cluster.clone(), nodes: part.iter().cloned().collect() }).await?;
+        store.propose(ObserveNodes { cluster: cluster.clone(), nodes: part.iter().cloned().collect() }).await?;
     }
     Ok(())
 }

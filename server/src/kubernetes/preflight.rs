@@ -67,11 +67,11 @@ impl Metrics {
 /// Returns a message if the cluster is unknown or cannot be inspected, or if the result cannot be
 /// committed.
 pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String> {
-    let started_ms = server.ledger.now_ms();
-    let cluster = server.ledger.read(|state| state.cluster(id).cloned().map(Box::new)).map_err(|it| it.to_string())?;
+    let started_ms = server.store.now_ms();
+    let cluster = server.store.read(|state| state.cluster(id).cloned().map(Box::new)).map_err(|it| it.to_string())?;
     let survey = Box::pin(full_survey(server, &cluster)).await.map_err(|error| error.to_string())?;
     let command = RecordSurvey { cluster: id.clone(), started_ms, result: Ok(survey) };
-    server.ledger.propose(command).await.map_err(|err| err.to_string())
+    server.store.propose(command).await.map_err(|err| err.to_string())
 }
 
 /// Fetches the current etcd members and Nodes, which is all that maintenance needs between steps.
@@ -98,7 +98,7 @@ pub(super) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Surv
 
 async fn full_survey(server: &Server, cluster: &Cluster) -> Result<Survey, LinkError> {
     let access = Access::new(server, cluster, Identity::Administrator("planning an upgrade"))?;
-    let known = server.ledger.read(|state| access::destinations(state, cluster));
+    let known = server.store.read(|state| access::destinations(state, cluster));
     let api = &access.connect(known.clone()).await?.api.client;
     let survey = survey(api, &mut Observer::new(server, &cluster.id)).await?;
     // Each API server counts only its own requests.

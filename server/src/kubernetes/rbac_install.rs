@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use http::Method;
 use kube::Client;
-use muster_cluster::upkeep::ClusterSettings;
-use muster_kubeadm::{link_rbac, operator_rbac, rbac, version::KubernetesVersion};
+use muster_cluster::drift::ClusterSettings;
+use muster_kubeadm::{link_rbac, rbac, user_rbac, version::KubernetesVersion};
 use muster_state::{
     command::{Applied, RecordApplied},
     record::{Cluster, LinkCondition, Origin},
@@ -81,14 +81,14 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     objects
         .extend(link_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?);
     // In an imported cluster, an administrator decides whether Muster users get access.
-    let binds_operators = cluster.origin == Origin::Created && !cluster.operators_bound;
-    objects.extend(binds_operators.then(operator_rbac::bindings).into_iter().flatten());
+    let binds_users = cluster.origin == Origin::Created && !cluster.users_bound;
+    objects.extend(binds_users.then(user_rbac::bindings).into_iter().flatten());
     let (no_approvals, closed) = (cluster.needs_muster_for_renewals(), cluster.spec.has_closed_cluster_info());
     let unwanted = ClusterSettings { no_approvals, closed, ..ClusterSettings::default() };
     settings::delete_bindings(&client, &unwanted, &mut Vec::new()).await?;
     manifests::apply(&client, &objects).await.map_err(failing)?;
-    for applied in binds_operators.then_some(Applied::OperatorBindings).into_iter().chain([Applied::Rbac]) {
-        server.ledger.propose(RecordApplied { cluster: cluster.id.clone(), applied }).await?;
+    for applied in binds_users.then_some(Applied::UserBindings).into_iter().chain([Applied::Rbac]) {
+        server.store.propose(RecordApplied { cluster: cluster.id.clone(), applied }).await?;
     }
     for _ in 0..PROPAGATION.1 {
         if !check(&link.api.client).await.is_err_and(|error| error.is_forbidden()) {

@@ -265,8 +265,8 @@ pub(super) async fn open_tunnel(
 /// Claims the node's idle tunnel from the voter that the agent is connected to. Tries all voters,
 /// because the state may not show that connection yet.
 async fn claim_tunnel(server: &Server, node: &NodeId) -> Option<Tunnel> {
-    let attached = server.ledger.read(|state| state.nodes.get(node)?.attached).map(|at| at.server);
-    let voters = server.ledger.status().members.into_iter().filter(|(_, member)| member.voter);
+    let attached = server.store.read(|state| state.nodes.get(node)?.attached).map(|at| at.server);
+    let voters = server.store.status().members.into_iter().filter(|(_, member)| member.voter);
     let claims = voters.map(|(id, member)| {
         async move {
             if attached != Some(id) {

@@ -8,12 +8,12 @@ use jiff::Timestamp;
 use kube::Client;
 use muster_cluster::{
     claim,
-    upkeep::{Addon, ClusterSettings},
+    drift::{Addon, ClusterSettings},
 };
 use muster_kubeadm::rbac::{KUBEADM_APPROVAL_BINDINGS, renewals_binding};
 use muster_state::{
     ClusterId,
-    command::{RecordKept, RecordSettings, RecordSurvey},
+    command::{RecordDriftCheck, RecordSettings, RecordSurvey},
     record::{Cluster, LinkCondition},
 };
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ use super::{
     http_calls::{find, items, raw, text},
     manifests,
 };
-use crate::{clock::now_ms, ledger::Ledger, operations::Server};
+use crate::{clock::now_ms, operations::Server, store::StateStore};
 
 /// The interval between checks for kubeadm's CSR auto-approval bindings.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -44,11 +44,11 @@ const RECENTLY_CREATED_MS: u64 = 3600 * 1000;
 
 /// Reconciles all settings whenever they are due, and the auto-approval bindings every 30 seconds.
 pub(super) async fn run(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
-    let (ledger, mut next_check) = (&server.ledger, Instant::now() + INTERVAL);
-    let mut watch = ledger.watch(cluster_change_filter(id));
+    let (store, mut next_check) = (&server.store, Instant::now() + INTERVAL);
+    let mut watch = store.watch(cluster_change_filter(id));
     loop {
-        let started_ms = ledger.now_ms();
-        let due = ledger.read(|state| {
+        let started_ms = store.now_ms();
+        let due = store.read(|state| {
             let cluster = state.clusters.get(id)?;
             Some((state.settings_due(cluster, started_ms)?, Box::new(cluster.clone())))
         });
@@ -59,7 +59,7 @@ pub(super) async fn run(client: &Client, server: &Server, id: &ClusterId) -> Res
         tokio::select! {
             () = sleep_until(next_check) => {
                 next_check = Instant::now() + INTERVAL;
-                check_approvals(client, ledger, id).await?;
+                check_approvals(client, store, id).await?;
             }
             changed = watch.changed() => changed.map_err(|stopped| LinkError::Undecided(stopped.to_string()))?,
         }
@@ -76,9 +76,9 @@ async fn reconcile(
     let (id, mut corrected) = (cluster.id.clone(), Vec::new());
     let work = async {
         delete_bindings(client, settings, &mut corrected).await?;
-        if !settings.left_out.is_empty() {
+        if !settings.excluded.is_empty() {
             let client = connect(server, cluster, Identity::Administrator("checking add-ons")).await?;
-            for addon in &settings.left_out {
+            for addon in &settings.excluded {
                 disable_addon(&client, *addon, settings.upgraded, &mut corrected).await?;
             }
         }
@@ -86,27 +86,27 @@ async fn reconcile(
     };
     let Err(error) = Box::pin(work).await else {
         return Ok(server
-            .ledger
+            .store
             .propose(RecordSettings { cluster: id, started_ms, corrected: corrected.join(", ") })
             .await?);
     };
     tracing::warn!(cluster = %id, err = %error, "failed to reconcile cluster settings");
-    record_correction(&server.ledger, &id, corrected.join(", ")).await?;
+    record_correction(&server.store, &id, corrected.join(", ")).await?;
     // A running upgrade waits for this reconciliation, so record the error for its status.
     if cluster.maintenance.running().is_some() {
-        server.ledger.propose(RecordSurvey { cluster: id, started_ms, result: Err(error.to_string()) }).await?;
+        server.store.propose(RecordSurvey { cluster: id, started_ms, result: Err(error.to_string()) }).await?;
     }
     sleep(RETRY_DELAY).await;
     Ok(())
 }
 
-async fn check_approvals(client: &Client, ledger: &Ledger, id: &ClusterId) -> Result<(), LinkError> {
+async fn check_approvals(client: &Client, store: &StateStore, id: &ClusterId) -> Result<(), LinkError> {
     let applies = |cluster: &Cluster| cluster.needs_muster_for_renewals() && cluster.safety_pause().is_none();
-    let no_approvals = ledger.read(|state| state.clusters.get(id).is_some_and(applies));
+    let no_approvals = store.read(|state| state.clusters.get(id).is_some_and(applies));
     let mut corrected = Vec::new();
     let outcome =
         delete_bindings(client, &ClusterSettings { no_approvals, ..Default::default() }, &mut corrected).await;
-    record_correction(ledger, id, corrected.join(", ")).await.and(outcome)
+    record_correction(store, id, corrected.join(", ")).await.and(outcome)
 }
 
 /// Deletes the kubeadm bindings that `settings` excludes, and adds a description of each deletion
@@ -190,9 +190,9 @@ pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), 
 }
 
 /// Records an event about corrected drift, unless `set_again` is empty.
-pub(super) async fn record_correction(ledger: &Ledger, id: &ClusterId, set_again: String) -> Result<(), LinkError> {
+pub(super) async fn record_correction(store: &StateStore, id: &ClusterId, set_again: String) -> Result<(), LinkError> {
     if !set_again.is_empty() {
-        ledger.propose(RecordKept { cluster: id.clone(), nodes: Vec::new(), set_again }).await?;
+        store.propose(RecordDriftCheck { cluster: id.clone(), nodes: Vec::new(), set_again }).await?;
     }
     Ok(())
 }
@@ -202,8 +202,8 @@ fn created(object: &Value) -> &str {
 }
 
 fn is_recently_created(object: &Value, now_ms: u64) -> bool {
-    let made_ms = created(object).parse::<Timestamp>().ok().and_then(|at| u64::try_from(at.as_millisecond()).ok());
-    made_ms.is_some_and(|made_ms| now_ms.saturating_sub(made_ms) <= RECENTLY_CREATED_MS)
+    let created_ms = created(object).parse::<Timestamp>().ok().and_then(|at| u64::try_from(at.as_millisecond()).ok());
+    created_ms.is_some_and(|created_ms| now_ms.saturating_sub(created_ms) <= RECENTLY_CREATED_MS)
 }
 
 /// Checks whether an upgrade installed this add-on: kubeadm created it after updating
@@ -225,10 +225,10 @@ mod tests {
     #[test]
     fn addon_counts_as_new_for_one_hour() {
         let addon = json!({ "metadata": { "creationTimestamp": "1970-01-02T03:04:05Z" } });
-        let made_ms: u64 = (27 * 3600 + 4 * 60 + 5) * 1000;
-        assert!(is_recently_created(&addon, made_ms + RECENTLY_CREATED_MS));
-        assert!(!is_recently_created(&addon, made_ms + RECENTLY_CREATED_MS + 1000));
-        assert!(!is_recently_created(&json!({}), made_ms));
+        let created_ms: u64 = (27 * 3600 + 4 * 60 + 5) * 1000;
+        assert!(is_recently_created(&addon, created_ms + RECENTLY_CREATED_MS));
+        assert!(!is_recently_created(&addon, created_ms + RECENTLY_CREATED_MS + 1000));
+        assert!(!is_recently_created(&json!({}), created_ms));
     }
 
     #[test]

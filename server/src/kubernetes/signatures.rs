@@ -85,8 +85,8 @@ impl Unsigned {
     ) -> Result<Vec<TokenId>, LinkError> {
         // Drop tokens that were revoked (they will be deleted) or have expired (they will be
         // recreated).
-        let now_ms = server.ledger.now_ms();
-        server.ledger.read(|state| {
+        let now_ms = server.store.now_ms();
+        server.store.read(|state| {
             self.waiting.retain(|id, _| {
                 let token = state.bootstrap_tokens.get(id);
                 token.is_some_and(|token| token.state == BootstrapTokenState::Minted && now_ms < token.expires_ms)
@@ -119,14 +119,14 @@ impl Unsigned {
             ClusterInfoData::Hidden => TokenDifference::Unreadable,
         });
         let overdue = self.waiting.iter().filter(|(_, waiting)| waiting.created_at.elapsed() >= SIGNATURE_TIMEOUT);
-        let changes: Vec<TokenId> = server.ledger.read(|state| {
+        let changes: Vec<TokenId> = server.store.read(|state| {
             let is_changed =
                 |id: &&TokenId| state.bootstrap_tokens.get(*id).is_some_and(|token| token.differs != difference);
             overdue.map(|(id, _)| id).filter(is_changed).cloned().collect()
         });
         for part in changes.chunks(limits::COMMAND_TOKENS_MAX) {
             let tokens = part.iter().map(|id| (id.clone(), difference)).collect();
-            server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?;
+            server.store.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?;
         }
         Ok(())
     }

@@ -18,7 +18,7 @@ use axum::body::Body;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{Method, Request, Response};
 use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
-use muster_kubeadm::{jws, link_rbac, operator_rbac, token::BootstrapToken};
+use muster_kubeadm::{jws, link_rbac, token::BootstrapToken, user_rbac};
 use muster_state::{
     ClusterId, NodeName, State,
     record::{BootstrapTokenState, Cluster, Node},
@@ -120,10 +120,10 @@ impl Simulator {
             return Ok(Response::new(if path == "/api/v1/nodes" { self.watch_nodes() } else { pending_body() }));
         }
         // `clock_ms` reads the state, so it must not be called inside another read.
-        let now_ms = self.0.server.ledger.clock_ms();
+        let now_ms = self.0.server.store.clock_ms();
         let (code, body) = match path.split('/').collect::<Vec<_>>()[1..] {
             ["api", _] | ["apis", _, _] => self.discovery(),
-            _ => self.0.server.ledger.read(|state| {
+            _ => self.0.server.store.read(|state| {
                 let cluster = state.clusters.get(&self.0.id).ok_or(LinkError::Absent)?;
                 let is_up = |node: &&Node| faults([*node], "ApiServerDown").next().is_none();
                 let mut up = planes(state, cluster).filter(is_up);
@@ -186,9 +186,9 @@ impl Simulator {
     /// Returns a discovery response that lists every kind that Muster applies, regardless of API
     /// group.
     fn discovery(&self) -> Answer {
-        let cluster = self.0.server.ledger.read(|state| state.clusters.get(&self.0.id).cloned());
+        let cluster = self.0.server.store.read(|state| state.clusters.get(&self.0.id).cloned());
         let manifests = cluster.and_then(|cluster| manifests::open(&self.0.server, &cluster).ok()).unwrap_or_default();
-        let own = [link_rbac::objects("simulated", true).unwrap_or_default(), operator_rbac::bindings()].concat();
+        let own = [link_rbac::objects("simulated", true).unwrap_or_default(), user_rbac::bindings()].concat();
         let kinds: BTreeSet<&str> = own.iter().chain(manifests.expose()).map(|object| text(&object["kind"])).collect();
         (
             200,
@@ -263,11 +263,11 @@ impl Simulator {
     }
 
     fn watch_nodes(&self) -> Body {
-        let start = (self.clone(), self.0.server.ledger.watch(is_cluster_or_node_change), BTreeMap::new());
+        let start = (self.clone(), self.0.server.store.watch(is_cluster_or_node_change), BTreeMap::new());
         Body::from_stream(futures_util::stream::unfold(start, |(simulator, mut watch, sent)| async move {
             loop {
                 let Inner { server, id, .. } = &*simulator.0;
-                let nodes = server.ledger.read(|state| Some(Self::nodes(state, state.clusters.get(id)?)))?;
+                let nodes = server.store.read(|state| Some(Self::nodes(state, state.clusters.get(id)?)))?;
                 let changed = nodes
                     .iter()
                     .filter(|(name, is_ready)| sent.get(*name) != Some(*is_ready))

@@ -43,15 +43,15 @@ pub async fn run(server: Server) {
         let mut known_s = 0_u32;
         loop {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            known_s = server.ledger.status().leader.map_or(0, |_| known_s.saturating_add(1));
+            known_s = server.store.status().leader.map_or(0, |_| known_s.saturating_add(1));
             if known_s >= LEADER_KNOWN_S {
                 *had_leader.lock() = Some(Instant::now());
             }
         }
     };
-    let lead = server.ledger.while_leading(|ledger| {
+    let lead = server.store.while_leading(|store| {
         let is_stale = had_leader.lock().is_none_or(|at| at.elapsed() >= STALE_AFTER);
-        run_term(Server { ledger, ..server.clone() }, is_stale)
+        run_term(Server { store, ..server.clone() }, is_stale)
     });
     tokio::select! {
         biased;
@@ -62,10 +62,10 @@ pub async fn run(server: Server) {
 
 /// Runs one task per cluster. Dropping this future at the end of the term aborts all tasks.
 async fn run_term(server: Server, is_stale: bool) {
-    let mut watch = server.ledger.watch(|change| matches!(change, Change::Cluster(_)));
+    let mut watch = server.store.watch(|change| matches!(change, Change::Cluster(_)));
     let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<ClusterId, AbortHandle>::new());
     loop {
-        let wanted: Vec<ClusterId> = server.ledger.read(|state| {
+        let wanted: Vec<ClusterId> = server.store.read(|state| {
             let clusters = state.clusters.values().filter(|cluster| cluster.initialised);
             clusters.filter(|_| server.keys().is_ok()).map(|cluster| cluster.id.clone()).collect()
         });

@@ -40,8 +40,8 @@ const RECHECK_WINDOW_MS: u64 = 60 * 60 * 1000;
 pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
     let mut swept = BTreeSet::new();
     loop {
-        let now_ms = server.ledger.now_ms();
-        let to_check = server.ledger.read(|state| tokens_to_check(state, cluster, &swept, now_ms));
+        let now_ms = server.store.now_ms();
+        let to_check = server.store.read(|state| tokens_to_check(state, cluster, &swept, now_ms));
         for part in to_check.chunks(BATCH_SIZE) {
             let mut tokens = Vec::new();
             for (id, state) in part {
@@ -54,7 +54,7 @@ pub(super) async fn reconcile(client: Client, server: &Server, cluster: &Cluster
             record_drift(server, cluster, tokens).await?;
             tokio::time::sleep(PAUSE).await;
         }
-        server.ledger.read(|state| swept.retain(|id| state.bootstrap_tokens.contains_key(id)));
+        server.store.read(|state| swept.retain(|id| state.bootstrap_tokens.contains_key(id)));
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
@@ -105,7 +105,7 @@ async fn record_drift(
     cluster: &ClusterId,
     seen: Vec<(TokenId, Option<TokenDifference>)>,
 ) -> Result<(), LinkError> {
-    let changes = server.ledger.read(|state| {
+    let changes = server.store.read(|state| {
         let is_changed = |(id, differs): &(TokenId, Option<TokenDifference>)| {
             state.bootstrap_tokens.get(id).is_some_and(|token| token.differs != *differs)
         };
@@ -114,5 +114,5 @@ async fn record_drift(
     if changes.is_empty() {
         return Ok(());
     }
-    Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens: changes }).await?)
+    Ok(server.store.propose(CompareTokens { cluster: cluster.clone(), tokens: changes }).await?)
 }

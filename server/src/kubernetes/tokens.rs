@@ -11,7 +11,7 @@ use kube::Client;
 use muster_kubeadm::token_secret::object_name;
 use muster_state::{
     ClusterId, NodeId, State, TokenId,
-    command::{CompareTokens, MoveTokens, TokenStep},
+    command::{AdvanceTokens, CompareTokens, TokenStep},
     limits,
     record::{BootstrapToken, BootstrapTokenState, LinkCondition, Node, TokenDifference},
 };
@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Creates, renews and deletes bootstrap token Secrets until an error occurs.
 pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
-    let (mut watch, mut unsigned) = (server.ledger.watch(|_| true), Unsigned::default());
+    let (mut watch, mut unsigned) = (server.store.watch(|_| true), Unsigned::default());
     let mut last_checked = Instant::now();
     loop {
         if last_checked.elapsed() >= POLL_INTERVAL {
@@ -62,13 +62,13 @@ fn tokens_to_create(state: &State, cluster: &ClusterId, now_ms: u64, also: impl 
 
 /// Rechecks whether the Node names that blocked a join are still taken.
 async fn recheck_taken_names(client: &Client, server: &Server, cluster: &ClusterId) -> Result<(), LinkError> {
-    let now_ms = server.ledger.now_ms();
+    let now_ms = server.store.now_ms();
     let taken = |state: &State| {
         let waits = |id: &TokenId| holder(state, id).is_some_and(Node::has_name_conflict);
         holders(state, &tokens_to_create(state, cluster, now_ms, waits))
     };
-    for id in server.ledger.read(taken) {
-        nodes::check_name_taken(client, &server.ledger, cluster, &id).await?;
+    for id in server.store.read(taken) {
+        nodes::check_name_taken(client, &server.store, cluster, &id).await?;
     }
     Ok(())
 }
@@ -84,7 +84,7 @@ fn holder<'a>(state: &'a State, token: &TokenId) -> Option<&'a Node> {
 
 async fn record_step(server: &Server, cluster: &ClusterId, tokens: &[TokenId], to: TokenStep) -> Result<(), LinkError> {
     for part in tokens.chunks(limits::COMMAND_TOKENS_MAX) {
-        server.ledger.propose(MoveTokens { cluster: cluster.clone(), tokens: part.to_vec(), to }).await?;
+        server.store.propose(AdvanceTokens { cluster: cluster.clone(), tokens: part.to_vec(), to }).await?;
     }
     Ok(())
 }
@@ -97,7 +97,7 @@ async fn record_drift(
     difference: TokenDifference,
 ) -> Result<(), LinkError> {
     let tokens = [(id.clone(), Some(difference))].into();
-    Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
+    Ok(server.store.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
 }
 
 /// Creates one batch of token Secrets and returns their number. A token is recorded as present
@@ -108,17 +108,17 @@ async fn create_secrets(
     cluster: &ClusterId,
     unsigned: &mut Unsigned,
 ) -> Result<usize, LinkError> {
-    let now_ms = server.ledger.now_ms();
+    let now_ms = server.store.now_ms();
     let minted = |state: &State| {
         let waits = |id: &TokenId| !unsigned.has(id) && !holder(state, id).is_some_and(Node::has_name_conflict);
         tokens_to_create(state, cluster, now_ms, waits)
     };
-    let tokens = server.ledger.read(minted);
-    for id in server.ledger.read(|state| holders(state, &tokens)) {
-        nodes::check_name_taken(client, &server.ledger, cluster, &id).await?;
+    let tokens = server.store.read(minted);
+    for id in server.store.read(|state| holders(state, &tokens)) {
+        nodes::check_name_taken(client, &server.store, cluster, &id).await?;
     }
     // Read again, to skip nodes whose name turned out to be taken.
-    let tokens = server.ledger.read(minted);
+    let tokens = server.store.read(minted);
     record_step(server, cluster, &tokens, TokenStep::Offered).await?;
     let (mut created, mut present) = (0, Vec::new());
     let mut outcome = Ok(());
@@ -149,11 +149,11 @@ async fn create_secrets(
 
 /// Extends the expiry of Secrets whose nodes have not finished joining.
 async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<usize, LinkError> {
-    let (is_attached, now_ms) = (|node: &Node| node.attached.is_some(), server.ledger.now_ms());
+    let (is_attached, now_ms) = (|node: &Node| node.attached.is_some(), server.store.now_ms());
     let due = |state: &State| -> Vec<TokenId> {
         state.tokens_to_renew(cluster, now_ms, is_attached).take(BATCH_SIZE).cloned().collect()
     };
-    let tokens = server.ledger.read(due);
+    let tokens = server.store.read(due);
     record_step(server, cluster, &tokens, TokenStep::Renewing).await?;
     let (mut renewed, mut outcome) = (Vec::new(), Ok(()));
     for id in &tokens {
@@ -181,7 +181,7 @@ fn object(
     id: &TokenId,
     is_due: impl Fn(&BootstrapToken) -> bool,
 ) -> Result<Option<TokenObject>, LinkError> {
-    let record = server.ledger.read(|state| {
+    let record = server.store.read(|state| {
         let token = state.bootstrap_tokens.get(id).filter(|token| is_due(token))?;
         Some((token.clone(), state.clusters.get(cluster)?.spec.clone()))
     });
@@ -206,7 +206,7 @@ async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result
         let cluster = state.clusters.get(cluster).into_iter();
         cluster.flat_map(|cluster| state.tokens_to_delete(cluster)).take(BATCH_SIZE).cloned().collect()
     };
-    let tokens = server.ledger.read(ending);
+    let tokens = server.store.read(ending);
     let mut gone = Vec::new();
     let mut outcome = Ok(());
     for id in &tokens {

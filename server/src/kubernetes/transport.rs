@@ -72,17 +72,13 @@ impl Transport {
     ///
     /// # Errors
     /// Returns an error if the PEM CA certificate or the credential cannot be parsed.
-    pub(super) fn new(
-        server: Option<Server>,
-        authority: &str,
-        credential: Option<LinkCredential>,
-    ) -> Result<Self, LinkError> {
+    pub(super) fn new(server: Option<Server>, ca: &str, credential: Option<LinkCredential>) -> Result<Self, LinkError> {
         let bearer = bearer(credential.as_ref()).map_err(|_| unusable("the token"))?;
         let identity = credential.and_then(|credential| match credential {
             LinkCredential::Certificate(identity) => Some(identity),
             LinkCredential::Token(_) => None,
         });
-        let tls = tls(authority, identity, &[muster_trust::ALPN_H2, b"http/1.1"]);
+        let tls = tls(ca, identity, &[muster_trust::ALPN_H2, b"http/1.1"]);
         let tls = tls.ok_or_else(|| unusable("the CA or the client certificate"))?;
         Ok(Self { dialer: Dialer { tls: TlsConnector::from(Arc::new(tls)), server }, bearer })
     }
@@ -92,7 +88,7 @@ impl Transport {
     /// # Errors
     /// Returns an error if the destination's address is not valid in a URL.
     pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, LinkError> {
-        let host = destination.direct.first().map_or_else(|| "kubernetes".to_owned(), |target| target.authority());
+        let host = destination.direct.first().map_or_else(|| "kubernetes".to_owned(), |target| target.ca());
         let base: Uri = format!("https://{host}").parse().map_err(|_| unusable("the endpoint"))?;
         let (route, closed) = (Arc::<Mutex<String>>::default(), CancellationToken::new());
         let shared = Arc::new((self.dialer.clone(), destination, Arc::clone(&route), closed.clone()));
@@ -138,11 +134,11 @@ fn bearer(presented: Option<&LinkCredential>) -> Result<Option<HeaderValue>, Inv
     Ok(Some(value))
 }
 
-/// Builds a TLS configuration that trusts only the PEM CA `authority`, with client authentication
+/// Builds a TLS configuration that trusts only the PEM CA `ca`, with client authentication
 /// if `identity` is given. Returns `None` if either cannot be parsed. Zeroizes the identity's key.
-pub(super) fn tls(authority: &str, identity: Option<TlsIdentity>, protocols: &[&[u8]]) -> Option<ClientConfig> {
+pub(super) fn tls(ca: &str, identity: Option<TlsIdentity>, protocols: &[&[u8]]) -> Option<ClientConfig> {
     let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(authority.as_bytes()) {
+    for certificate in CertificateDer::pem_slice_iter(ca.as_bytes()) {
         roots.add(certificate.ok()?).ok()?;
     }
     let config = ClientConfig::builder_with_provider(muster_trust::provider())

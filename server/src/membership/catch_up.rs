@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::{ledger::Status, operations::remove_server::VOTER_UNREACHABLE_AFTER_MS};
+use crate::{operations::remove_server::VOTER_UNREACHABLE_AFTER_MS, store::Status};
 
 /// Maximum lag, in entries, of an up-to-date server. That many may be in flight on a busy leader.
 const LAG_MAX: u64 = 256;
@@ -21,7 +21,7 @@ impl CatchUpTracker {
         let keeps_up = |id: &u64| {
             status.members.get(id).is_some_and(|member| {
                 member.lag_entries.is_some_and(|lag| lag <= LAG_MAX)
-                    && member.silence_ms.is_some_and(|ms| ms <= VOTER_UNREACHABLE_AFTER_MS)
+                    && member.last_contact_age_ms.is_some_and(|ms| ms <= VOTER_UNREACHABLE_AFTER_MS)
             })
         };
         self.since.retain(|id, _| keeps_up(id));
@@ -40,7 +40,7 @@ impl CatchUpTracker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::testing::{mk_member, mk_status};
+    use crate::store::testing::{mk_member, mk_status};
 
     const TEN: Duration = Duration::from_secs(10);
 
@@ -48,8 +48,13 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    fn observe_at(tracker: &mut CatchUpTracker, second: u64, lag: Option<u64>, silence_ms: Option<u64>) -> bool {
-        tracker.observe(&mk_status(1, [mk_member(2, false, lag, silence_ms)]), at(second));
+    fn observe_at(
+        tracker: &mut CatchUpTracker,
+        second: u64,
+        lag: Option<u64>,
+        last_contact_age_ms: Option<u64>,
+    ) -> bool {
+        tracker.observe(&mk_status(1, [mk_member(2, false, lag, last_contact_age_ms)]), at(second));
         tracker.caught_up_for(TEN, at(second)).contains(&2)
     }
 

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use muster_state::{
     State, limits,
-    record::{ServerRecord, ServerStanding},
+    record::{ServerRecord, ServerStatus},
 };
 
 use crate::{
-    ledger::{Member, Role, Status},
     operations::{remove_server::VOTER_UNREACHABLE_AFTER_MS, transfer_leader},
+    store::{Member, Role, Status},
 };
 
 /// One reconciliation step for the Raft membership or the data keys.
@@ -42,7 +42,7 @@ pub enum Step {
     /// Remove a learner from the group.
     RemoveMember(u64),
     /// Give a server the data keys of all epochs.
-    HandDataKeys(u64),
+    DistributeDataKeys(u64),
     /// Start a new data key epoch, whose key removed servers do not have.
     StartEpoch,
     /// Re-encrypt secrets of older epochs with the current data key.
@@ -72,7 +72,7 @@ pub fn plan(view: View<'_>) -> Vec<Step> {
     if view.status.role != Role::Leader {
         return Vec::new();
     }
-    let keys = view.data_keys().map(Step::HandDataKeys);
+    let keys = view.data_keys().map(Step::DistributeDataKeys);
     let epoch = view.is_epoch_next().then_some(Step::StartEpoch);
     keys.into_iter().chain(view.change()).chain(epoch.or_else(|| view.rotation())).collect()
 }
@@ -145,7 +145,7 @@ impl View<'_> {
 
     /// Returns a server that should be a voter and is up to date, but lacks a data key.
     fn data_keys(self) -> Option<u64> {
-        let wanted = self.members().filter(|(record, _)| record.standing == ServerStanding::Voter);
+        let wanted = self.members().filter(|(record, _)| record.approval_status == ServerStatus::Voter);
         let trusted = |id: u64| self.caught_up.contains(&id) || self.votes(id);
         let mut missing = wanted
             .filter(|(_, member)| member.is_some())
@@ -177,13 +177,13 @@ impl View<'_> {
     /// Returns the servers that should be members, in order of id, each with its Raft membership if
     /// it has one.
     fn members(&self) -> impl Iterator<Item = (&ServerRecord, Option<&Member>)> {
-        let records = self.state.servers.values().filter(|record| record.standing.is_member());
+        let records = self.state.servers.values().filter(|record| record.approval_status.is_member());
         records.map(|record| (record, self.status.members.get(&record.id)))
     }
 
     /// Returns the learners that should become voters.
     fn candidates(&self) -> impl Iterator<Item = u64> {
-        let wanted = self.members().filter(|(record, _)| record.standing == ServerStanding::Voter);
+        let wanted = self.members().filter(|(record, _)| record.approval_status == ServerStatus::Voter);
         wanted.filter(|(_, member)| member.is_some_and(|member| !member.voter)).map(|(record, _)| record.id)
     }
 
@@ -200,14 +200,14 @@ impl View<'_> {
     /// server also has no record until it registers, but it has a data key.
     fn is_leaving(self, id: u64) -> bool {
         match self.state.servers.get(&id) {
-            Some(record) => record.standing.is_removed(),
+            Some(record) => record.approval_status.is_removed(),
             None => id <= self.state.last_server && !self.state.holds_any_data_key(id),
         }
     }
 
     fn is_forced(self, id: u64) -> bool {
-        let standing = self.state.servers.get(&id).map(|record| record.standing);
-        standing == Some(ServerStanding::Removed { forced: true })
+        let approval_status = self.state.servers.get(&id).map(|record| record.approval_status);
+        approval_status == Some(ServerStatus::Removed { forced: true })
     }
 }
 

@@ -11,8 +11,8 @@ use super::{
     plan::{Step, View, plan, uncertified_learners},
 };
 use crate::{
-    ledger::Peer,
     operations::{OperationError, Server, reseal_secrets, share_data_keys, start_epoch},
+    store::Peer,
 };
 
 /// The polling interval. Servers' lag and responsiveness do not appear as changes in the state.
@@ -24,21 +24,21 @@ const FAILURE_BACKOFF: Duration = Duration::from_secs(3);
 /// Reconciles the Raft membership with the desired state whenever this server is the leader. A
 /// learner is promoted after it has been up to date for `promote_after`.
 pub async fn run(server: Server, promote_after: Duration) {
-    server.ledger.while_leading(|ledger| reconcile(Server { ledger, ..server.clone() }, promote_after)).await;
+    server.store.while_leading(|store| reconcile(Server { store, ..server.clone() }, promote_after)).await;
 }
 
 async fn reconcile(server: Server, promote_after: Duration) {
-    let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_)));
+    let mut watch = server.store.watch(|change| matches!(change, Change::Server(_)));
     let (started, mut tracker, mut last_error) = (Instant::now(), CatchUpTracker::default(), String::new());
     let mut certified = BTreeSet::new();
     loop {
-        let status = server.ledger.status();
+        let status = server.store.status();
         tracker.observe(&status, started.elapsed());
         let caught_up = tracker.caught_up_for(promote_after, started.elapsed());
         let has_keys = server.keyring.keys().is_some();
         let (status, caught_up) = (&status, &caught_up);
         let waiting = server
-            .ledger
+            .store
             .read(|state| uncertified_learners(View { state, status, caught_up, certified: &certified, has_keys }));
         for (id, address) in waiting {
             // A server that does not respond stays uncertified.
@@ -47,8 +47,7 @@ async fn reconcile(server: Server, promote_after: Duration) {
                 certified.insert(id);
             }
         }
-        let steps =
-            server.ledger.read(|state| plan(View { state, status, caught_up, certified: &certified, has_keys }));
+        let steps = server.store.read(|state| plan(View { state, status, caught_up, certified: &certified, has_keys }));
         let pause = if execute_steps(&server, steps, &mut last_error).await { TICK } else { FAILURE_BACKOFF };
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
@@ -76,19 +75,19 @@ async fn execute_steps(server: &Server, steps: Vec<Step>, last_error: &mut Strin
 }
 
 async fn execute_step(server: &Server, step: &Step) -> Result<(), OperationError> {
-    let ledger = &server.ledger;
+    let store = &server.store;
     let peer = |address: &String| Peer { address: address.clone() };
     match step {
-        Step::FinishJoint => ledger.finish_joint().await?,
-        Step::TransferLeadership { to } => ledger.transfer_leadership(*to).await?,
-        Step::AddLearner { server, address } => ledger.add_learner(*server, peer(address)).await?,
-        Step::SetAddress { server, address } => ledger.set_peer(*server, peer(address)).await?,
-        Step::ChangeVoters(voters) => ledger.change_voters(voters.clone()).await?,
-        Step::RemoveMember(server) => ledger.remove(*server).await?,
-        Step::HandDataKeys(to) => share_data_keys::run(server, *to).await?,
+        Step::FinishJoint => store.finish_joint().await?,
+        Step::TransferLeadership { to } => store.transfer_leadership(*to).await?,
+        Step::AddLearner { server, address } => store.add_learner(*server, peer(address)).await?,
+        Step::SetAddress { server, address } => store.set_peer(*server, peer(address)).await?,
+        Step::ChangeVoters(voters) => store.change_voters(voters.clone()).await?,
+        Step::RemoveMember(server) => store.remove(*server).await?,
+        Step::DistributeDataKeys(to) => share_data_keys::run(server, *to).await?,
         Step::StartEpoch => drop(start_epoch::run(server, None).await?),
         Step::ResealSecrets => reseal_secrets::run(server).await?,
-        Step::EndEpoch(epoch) => ledger.propose(EndEpoch { epoch: *epoch }).await?,
+        Step::EndEpoch(epoch) => store.propose(EndEpoch { epoch: *epoch }).await?,
     }
     Ok(())
 }

@@ -38,10 +38,10 @@ pub async fn run(args: RestoreArgs, contents: Contents) -> anyhow::Result<()> {
         config = config.with_data_dir(std::path::absolute(directory)?)?;
     }
     crate::logging::start(&config.log, None)?;
-    let made_ms = contents.head.made_ms;
+    let created_ms = contents.head.created_ms;
     let restored = restore_data_dir(&config, contents).await?;
     let Restored { fleet, old_fleet, pin, .. } = restored;
-    let age_h = now_ms().saturating_sub(made_ms) / 3_600_000;
+    let age_h = now_ms().saturating_sub(created_ms) / 3_600_000;
     println!("restored into {}: fleet {fleet}, pin {pin}", config.server.data_dir.display());
     eprintln!(
         "This is the state of fleet {old_fleet} from {age_h} hours ago, with a new ID and the same pin. The old \
@@ -86,7 +86,7 @@ fn forget_other_snapshots(state: &mut State, enclosed: &[EmbeddedEtcdSnapshot]) 
 
 /// Stores the backup's etcd snapshots. The fleet works without them, so failures are only logged.
 fn put_snapshots(config: &Config, state: &State, enclosed: &[EmbeddedEtcdSnapshot]) {
-    let store = Store::new(&config.server.data_dir, config.snapshots.ceiling_mib, config.snapshots.keep_free_mib);
+    let store = Store::new(&config.server.data_dir, config.snapshots.max_size_mib, config.snapshots.min_free_mib);
     for cluster in state.clusters.values() {
         for snapshot in &cluster.snapshots.kept {
             let (id, content) = (&snapshot.key.id, &snapshot.content);

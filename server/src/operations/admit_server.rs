@@ -5,7 +5,7 @@ use muster_secrets::pki::{CertificateRequest, LeafParams};
 use muster_state::{
     Bytes, Refusal, State,
     command::{IssueServerCertificate, RequestServer, ServerRequested},
-    record::{Certificate, ServerRecord, ServerStanding, ServerUrls},
+    record::{Certificate, ServerRecord, ServerStatus, ServerUrls},
     version::Version,
 };
 use muster_trust::{Peer, statement::Purpose};
@@ -68,7 +68,7 @@ pub async fn request(
         knows,
         from: proof.from.clone(),
     };
-    let requested = server.ledger.propose(command).await.map_err(SignError::from);
+    let requested = server.store.propose(command).await.map_err(SignError::from);
     if let Err(SignError::Refused(Refusal::ServerTokenSpent(_) | Refusal::ServerTokenExpired(_))) = &requested {
         proof::record_token_misuse(server, proved, proof.from).await;
     }
@@ -83,8 +83,8 @@ pub async fn request(
 /// Returns [`SignError::Unavailable`] if this server cannot sign, or another [`SignError`] if the
 /// server is unknown or not approved.
 pub async fn certificate(server: &Server, id: u64) -> Result<Certificate, SignError> {
-    let record = server.ledger.read(|state| state.server(id).cloned())?;
-    let now_ms = server.ledger.clock_ms();
+    let record = server.store.read(|state| state.server(id).cloned())?;
+    let now_ms = server.store.clock_ms();
     if let Some(stored) = record.certificate.clone().filter(|stored| !is_due(stored, now_ms)) {
         return Ok(stored);
     }
@@ -93,21 +93,20 @@ pub async fn certificate(server: &Server, id: u64) -> Result<Certificate, SignEr
         return Ok(signed);
     }
     let command = IssueServerCertificate { server: id, key: record.key, certificate: signed };
-    Ok(server.ledger.propose(command).await?)
+    Ok(server.store.propose(command).await?)
 }
 
 fn sign(server: &Server, record: &ServerRecord) -> Result<Certificate, SignError> {
-    if !record.standing.is_member() {
+    if !record.approval_status.is_member() {
         return Err(Refusal::not_approved(record.id).into());
     }
     let wrong = |err: &dyn std::fmt::Display| SignError::Request(err.to_string());
     let request = CertificateRequest::parse(&record.csr.0).map_err(|err| wrong(&err))?;
     let host = record.address.rsplit_once(':').map_or("", |(host, _)| host.trim_matches(['[', ']']));
     let (id, names) = (record.id.to_string(), vec![host.to_owned()]);
-    let is_voter = record.standing == ServerStanding::Voter;
+    let is_voter = record.approval_status == ServerStatus::Voter;
     let terms = if is_voter { LeafParams::voter(&id, names) } else { LeafParams::server(&id, names) };
-    let certified =
-        server.keys()?.pki.certify(&request, &terms, server.ledger.clock_ms()).map_err(|err| wrong(&err))?;
+    let certified = server.keys()?.pki.certify(&request, &terms, server.store.clock_ms()).map_err(|err| wrong(&err))?;
     let chain = certified.chain.iter().map(|der| Bytes(der.to_vec())).collect();
     Ok(Certificate { chain, not_after_ms: certified.not_after_ms })
 }

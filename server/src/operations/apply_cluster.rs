@@ -15,7 +15,7 @@ use super::{
     OperationError, Server, cluster_spec, cluster_version,
     create_cluster::{self, PkiSource},
 };
-use crate::ledger::ProposeError;
+use crate::store::ProposeError;
 
 /// The effect of applying a spec, or the predicted effect in a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
@@ -63,7 +63,7 @@ pub struct ApplyClusterParams {
 /// Creates or updates the cluster described by the spec in `params`.
 pub async fn run(server: &Server, request: Request, params: ApplyClusterParams) -> Result<Applied, OperationError> {
     let ApplyClusterParams { mut spec, tokens, dry_run, force, endpoint_confirmed, already_applied } = params;
-    let known = server.ledger.read(|state| state.cluster_named(&spec.name).cloned());
+    let known = server.store.read(|state| state.cluster_named(&spec.name).cloned());
     let lags = known.as_ref().and_then(|cluster| cluster_version::keep_upgraded_version(cluster, &mut spec));
     match &known {
         Some(cluster) => inherit(&mut spec, cluster),
@@ -77,7 +77,7 @@ pub async fn run(server: &Server, request: Request, params: ApplyClusterParams) 
     cluster_spec::check_cross_field(&spec, cluster.initialised.then_some(&cluster.spec))?;
     let changes = cluster.spec.changes(&spec);
     let outcome = if changes.is_empty() { Outcome::Unchanged } else { Outcome::Configured };
-    let mut notes = server.ledger.read(|state| impact::nodes(state, &cluster, &spec));
+    let mut notes = server.store.read(|state| impact::nodes(state, &cluster, &spec));
     notes.extend(warnings(server, &spec, Some(&cluster.id)));
     notes.extend(lags);
     // After a restore, applying an unchanged file confirms the spec and ends the pause.
@@ -85,30 +85,30 @@ pub async fn run(server: &Server, request: Request, params: ApplyClusterParams) 
         notes.extend(cluster_version::spec_lag_warning(&cluster));
         return Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes });
     }
-    notes.extend(server.ledger.read(|state| running::check(state, &cluster, &spec, already_applied))?);
+    notes.extend(server.store.read(|state| running::check(state, &cluster, &spec, already_applied))?);
     if cluster.spec.kubernetes.endpoint != spec.kubernetes.endpoint {
-        notes.extend(server.ledger.read(|state| stale_join_commands_note(state, &cluster.id)));
+        notes.extend(server.store.read(|state| stale_join_commands_note(state, &cluster.id)));
     }
     let (id, revision) = (cluster.id.clone(), cluster.revision);
     let command = UpdateCluster { id, revision, spec, tokens, endpoint_confirmed };
-    let now_ms = server.ledger.now_ms();
-    let lost = server.ledger.read(|state| impact::disruptions(state, &cluster, &command.spec, now_ms));
+    let now_ms = server.store.now_ms();
+    let lost = server.store.read(|state| impact::disruptions(state, &cluster, &command.spec, now_ms));
     if dry_run || lost.is_some() {
-        server.ledger.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
+        server.store.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
     }
     match lost {
         Some(lost) if !dry_run && !force => return Err(ProposeError::Refused(Refusal::NeedsForce(lost.into())).into()),
         lost => notes.extend(lost),
     }
     if !dry_run {
-        server.ledger.propose_for(request, command).await?;
+        server.store.propose_for(request, command).await?;
     }
     Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes })
 }
 
 /// Returns the warnings about the spec's values, formatted as notes.
 fn warnings(server: &Server, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
-    let warnings = server.ledger.read(|state| cluster_spec::value_warnings(state, spec, id));
+    let warnings = server.store.read(|state| cluster_spec::value_warnings(state, spec, id));
     warnings.iter().map(|warning| format!("warning: {warning}")).collect()
 }
 
@@ -173,10 +173,10 @@ async fn create(
     dry_run: bool,
 ) -> Result<Applied, OperationError> {
     let mut notes =
-        Vec::from_iter(server.ledger.read(|state| duplicate_endpoint_note(state, &spec.kubernetes.endpoint)));
+        Vec::from_iter(server.store.read(|state| duplicate_endpoint_note(state, &spec.kubernetes.endpoint)));
     let changes = Vec::new();
     // Check first, because generating the keys takes seconds.
-    server.ledger.read(|state| CreateCluster::check(&spec, state)).map_err(ProposeError::Refused)?;
+    server.store.read(|state| CreateCluster::check(&spec, state)).map_err(ProposeError::Refused)?;
     if dry_run {
         subnets::apply_default_pod_subnet(&mut spec);
         cluster_spec::check_cross_field(&spec, None)?;

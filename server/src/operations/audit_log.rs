@@ -39,7 +39,7 @@ pub async fn run_writer(server: Server) {
 /// Returns an error if the on-disk log cannot be read.
 pub async fn after(server: &Server, sequence: u64) -> io::Result<Vec<AuditRecord>> {
     let stored = server.history.audit_records_after(sequence, PAGE).await?;
-    Ok(if stored.is_empty() { server.ledger.read(|state| page(state, sequence)) } else { stored })
+    Ok(if stored.is_empty() { server.store.read(|state| page(state, sequence)) } else { stored })
 }
 
 /// Returns the whole audit log for a backup, one record per line. Includes records that are not on
@@ -60,7 +60,7 @@ pub fn all(state: &State, history: &History) -> io::Result<String> {
 /// Returns [`OperationError::NotAVoter`] on a learner, whose signature would not be accepted.
 pub fn sign_head(server: &Server, end: (u64, Digest)) -> Result<SignedHead, OperationError> {
     server.keys()?;
-    let signed = SignedHead::sign(&server.identity, server.fleet.as_str(), end, server.ledger.clock_ms());
+    let signed = SignedHead::sign(&server.identity, server.fleet.as_str(), end, server.store.clock_ms());
     signed.context("signing the audit log").map_err(OperationError::Internal)
 }
 
@@ -68,7 +68,7 @@ async fn catch_up(server: &Server) -> io::Result<()> {
     loop {
         let last = server.history.last_audit_record().await?;
         let (sequence, head) = last.as_ref().map_or((0, Digest([0; 32])), |last| (last.sequence, last.digest()));
-        let (new, is_other) = server.ledger.read(|state| (page(state, sequence), has_diverged(state, last.as_ref())));
+        let (new, is_other) = server.store.read(|state| (page(state, sequence), has_diverged(state, last.as_ref())));
         if is_other {
             tracing::error!("the audit log on this server's disk has diverged from the fleet's; rebuilding it");
             server.history.clear_audit_records()?;
@@ -108,7 +108,7 @@ fn follows(end: (u64, Digest), records: &[AuditRecord]) -> bool {
 /// Fetches missed records from any server that has them. If all other servers respond that they
 /// have none, the log continues with a gap, which `muster audit verify` reports.
 async fn fetch_missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
-    let status = server.ledger.status();
+    let status = server.store.status();
     let mut silent = None;
     for (id, member) in status.members.iter().filter(|(id, _)| **id != status.id) {
         match server.peers.read_audit(*id, &member.peer, end.0).await {

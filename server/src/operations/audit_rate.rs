@@ -23,14 +23,14 @@ const REFILL: Duration = Duration::from_secs(20);
 pub struct AuditRate(Arc<Mutex<HashMap<String, Instant>>>);
 
 impl AuditRate {
-    /// Counts one call by the user `operator` against the limit.
+    /// Counts one call by the user `user` against the limit.
     ///
     /// # Errors
     /// Returns the time until the next call is allowed, if the limit is exceeded.
-    pub fn take(&self, operator: &str, now: Instant) -> Result<(), Duration> {
+    pub fn take(&self, user: &str, now: Instant) -> Result<(), Duration> {
         let mut buckets = self.0.lock();
         buckets.retain(|_, empty_at| *empty_at > now);
-        let empty_at = buckets.entry(operator.to_owned()).or_insert(now);
+        let empty_at = buckets.entry(user.to_owned()).or_insert(now);
         let wait = empty_at.saturating_duration_since(now).saturating_sub(REFILL * (BURST - 1));
         if !wait.is_zero() {
             return Err(wait);

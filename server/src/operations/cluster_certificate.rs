@@ -3,14 +3,14 @@
 use std::ops::RangeInclusive;
 
 use anyhow::Context as _;
-use muster_kubeadm::operator_rbac;
+use muster_kubeadm::user_rbac;
 use muster_secrets::pki::{
     CertificateRequest, ClientTerms, certificates_to_pem, file, issue_for_request, not_after_ms,
 };
 use muster_state::{
     Digest,
     command::ReleaseClusterCertificate,
-    record::{Cluster, OperatorRole, Origin},
+    record::{Cluster, Origin, UserRole},
 };
 
 use super::{OperationError, Server, link_identity, sealed_secret::Secret};
@@ -25,11 +25,11 @@ pub struct ClientCertificateParams {
     /// The user's SPIFFE ID.
     pub caller: String,
     /// The user's name.
-    pub operator: String,
+    pub user: String,
     /// SHA-256 of the SPKI of the key that the user authenticated with.
-    pub operator_key: Digest,
+    pub user_key: Digest,
     /// The user's role.
-    pub role: OperatorRole,
+    pub role: UserRole,
     /// Certificate signing request, in PKCS#10 DER.
     pub csr: Vec<u8>,
     /// Requested lifetime in seconds, or 0 for the maximum.
@@ -49,7 +49,7 @@ pub async fn issue(
     cluster: &Cluster,
     params: ClientCertificateParams,
 ) -> Result<(String, u64), OperationError> {
-    let ClientCertificateParams { caller, operator, operator_key, role, csr, ttl_seconds, binds } = params;
+    let ClientCertificateParams { caller, user, user_key, role, csr, ttl_seconds, binds } = params;
     let keys = server.keys()?;
     let sealed = cluster.keys.get(file::CA_KEY).filter(|_| cluster.issues_certificates());
     let sealed = sealed.ok_or_else(|| OperationError::FailedPrecondition(cannot_sign_reason(cluster)))?;
@@ -61,28 +61,20 @@ pub async fn issue(
     request
         .check_nameless()
         .map_err(|_| OperationError::invalid("csr_der", "must not contain a common name or URI name"))?;
-    let (kubernetes_user, group) = (operator_rbac::user(&operator), operator_rbac::group(role).name);
-    let now_ms = server.ledger.clock_ms();
+    let (kubernetes_user, group) = (user_rbac::user(&user), user_rbac::group(role).name);
+    let now_ms = server.store.clock_ms();
     let until_ms = now_ms.saturating_add(u64::from(ttl_seconds) * 1000);
     let key = Digest(*request.pin().as_bytes());
     let id = cluster.id.clone();
-    let release = ReleaseClusterCertificate {
-        cluster: id,
-        caller,
-        operator,
-        operator_key,
-        role,
-        key,
-        not_after_ms: until_ms,
-        binds,
-    };
+    let release =
+        ReleaseClusterCertificate { cluster: id, caller, user, user_key, role, key, not_after_ms: until_ms, binds };
     // Propose without a request ID: a deduplicated retry would get a certificate without an audit
     // record of its own.
-    server.ledger.propose(release).await?;
-    let authority = link_identity::authority(cluster).context("the cluster has no ca.crt")?;
+    server.store.propose(release).await?;
+    let ca = link_identity::ca(cluster).context("the cluster has no ca.crt")?;
     let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;
     let terms = ClientTerms { user: &kubernetes_user, group };
-    let certificate = issue_for_request((authority, ca_key.as_slice()), &request, terms, now_ms, until_ms)
+    let certificate = issue_for_request((ca, ca_key.as_slice()), &request, terms, now_ms, until_ms)
         .map_err(|error| OperationError::FailedPrecondition(format!("cluster {}: {error}", cluster.spec.name)))?;
     let end_ms = not_after_ms(&certificate).context("reading the new certificate")?;
     Ok((certificates_to_pem(&[certificate]), end_ms))

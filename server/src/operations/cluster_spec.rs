@@ -74,12 +74,12 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
             warnings.push(format!("{} expires in {} days", ca.name, (ca.not_after_ms - now_ms) / 86_400_000));
         }
     }
-    let authority = cluster.certificates.iter().find(|ca| ca.name == file::CA_CRT);
+    let ca = cluster.certificates.iter().find(|ca| ca.name == file::CA_CRT);
     let lifetime = certificate_lifetime(&cluster.spec.kubeadm);
     let outlives = |not_after_ms| {
         lifetime.is_some_and(|lifetime| u128::from(now_ms) + lifetime.as_millis() > u128::from(not_after_ms))
     };
-    if authority.is_some_and(|ca| outlives(ca.not_after_ms)) {
+    if ca.is_some_and(|ca| outlives(ca.not_after_ms)) {
         warnings
             .push("certificates valid for certificateValidityPeriod would outlive their CA, and expire with it".into());
     }
@@ -103,7 +103,7 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
             pool.name
         ));
     }
-    warnings.extend(shared_authorities(cluster));
+    warnings.extend(shared_cas(cluster));
     warnings.extend(credentials_warning(cluster, now_ms));
     if cluster.manifests().is_some_and(|manifests| matches!(manifests.outcome, ManifestsOutcome::Failed(_))) {
         let name = &cluster.spec.name;
@@ -140,7 +140,7 @@ const SEPARATE: [(&str, &str, &str); 3] = [
     (file::FRONT_PROXY_CA_CRT, file::ETCD_CA_CRT, "the front proxy may read and write all of etcd"),
 ];
 
-fn shared_authorities(cluster: &Cluster) -> impl Iterator<Item = String> + '_ {
+fn shared_cas(cluster: &Cluster) -> impl Iterator<Item = String> + '_ {
     let pins = |name| cluster.certificates.iter().filter(move |ca| ca.name == name).flat_map(|ca| &ca.pins);
     let shared =
         SEPARATE.into_iter().filter(move |&(one, other, _)| pins(one).any(|pin| pins(other).any(|it| it == pin)));

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use muster_kubeadm::{cluster_spec::faults, version::KubernetesVersion};
 use muster_state::{
     State,
-    command::FollowVersion,
+    command::RecordClusterVersion,
     record::{Cluster, ClusterSpec, Node},
 };
 
@@ -53,7 +53,7 @@ fn parse_release(text: &str) -> Option<KubernetesVersion> {
 /// differs. `kubelets` maps control plane Node names to kubelet versions, which serve as a lower
 /// bound for API servers that cannot be queried. Returns `None` while any Muster-managed API server
 /// is unresponsive.
-pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, String>) -> Option<FollowVersion> {
+pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, String>) -> Option<RecordClusterVersion> {
     let (is, reported) = (parse_release(&cluster.spec.kubernetes.version)?, &cluster.health.api_server_versions);
     let has_reported = |name: &String| reported.get(name).is_some_and(|version| !version.is_empty());
     if !state.control_planes(&cluster.id).filter(|node| node.has_joined()).all(|node| has_reported(&node.label())) {
@@ -65,7 +65,11 @@ pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, Stri
     // A kubelet may be older than its API server, so only an API server can lower the version.
     let is_downgraded = oldest.minor() < is.minor() && oldest == of_api_servers;
     let fits = (oldest > is || is_downgraded) && spec_error_at_version(cluster, &oldest).is_none();
-    fits.then(|| FollowVersion { cluster: cluster.id.clone(), revision: cluster.revision, version: oldest.to_string() })
+    fits.then(|| RecordClusterVersion {
+        cluster: cluster.id.clone(),
+        revision: cluster.revision,
+        version: oldest.to_string(),
+    })
 }
 
 /// Returns the first validation error that the cluster's spec would have at `version`. kubeadm's
@@ -80,7 +84,7 @@ pub(super) fn spec_error_at_version(cluster: &Cluster, version: &KubernetesVersi
 /// upgrade. Updates `file` and returns a note for the user.
 pub fn keep_upgraded_version(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
     let is = &cluster.spec.kubernetes.version;
-    (cluster.upkeep.has_followed && parse_release(&file.kubernetes.version)? < parse_release(is)?).then(|| {
+    (cluster.drift.has_followed && parse_release(&file.kubernetes.version)? < parse_release(is)?).then(|| {
         let stated = std::mem::replace(&mut file.kubernetes.version, is.clone());
         format!(
             "the file says {stated}, but the cluster was upgraded, and its version stays {is}: update {FIELD} to match"

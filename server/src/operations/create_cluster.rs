@@ -60,7 +60,7 @@ pub async fn run(
         // Imported clusters are already running, so they get warnings instead.
         cluster_spec::check_cross_field(&spec, None)?;
     }
-    let Ready { pki, origin, kubeconfig, workers_only } = prepare_pki(&spec, pki, server.ledger.clock_ms()).await?;
+    let Ready { pki, origin, kubeconfig, workers_only } = prepare_pki(&spec, pki, server.store.clock_ms()).await?;
     let id = ClusterId(uuid::Uuid::new_v4().to_string());
     let keys = server.keys()?;
     let credentials =
@@ -92,7 +92,7 @@ pub async fn run(
         credentials,
         workers_only,
     };
-    Ok(server.ledger.propose_for(request, command).await?)
+    Ok(server.store.propose_for(request, command).await?)
 }
 
 struct Ready {

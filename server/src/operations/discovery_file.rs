@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{NotAVoter, Server, payload::open_token};
-use crate::ledger::ProposeError;
+use crate::store::ProposeError;
 
 /// Window in which repeated downloads with the same token from the same network are recorded only
 /// once. Otherwise a token holder could flood the events.
@@ -97,7 +97,7 @@ impl DiscoveryFiles {
     }
 
     fn cluster_address(&self, name: &str) -> Option<ClusterAddress> {
-        self.server.ledger.read(|state| {
+        self.server.store.read(|state| {
             let cluster = state.clusters.values().find(|cluster| cluster.spec.name == name)?;
             let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt")?;
             let (cluster, endpoint, ca_pem) =
@@ -117,9 +117,9 @@ impl DiscoveryFiles {
         // Check this first, so that a server without keys gives every caller the same response.
         self.server.keys()?;
         let id = TokenId(presented.id().to_owned());
-        let now_ms = self.server.ledger.now_ms();
+        let now_ms = self.server.store.now_ms();
         let is_held = |record: &&Record| record.cluster == *cluster && record.is_live(now_ms);
-        let record = self.server.ledger.read(|state| state.bootstrap_tokens.get(&id).filter(is_held).cloned());
+        let record = self.server.store.read(|state| state.bootstrap_tokens.get(&id).filter(is_held).cloned());
         let record = record.ok_or(DiscoveryFileError::Unknown)?;
         let role = record.purpose.join_command_role().ok_or(DiscoveryFileError::Unknown)?;
         // Compared in constant time.
@@ -137,7 +137,7 @@ impl DiscoveryFiles {
         }
         let caller = format!("{from}, as a discovery file");
         let release = ReleaseJoinCommand { token: key.0.clone(), role, caller };
-        match self.server.ledger.propose(release).await {
+        match self.server.store.propose(release).await {
             Ok(()) => {}
             // The token has expired or was revoked in the meantime.
             Err(ProposeError::Refused(_)) => return Err(DiscoveryFileError::Unknown),

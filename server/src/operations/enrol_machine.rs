@@ -9,11 +9,11 @@ use muster_state::{
     command::{Enrol, Enrolled, RecordRollback},
     facts::Facts,
 };
-use muster_trust::{Peer, Role, device_key::LastingKeyProof, statement::Purpose};
+use muster_trust::{Peer, Role, device_key::DeviceKeyProof, statement::Purpose};
 use rustls_pki_types::{CertificateDer, UnixTime};
 
 use super::{
-    Server, lasting_key,
+    Server, device_key,
     proof::{self, SignedJoinRequest},
 };
 use crate::peers::backend::SignError;
@@ -33,7 +33,7 @@ pub struct Claims {
     /// The last certificate issued for the machine's key, in DER, or empty if it has none.
     pub certificate: Vec<u8>,
     /// The machine's device key, and that key's signature over its other keys.
-    pub lasting_key: Option<LastingKeyProof>,
+    pub device_key: Option<DeviceKeyProof>,
 }
 
 /// Generates a random 32-byte challenge for a machine to sign.
@@ -55,7 +55,7 @@ pub async fn run(
     proof: SignedJoinRequest,
 ) -> Result<Enrolled, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
-    let lasting_key = lasting_key::verify_for_enrolment(&claims)?;
+    let device_key = device_key::verify_for_enrolment(&claims)?;
     let Claims { fleet, csr_der, sealing_key, facts, certificate, .. } = claims;
     let fields = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
     let proved = proof::verify(server, Purpose::Machine, &fields, &proof)?;
@@ -69,9 +69,9 @@ pub async fn run(
         sealing_key: Bytes(sealing_key),
         facts,
         from: proof.from.clone(),
-        lasting_key,
+        device_key,
     };
-    let enrolled = server.ledger.propose(command).await.map_err(SignError::from);
+    let enrolled = server.store.propose(command).await.map_err(SignError::from);
     if let Err(SignError::Refused(Refusal::TokenSpent(_) | Refusal::TokenExpired(_) | Refusal::TokenRevoked(_))) =
         &enrolled
     {
@@ -99,12 +99,12 @@ async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> 
     let command = RecordRollback { node: presented.spiffe.id().into(), key, not_after_ms: presented.not_after_ms };
     let then = UnixTime::since_unix_epoch(Duration::from_millis(presented.not_before_ms));
     let is_proof = presented.spki_fingerprint.as_bytes() == &key.0
-        && server.ledger.read(|state| command.is_proof(state))
+        && server.store.read(|state| command.is_proof(state))
         && server.anchors.get().role_verifier(Role::Node).and_then(|verifier| verifier.check(&leaf, then)).is_ok();
     if is_proof {
-        server.ledger.propose(command).await?;
-        let now_ms = server.ledger.now_ms();
-        if let Some(warning) = server.ledger.read(|state| state.rollback_warning(now_ms)) {
+        server.store.propose(command).await?;
+        let now_ms = server.store.now_ms();
+        if let Some(warning) = server.store.read(|state| state.rollback_warning(now_ms)) {
             tracing::error!(node = presented.spiffe.id(), "{warning}");
         }
     }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::{LeaderUnreachable, OperationError, Server};
-use crate::ledger::{MembershipError, Peer, ReadError, Role, Status};
+use crate::store::{MembershipError, Peer, ReadError, Role, Status};
 
 /// Timeout for fetching replication progress, which the leader returns from memory.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -16,7 +16,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(15);
 /// # Errors
 /// Returns [`LeaderUnreachable`] if this server is not the leader and cannot reach it.
 pub async fn view(server: &Server) -> Result<Status, LeaderUnreachable> {
-    let own = server.ledger.status();
+    let own = server.store.status();
     if own.role == Role::Leader {
         return Ok(own);
     }
@@ -34,8 +34,8 @@ pub async fn view(server: &Server) -> Result<Status, LeaderUnreachable> {
 /// Returns the leader's view of the Raft group, falling back to this server's more limited view.
 /// Also returns whether a quorum confirmed that the local state is current.
 pub async fn best_effort_status(server: &Server) -> (Status, Result<(), ReadError>) {
-    let (seen, confirmed) = tokio::join!(view(server), server.ledger.confirm());
-    (seen.unwrap_or_else(|_| server.ledger.status()), confirmed)
+    let (seen, confirmed) = tokio::join!(view(server), server.store.confirm());
+    (seen.unwrap_or_else(|_| server.store.status()), confirmed)
 }
 
 /// Transfers leadership to voter `to`, forwarding the request to the leader if necessary.
@@ -44,15 +44,15 @@ pub async fn best_effort_status(server: &Server) -> (Status, Result<(), ReadErro
 /// Returns [`OperationError::Group`] if the transfer fails or times out, and
 /// [`OperationError::LeaderUnreachable`] if no leader is known.
 pub async fn transfer_leadership(server: &Server, to: u64) -> Result<(), OperationError> {
-    let own = server.ledger.status();
+    let own = server.store.status();
     if own.role == Role::Leader {
-        return Ok(server.ledger.transfer_leadership(to).await?);
+        return Ok(server.store.transfer_leadership(to).await?);
     }
     let (leader, peer) = other_leader(&own)?;
     match server.peers.request_leader_transfer(leader, &peer, to, TRANSFER_TIMEOUT).await {
         Ok(outcome) => Ok(outcome?),
         // The transfer may have succeeded even though the response was lost.
-        Err(_) if server.ledger.status().leader == Some(to) => Ok(()),
+        Err(_) if server.store.status().leader == Some(to) => Ok(()),
         Err(_) => Err(MembershipError::TimedOut.into()),
     }
 }
@@ -76,12 +76,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// # Errors
 /// Returns [`OperationError::Timeout`] if the snapshot does not complete in time.
 pub async fn take_snapshot(server: &Server) -> Result<u64, OperationError> {
-    let target_index = server.ledger.status().applied_index.unwrap_or_default();
-    let snapshot_index = || server.ledger.status().snapshot_index.filter(|index| *index >= target_index);
+    let target_index = server.store.status().applied_index.unwrap_or_default();
+    let snapshot_index = || server.store.status().snapshot_index.filter(|index| *index >= target_index);
     if let Some(index) = snapshot_index() {
         return Ok(index);
     }
-    server.ledger.trigger_snapshot().await?;
+    server.store.trigger_snapshot().await?;
     let snapshot_taken = async {
         loop {
             if let Some(index) = snapshot_index() {

@@ -51,22 +51,22 @@ pub async fn run(
     let Import { mut spec, mut files, kubeconfig, found } = import;
     let mut verdict = CompatibilityReport::default();
     if let Some(kubeconfig) = &kubeconfig {
-        kubeconfig.check_dates(server.ledger.clock_ms()).map_err(|err| OperationError::invalid("kubeconfig", err))?;
+        kubeconfig.check_dates(server.store.clock_ms()).map_err(|err| OperationError::invalid("kubeconfig", err))?;
         let found = found.unwrap_or_default();
         if let Some(problem) = found.refusal() {
             return Err(OperationError::invalid("kubeconfig", problem));
         }
         merge_cluster_config(&mut spec, kubeconfig, &found)?;
         verdict = assess_control_plane_support(&files, &found, &spec);
-        verdict.notes.extend(found.published_ca_mismatch(&kubeconfig.authority));
-        authority(&mut files, kubeconfig)?;
+        verdict.notes.extend(found.published_ca_mismatch(&kubeconfig.ca));
+        ca(&mut files, kubeconfig)?;
     }
     let CompatibilityReport { workers_only, mut notes } = verdict;
     if spec.pools.is_empty() {
         spec.pools = pools(workers_only.is_empty());
     }
     let name = spec.name.clone();
-    notes.extend(server.ledger.read(|state| shared_ca_note(state, &name, &files)));
+    notes.extend(server.store.read(|state| shared_ca_note(state, &name, &files)));
     let brought = ImportedCluster { files, kubeconfig, workers_only: workers_only.join("; ") };
     let id = create_cluster::run(server, request, spec, NodeTokens::default(), PkiSource::Imported(brought)).await?;
     Ok((id, notes))
@@ -155,8 +155,8 @@ fn shared_ca_note(state: &State, name: &str, files: &PkiFiles) -> Option<String>
 
 /// Checks that the kubeconfig's CA is in the PKI's `ca.crt`. Without that file, the kubeconfig's CA
 /// is used.
-fn authority(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationError> {
-    let known = files.0.entry(file::CA_CRT.to_owned()).or_insert_with(|| kubeconfig.authority.clone().into_bytes());
+fn ca(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationError> {
+    let known = files.0.entry(file::CA_CRT.to_owned()).or_insert_with(|| kubeconfig.ca.clone().into_bytes());
     if kubeconfig.trusts_only_cas_in(&String::from_utf8_lossy(known)) {
         return Ok(());
     }

@@ -54,7 +54,7 @@ pub struct InstructionJob {
     /// simulated machines read them; kubeadm uses its own configuration.
     pub certificates: Option<RenewalSettings>,
     /// Whether the agent may run the job now. A closed job is waiting for an earlier job, a
-    /// maintenance permit, or the node to be unlocked. Its payload is released only once it is
+    /// maintenance lock, or the node to be unlocked. Its payload is released only once it is
     /// open.
     pub open: bool,
     /// Whether the job's success has been committed.
@@ -76,7 +76,7 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     let cluster = placement.and_then(|placement| state.clusters.get(&placement.cluster));
     let spec = cluster.map(|cluster| &cluster.spec);
     let complete = !node.steps.is_empty() && node.steps.iter().all(|step| step.state == JobState::Done);
-    let checks = cluster.zip(placement).filter(|_| !complete && !node.rehearsed);
+    let checks = cluster.zip(placement).filter(|_| !complete && !node.simulated);
     let makes_certificates =
         |kind: JobKind| kind == JobKind::RenewCertificates || (kind.ends_join() && node.is_control_plane());
     let to_instruction_job = |job: &Job| InstructionJob {

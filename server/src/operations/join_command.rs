@@ -24,7 +24,7 @@ use super::{
     payload::{open_certificate_key, open_token},
     urls::DiscoveryLocation,
 };
-use crate::ledger::ProposeError;
+use crate::store::ProposeError;
 
 /// A request for a join command.
 #[derive(Clone, Debug)]
@@ -80,7 +80,7 @@ pub struct PrintedJoinCommand {
     /// The approver of the machine's certificate signing request.
     pub approval: Approval,
     /// Whether the command embeds the fleet's root CA certificate.
-    pub brings_root: bool,
+    pub embeds_root_ca: bool,
 }
 
 /// The approver of the kubelet's certificate signing request (CSR) when a machine uses a join
@@ -119,9 +119,9 @@ pub async fn run(
 ) -> Result<PrintedJoinCommand, OperationError> {
     let cluster = cluster(server, id)?;
     let role = role(&cluster, &params)?;
-    server.ledger.read(|state| refuse_taken(state, id, params.node_name.as_ref())).map_err(ProposeError::Refused)?;
+    server.store.read(|state| refuse_taken(state, id, params.node_name.as_ref())).map_err(ProposeError::Refused)?;
     check(&cluster, role, &params)?;
-    let brings_root = discovery_location(server, params.discovery)?.is_some_and(|location| location.uses_fleet_ca);
+    let embeds_root_ca = discovery_location(server, params.discovery)?.is_some_and(|location| location.uses_fleet_ca);
     let purpose = params.discovery.purpose(role, params.node_name);
     let before = token::tokens_for_same_node(server, id, &purpose);
     let token = if cluster.initialised {
@@ -131,10 +131,10 @@ pub async fn run(
     };
     // Commit a record of the recipient before anything is unsealed. Without a quorum, no secret is
     // released.
-    server.ledger.propose(ReleaseJoinCommand { token: token.clone(), role, caller: params.caller }).await?;
+    server.store.propose(ReleaseJoinCommand { token: token.clone(), role, caller: params.caller }).await?;
     // Read again: the certificate key may have been replaced while waiting for the token.
     let cluster = self::cluster(server, id)?;
-    let record = server.ledger.read(|state| state.bootstrap_tokens.get(&token).cloned());
+    let record = server.store.read(|state| state.bootstrap_tokens.get(&token).cloned());
     let record = record
         .ok_or_else(|| OperationError::FailedPrecondition(format!("token {token} was revoked during the request")))?;
     let by_token = params.discovery == Discovery::Token;
@@ -150,7 +150,7 @@ pub async fn run(
         replaced: before.into_iter().filter(|before| *before != token).collect(),
         token,
         approval: Approval::of(&cluster, &record.purpose),
-        brings_root,
+        embeds_root_ca,
     })
 }
 
@@ -176,7 +176,7 @@ fn role(cluster: &Cluster, params: &JoinCommandParams) -> Result<Role, Operation
 }
 
 fn cluster(server: &Server, id: &ClusterId) -> Result<Cluster, OperationError> {
-    Ok(server.ledger.read(|state| state.cluster(id).cloned()).map_err(crate::ledger::ProposeError::Refused)?)
+    Ok(server.store.read(|state| state.cluster(id).cloned()).map_err(crate::store::ProposeError::Refused)?)
 }
 
 /// Rejects a join command that could not work with any token.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use muster_secrets::pki::{Authority, FleetAnchors, FleetParts, FleetPki};
+use muster_secrets::pki::{CertificateAuthority, FleetAnchors, FleetParts, FleetPki};
 use muster_secrets::seal::{OwnKeys, Sealer, SecretBytes, StoredDataKey, WrapContext};
 use muster_state::Bytes;
 use muster_state::record::Fleet;
@@ -74,14 +74,12 @@ impl Keys {
     /// Checks whether these keys match `fleet`. Data keys are identified by their epochs, and CA
     /// keys by the root.
     fn is_current_for(&self, fleet: &Fleet) -> bool {
-        let same_authorities = self.of == authorities_of(fleet);
-        self.sealer.epochs().eq(fleet.epochs.keys().copied())
-            && self.pki.fleet() == fleet.id.as_str()
-            && same_authorities
+        let same_cas = self.of == cas_of(fleet);
+        self.sealer.epochs().eq(fleet.epochs.keys().copied()) && self.pki.fleet() == fleet.id.as_str() && same_cas
     }
 }
 
-fn authorities_of(fleet: &Fleet) -> (Bytes, Option<u64>) {
+fn cas_of(fleet: &Fleet) -> (Bytes, Option<u64>) {
     (fleet.root.clone(), fleet.former.as_ref().map(|former| former.since_ms))
 }
 
@@ -101,17 +99,17 @@ pub fn open(fleet: &Fleet, own: &OwnKeys, server: u64, now_ms: u64) -> anyhow::R
         data_keys.push(StoredDataKey::from_bytes(&stored.0)?.open(own, &context, *epoch)?);
     }
     let sealer = Sealer::new(fleet.id.as_str(), data_keys)?;
-    let authority = |role: Role| -> anyhow::Result<Authority> {
+    let ca = |role: Role| -> anyhow::Result<CertificateAuthority> {
         let certificate = fleet.intermediates.get(role.as_str()).with_context(|| format!("no {role} intermediate"))?;
         let sealed = fleet.keys.get(role.as_str()).with_context(|| format!("no {role} key"))?;
         let key = Secret::FleetKey(role.as_str()).open(&sealer, sealed)?;
-        Ok(Authority::from_parts(CertificateDer::from(certificate.0.clone()), &SecretBytes::from(key))?)
+        Ok(CertificateAuthority::from_parts(CertificateDer::from(certificate.0.clone()), &SecretBytes::from(key))?)
     };
     let parts = FleetParts {
         root: CertificateDer::from(fleet.root.0.clone()),
-        server: authority(Role::Server)?,
-        node: authority(Role::Node)?,
-        operator: authority(Role::Operator)?,
+        server: ca(Role::Server)?,
+        node: ca(Role::Node)?,
+        user: ca(Role::User)?,
     };
     let crossing = fleet.former.iter().flat_map(|former| former.crossing.iter().chain([&former.root]));
     let crossing = crossing.map(|der| CertificateDer::from(der.0.clone())).collect();
@@ -120,7 +118,7 @@ pub fn open(fleet: &Fleet, own: &OwnKeys, server: u64, now_ms: u64) -> anyhow::R
         let sealed = fleet.keys.get("root").context("no root CA key")?;
         pki = pki.renewed(&SecretBytes::from(Secret::FleetKey("root").open(&sealer, sealed)?), now_ms)?;
     }
-    Ok(Some(Keys { sealer, pki, of: authorities_of(fleet) }))
+    Ok(Some(Keys { sealer, pki, of: cas_of(fleet) }))
 }
 
 /// Returns the fleet's CA certificates as trust anchors, including the previous CAs during a
@@ -148,7 +146,7 @@ mod tests {
     use muster_trust::sealing::SealingPrivateKey;
 
     use super::*;
-    use crate::operations::found_fleet;
+    use crate::operations::create_fleet;
 
     const CONTEXT: SecretContext<'_> = SecretContext { cluster: "", kind: "k", object: "o", revision: 1 };
 
@@ -159,7 +157,7 @@ mod tests {
 
     fn mk_fleet(own: &OwnKeys) -> Fleet {
         let mut state = State::default();
-        state.apply_command(NOW_MS, found_fleet::build(&own.seal, 1, NOW_MS).unwrap()).unwrap();
+        state.apply_command(NOW_MS, create_fleet::build(&own.seal, 1, NOW_MS).unwrap()).unwrap();
         state.fleet.unwrap()
     }
 

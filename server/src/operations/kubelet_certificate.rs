@@ -37,7 +37,7 @@ pub struct KubeletCertificateParams {
 pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<Bytes, SignError> {
     let keys = server.keys()?;
     let KubeletCertificateParams { node, key, attempt, csr } = params;
-    let (cluster, lifetime) = server.ledger.read(|state| {
+    let (cluster, lifetime) = server.store.read(|state| {
         let record = state.node(&node)?;
         record.identity.request_of(&key).ok_or_else(|| Refusal::not_found("key", key))?;
         let placement = record.placement().ok_or_else(|| Refusal::not_found("approved node", &node))?;
@@ -46,13 +46,13 @@ pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<
     })?;
     let invalid = |error: &dyn std::fmt::Display| SignError::Request(error.to_string());
     let request = CertificateRequest::parse(&csr.0).map_err(|error| invalid(&error))?;
-    let ca = link_identity::authority(&cluster).zip(cluster.keys.get(file::CA_KEY));
+    let ca = link_identity::ca(&cluster).zip(cluster.keys.get(file::CA_KEY));
     let (ca, sealed) = ca.ok_or_else(|| invalid(&"Muster does not have the key of this cluster's CA"))?;
-    let now_ms = server.ledger.clock_ms();
+    let now_ms = server.store.clock_ms();
     let not_after_ms = now_ms.saturating_add(u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
     let (kubelet_key, caller) = (Digest(*request.pin().as_bytes()), server.spiffe.clone());
     let command = IssueKubeletCertificate { node, attempt, identity_key: key, kubelet_key, not_after_ms, caller };
-    let user = format!("{NODE_USER}{}", server.ledger.propose(command).await?);
+    let user = format!("{NODE_USER}{}", server.store.propose(command).await?);
     let sign = || {
         let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;
         let terms = ClientTerms { user: &user, group: NODES };

@@ -78,12 +78,12 @@ fn certified_by(
     lifetime_ms: u64,
 ) -> anyhow::Result<Option<TlsIdentity>> {
     let Some(sealed) = cluster.keys.get(key) else { return Ok(None) };
-    let authority = pem(cluster, crt).with_context(|| format!("the cluster has no {crt}"))?;
+    let ca = pem(cluster, crt).with_context(|| format!("the cluster has no {crt}"))?;
     let key = Secret::ClusterKey(&cluster.id, key).open(&server.keys()?.sealer, sealed)?;
     let user = format!("muster:server:{}", server.id);
     let terms = ClientTerms { user: &user, group };
-    let now_ms = server.ledger.clock_ms();
-    Ok(Some(issue_until(authority, &key, terms, now_ms, now_ms.saturating_add(lifetime_ms))?))
+    let now_ms = server.store.clock_ms();
+    Ok(Some(issue_until(ca, &key, terms, now_ms, now_ms.saturating_add(lifetime_ms))?))
 }
 
 fn open(server: &Server, cluster: &Cluster, credentials: &Credentials) -> anyhow::Result<Kubeconfig> {
@@ -112,13 +112,13 @@ pub fn from_login(login: &KubeconfigCredentials) -> anyhow::Result<LinkCredentia
 
 /// Returns the PEM bundle of CAs that may sign the API server's certificate.
 #[must_use]
-pub fn authority(cluster: &Cluster) -> Option<&str> {
+pub fn ca(cluster: &Cluster) -> Option<&str> {
     pem(cluster, file::CA_CRT)
 }
 
 /// Returns the PEM bundle of CAs that may sign the certificates of etcd members.
 #[must_use]
-pub fn etcd_authority(cluster: &Cluster) -> Option<&str> {
+pub fn etcd_ca(cluster: &Cluster) -> Option<&str> {
     pem(cluster, file::ETCD_CA_CRT)
 }
 
@@ -126,7 +126,7 @@ pub fn etcd_authority(cluster: &Cluster) -> Option<&str> {
 /// issue itself an etcd client certificate.
 #[must_use]
 pub fn has_etcd_key(cluster: &Cluster) -> bool {
-    cluster.keys.contains_key(file::ETCD_CA_KEY) && etcd_authority(cluster).is_some()
+    cluster.keys.contains_key(file::ETCD_CA_KEY) && etcd_ca(cluster).is_some()
 }
 
 fn pem<'a>(cluster: &'a Cluster, name: &str) -> Option<&'a str> {

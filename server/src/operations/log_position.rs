@@ -4,7 +4,7 @@ use muster_secrets::seal::SecretContext;
 use muster_state::NodeId;
 
 use super::Server;
-use crate::ledger::LogPosition;
+use crate::store::LogPosition;
 
 fn context(node: &NodeId) -> SecretContext<'_> {
     SecretContext { cluster: "", kind: "log-position", object: node.as_str(), revision: 1 }
@@ -13,7 +13,7 @@ fn context(node: &NodeId) -> SecretContext<'_> {
 /// Seals a log position for `node`, together with the state's current time. Returns `None` on a
 /// learner, which has no keys.
 pub fn seal(server: &Server, node: &NodeId, position: LogPosition) -> Option<Vec<u8>> {
-    let plain = serde_json::to_vec(&(position, server.ledger.now_ms())).ok()?;
+    let plain = serde_json::to_vec(&(position, server.store.now_ms())).ok()?;
     serde_json::to_vec(&server.keys().ok()?.sealer.seal(&context(node), &plain).ok()?).ok()
 }
 

@@ -11,7 +11,7 @@ use super::{
     apply_cluster::{Applied, Outcome},
     sealed_secret::Secret,
 };
-use crate::ledger::ProposeError;
+use crate::store::ProposeError;
 
 const FIELD: &str = "spec.manifests";
 
@@ -65,7 +65,7 @@ impl ValidatedManifests {
         request: Request,
         id: &ClusterId,
     ) -> Result<Option<String>, OperationError> {
-        let cluster = server.ledger.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
+        let cluster = server.store.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
         let Some(change) = self.change(server, &cluster)? else { return Ok(None) };
         let revision = cluster.manifests.map_or(0, |manifests| manifests.secret.revision) + 1;
         let secret = Secret::Manifests(id).seal(&server.keys()?.sealer, revision, &self.packed)?;
@@ -73,7 +73,7 @@ impl ValidatedManifests {
         // The call's own request ID is used by the command that stores the spec.
         let request = Request { id: format!("{}/manifests", request.id), ..request };
         let command = SetManifests { cluster: id.clone(), files: self.files, objects, secret };
-        server.ledger.propose_for(request, command).await?;
+        server.store.propose_for(request, command).await?;
         Ok(Some(change))
     }
 
@@ -92,7 +92,7 @@ impl ValidatedManifests {
         let Some(id) = &applied.cluster else { return Ok(()) };
         let is_empty = self.files.is_empty();
         let change = if dry_run {
-            let cluster = server.ledger.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
+            let cluster = server.store.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
             self.change(server, &cluster)?
         } else {
             self.store(server, request, id).await?

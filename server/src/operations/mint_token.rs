@@ -23,6 +23,6 @@ pub async fn run(
     let keys = server.keys()?;
     let secret = Secret::BootstrapToken(cluster, &id).seal(&keys.sealer, 1, token.expose_secret().as_bytes())?;
     let command = MintBootstrapToken { id: id.clone(), cluster: cluster.clone(), purpose, secret, ttl_ms };
-    server.ledger.propose(command).await?;
+    server.store.propose(command).await?;
     Ok(id)
 }

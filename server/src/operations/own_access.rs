@@ -15,7 +15,7 @@ pub fn check(state: &State, caller: &str, revoked: &str) -> Result<(), Operation
     }
     Err(OperationError::FailedPrecondition(format!(
         "this would revoke your own access as user {caller}. Run it as another administrator: root on another \
-         voter's host, or one that you create with `muster operator add NAME --role administer --to FOLDER` and \
+         voter's host, or one that you create with `muster user add NAME --role admin --to FOLDER` and \
          `muster context add NAME FOLDER`; --force overrides this check"
     )))
 }

@@ -80,7 +80,7 @@ pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Pay
 }
 
 fn records(server: &Server, id: &NodeId, job: &JobId) -> anyhow::Result<Records> {
-    server.ledger.read(|state| {
+    server.store.read(|state| {
         let node = state.node(id)?.clone();
         let placement = node.placement().cloned().ok_or_else(|| anyhow!("node {id} has not been admitted"))?;
         let cluster = state.cluster(&placement.cluster)?.clone();

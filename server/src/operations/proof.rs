@@ -93,11 +93,11 @@ pub(super) async fn check_known(
     is_known: impl Fn(&State) -> bool + Copy + Send,
     unknown: Refusal,
 ) -> Result<(), SignError> {
-    if server.ledger.read(is_known) {
+    if server.store.read(is_known) {
         return Ok(());
     }
     // The token may have just been created through another server.
-    match server.ledger.linearizable_read(is_known).await {
+    match server.store.linearizable_read(is_known).await {
         Ok(true) => Ok(()),
         Ok(false) => Err(unknown.into()),
         Err(error) => Err(SignError::Unavailable(error.to_string())),
@@ -109,7 +109,7 @@ pub(super) async fn check_known(
 pub(super) async fn record_token_misuse(server: &Server, ProvenIdentity { key, token }: ProvenIdentity, from: String) {
     let Some((token, key_sha256)) = token else { return };
     let misuse = RecordTokenMisuse { token: token.clone(), key_sha256, key, from };
-    if let Err(err) = server.ledger.propose(misuse).await {
+    if let Err(err) = server.store.propose(misuse).await {
         tracing::warn!(%token, %err, "failed to record token misuse");
     }
 }

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use muster_state::{
     Request, State,
     command::RemoveServer,
-    record::{ServerStanding, operator_of_host},
+    record::{ServerStatus, host_user},
 };
 
 use super::{OperationError, Server, own_access};
-use crate::ledger::Status;
+use crate::store::Status;
 
 /// Time in milliseconds after which a silent voter counts as unreachable: 10 times a slow
 /// heartbeat.
@@ -24,15 +24,15 @@ pub const VOTER_UNREACHABLE_AFTER_MS: u64 = 3_000;
 pub async fn run(
     server: &Server,
     seen: &Status,
-    (operator, request): (&str, Request),
+    (user, request): (&str, Request),
     command: RemoveServer,
 ) -> Result<(), OperationError> {
     if !command.force {
-        server.ledger.read(|state| check_remaining(state, seen, command.server))?;
+        server.store.read(|state| check_remaining(state, seen, command.server))?;
         // Checked second: its message suggests `--force`, which would also skip the quorum check.
-        server.ledger.read(|state| own_access::check(state, operator, &operator_of_host(command.server)))?;
+        server.store.read(|state| own_access::check(state, user, &host_user(command.server)))?;
     }
-    server.ledger.propose_for(request, command).await?;
+    server.store.propose_for(request, command).await?;
     Ok(())
 }
 
@@ -41,13 +41,13 @@ pub async fn run(
 /// # Errors
 /// Returns [`OperationError::FailedPrecondition`] with the numbers of reachable and required voters.
 pub fn check_remaining(state: &State, status: &Status, leaving: u64) -> Result<(), OperationError> {
-    let is_removed = |id: &u64| state.servers.get(id).is_some_and(|server| server.standing.is_removed());
+    let is_removed = |id: &u64| state.servers.get(id).is_some_and(|server| server.approval_status.is_removed());
     let remaining: BTreeSet<u64> = status.voters().filter(|id| *id != leaving && !is_removed(id)).collect();
     let votes = status.members.get(&leaving).is_some_and(|member| member.voter);
-    let is_gone = state.servers.get(&leaving).is_some_and(|server| match server.standing {
+    let is_gone = state.servers.get(&leaving).is_some_and(|server| match server.approval_status {
         // Rejecting a pending server or repeating a removal cannot break quorum.
-        ServerStanding::Pending | ServerStanding::Removed { .. } => true,
-        ServerStanding::Learner | ServerStanding::Voter => false,
+        ServerStatus::Pending | ServerStatus::Removed { .. } => true,
+        ServerStatus::Learner | ServerStatus::Voter => false,
     });
     let margin = status.margin(&remaining, VOTER_UNREACHABLE_AFTER_MS);
     if !votes || is_gone || margin.is_enough() {
@@ -72,12 +72,12 @@ mod tests {
     use muster_state::{Bytes, Digest, command::RecordServer, record::ServerUrls};
 
     use super::*;
-    use crate::ledger::testing::{mk_member, mk_status};
+    use crate::store::testing::{mk_member, mk_status};
 
     fn mk_state() -> State {
         let mut state = State::default();
         let key = muster_secrets::seal::SealKey::from_bytes(&[7; 32]).unwrap();
-        state.apply_command(1, crate::operations::found_fleet::build(&key, 1, 1_795_305_600_000).unwrap()).unwrap();
+        state.apply_command(1, crate::operations::create_fleet::build(&key, 1, 1_795_305_600_000).unwrap()).unwrap();
         let first_server = RecordServer {
             server: 1,
             key: Digest([1; 32]),
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn voter_removal_requires_reachable_quorum() {
-        let responsive = |id, silence_ms| mk_member(id, true, Some(0), silence_ms);
+        let responsive = |id, last_contact_age_ms| mk_member(id, true, Some(0), last_contact_age_ms);
         let all = mk_status(1, [responsive(1, Some(0)), responsive(2, Some(100)), responsive(3, Some(100))]);
         assert_eq!(refused(&all, 3), None);
         let one_is_down = mk_status(1, [responsive(1, Some(0)), responsive(2, Some(9_000)), responsive(3, Some(100))]);

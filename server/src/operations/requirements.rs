@@ -117,7 +117,7 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
             required.volume_plugin_dir = named.unwrap_or_else(|| VOLUME_PLUGIN_DIR.to_owned());
         }
         required.paths.extend(control_plane_paths(fields, is_unpatched));
-        required.etcd = list(&fields.cluster["etcd"]["external"]["endpoints"]).filter_map(authority).collect();
+        required.etcd = list(&fields.cluster["etcd"]["external"]["endpoints"]).filter_map(ca).collect();
     }
     required.paths.retain(|path| path.starts_with('/'));
     required
@@ -138,9 +138,9 @@ fn stage(cluster: &Cluster, placement: &Placement) -> Stage {
 }
 
 /// Returns the `HOST:PORT` of a URL, or `None` if it has no port.
-fn authority(url: &Value) -> Option<String> {
-    let authority = url.as_str()?.split_once("://")?.1.split('/').next()?.rsplit('@').next()?;
-    authority.rsplit_once(':')?.1.parse::<u16>().ok().map(|_| authority.to_owned())
+fn ca(url: &Value) -> Option<String> {
+    let ca = url.as_str()?.split_once("://")?.1.split('/').next()?.rsplit('@').next()?;
+    ca.rsplit_once(':')?.1.parse::<u16>().ok().map(|_| ca.to_owned())
 }
 
 /// Returns the files and directories that must already exist on a control plane, without

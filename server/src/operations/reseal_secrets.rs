@@ -22,7 +22,7 @@ use super::{OperationError, Server, sealed_secret::Secret};
 pub async fn run(server: &Server) -> Result<(), OperationError> {
     loop {
         let (epoch, old) = server
-            .ledger
+            .store
             .read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), stale_secrets_batch(state)));
         if old.is_empty() {
             return Ok(());
@@ -40,7 +40,7 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
             let seen = Digest(Sha256::digest(&present.sealed.bytes.0).into());
             secrets.push(Resealed { name, seen, secret });
         }
-        server.ledger.propose(ResealSecrets { secrets }).await?;
+        server.store.propose(ResealSecrets { secrets }).await?;
     }
 }
 
@@ -68,7 +68,7 @@ fn stale_secrets_batch(state: &State) -> Vec<(SecretName, SealedSecret)> {
 /// call can be retried.
 pub async fn replace_copies(server: &Server) -> Result<bool, OperationError> {
     let own = server.keyring.own();
-    let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return Ok(false) };
+    let Some(fleet) = server.store.read(|state| state.fleet.clone()) else { return Ok(false) };
     let name = server.id.to_string();
     let context = WrapContext { fleet: fleet.id.as_str(), server: &name };
     let (mut keys, mut changed) = (std::collections::BTreeMap::new(), false);
@@ -86,7 +86,7 @@ pub async fn replace_copies(server: &Server) -> Result<bool, OperationError> {
         keys.insert(*epoch, copy);
     }
     if changed {
-        server.ledger.propose(ReplaceDataKeyCopies { server: server.id, keys }).await?;
+        server.store.propose(ReplaceDataKeyCopies { server: server.id, keys }).await?;
     }
     Ok(true)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use muster_secrets::backup::Contents;
-use muster_secrets::pki::{Authority, FleetPki};
+use muster_secrets::pki::{CertificateAuthority, FleetPki};
 use muster_secrets::seal::{DataKey, SealKey, Sealer, SecretBytes, StoredDataKey, WrapContext};
 use muster_state::{Bytes, FleetId, NewFleet, SecretName, State, record::SealedSecret};
 use rustls_pki_types::CertificateDer;
@@ -41,8 +41,8 @@ pub fn build(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) -
     let name = server.to_string();
     let wrapped = data_key.wrap(seal_key, &WrapContext { fleet: fleet.as_str(), server: &name })?;
     let new = Sealer::new(fleet.as_str(), [data_key])?;
-    let (pki, root_key) = authorities(&state, &old, &fleet, now_ms)?;
-    let (intermediates, keys) = super::found_fleet::stored(&pki, &root_key, &new, |_| 1)?;
+    let (pki, root_key) = cas(&state, &old, &fleet, now_ms)?;
+    let (intermediates, keys) = super::create_fleet::stored(&pki, &root_key, &new, |_| 1)?;
     let new_fleet = NewFleet {
         fleet: fleet.clone(),
         intermediates,
@@ -60,11 +60,11 @@ pub fn build(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) -
 }
 
 /// Issues new intermediate CAs under the backup's root CA, and returns them with the root's key.
-fn authorities(state: &State, old: &Sealer, id: &FleetId, now_ms: u64) -> anyhow::Result<(FleetPki, SecretBytes)> {
+fn cas(state: &State, old: &Sealer, id: &FleetId, now_ms: u64) -> anyhow::Result<(FleetPki, SecretBytes)> {
     let fleet = state.fleet.as_ref().context("the backup contains no fleet")?;
     let sealed = fleet.keys.get("root").context("the backup has no root CA key")?;
     let root_key = SecretBytes::from(Secret::FleetKey("root").open(old, sealed)?);
-    let root = Authority::from_parts(CertificateDer::from(fleet.root.0.clone()), &root_key)?;
+    let root = CertificateAuthority::from_parts(CertificateDer::from(fleet.root.0.clone()), &root_key)?;
     Ok((FleetPki::with_existing_root(&root, id.as_str(), now_ms)?, root_key))
 }
 

@@ -51,7 +51,7 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
 /// machine.
 pub fn address_problem<'a>(cluster: &Cluster, node: &Node, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
     // A simulated machine may have fake addresses.
-    let placement = node.placement().filter(|_| !node.rehearsed && !node.has_joined())?;
+    let placement = node.placement().filter(|_| !node.simulated && !node.has_joined())?;
     let required = requirements::for_node(cluster, node, placement);
     if required.ignores(ADDRESS_CHECK) {
         return None;

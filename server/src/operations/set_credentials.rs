@@ -9,7 +9,7 @@ use muster_state::{
 };
 
 use super::{OperationError, Server, link_identity, sealed_secret::Secret};
-use crate::ledger::ProposeError;
+use crate::store::ProposeError;
 
 /// Replaces the stored kubeconfig of imported cluster `id`.
 ///
@@ -22,22 +22,22 @@ pub async fn run(
     id: &ClusterId,
     kubeconfig: &Kubeconfig,
 ) -> Result<(), OperationError> {
-    let cluster = server.ledger.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
+    let cluster = server.store.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
     let invalid = |problem: String| OperationError::invalid("kubeconfig", problem);
     if cluster.origin != Origin::Imported {
         return Err(invalid(
             "not needed: Muster created this cluster, and issues its own credentials from the cluster's CA".into(),
         ));
     }
-    kubeconfig.check_dates(server.ledger.clock_ms()).map_err(|err| invalid(err.to_string()))?;
-    if !kubeconfig.trusts_only_cas_in(link_identity::authority(&cluster).unwrap_or_default()) {
+    kubeconfig.check_dates(server.store.clock_ms()).map_err(|err| invalid(err.to_string()))?;
+    if !kubeconfig.trusts_only_cas_in(link_identity::ca(&cluster).unwrap_or_default()) {
         return Err(invalid(
             "its certificate-authority-data is not this cluster's: it belongs to another cluster".into(),
         ));
     }
     let revision = cluster.credentials.map_or(0, |credentials| credentials.secret.revision) + 1;
     let credentials = seal(&server.keys()?.sealer, id, revision, kubeconfig)?;
-    Ok(server.ledger.propose_for(request, SetCredentials { cluster: id.clone(), credentials }).await?)
+    Ok(server.store.propose_for(request, SetCredentials { cluster: id.clone(), credentials }).await?)
 }
 
 /// Seals a kubeconfig for storage in a cluster's record.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use muster_secrets::seal::{DataKey, StoredDataKey, WrapContext, seal_for_voter};
-use muster_state::{Bytes, Refusal, command::HandDataKeys};
+use muster_state::{Bytes, Refusal, command::DistributeDataKeys};
 use muster_trust::sealing::SealingPublicKey;
 
 use super::{OperationError, Server};
@@ -23,7 +23,7 @@ pub async fn run(server: &Server, to: u64) -> Result<(), OperationError> {
         let key = keys.sealer.data_key(epoch).context("the sealer has no data key for one of its epochs")?;
         sealed.insert(epoch, recipient.seal(server.fleet.as_str(), key)?);
     }
-    server.ledger.propose(HandDataKeys { server: to, keys: sealed }).await?;
+    server.store.propose(DistributeDataKeys { server: to, keys: sealed }).await?;
     Ok(())
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Recipient {
 
 /// Looks up the sealing key of server `id` in the state.
 pub(super) fn recipient(server: &Server, id: u64) -> Result<Recipient, OperationError> {
-    let known = server.ledger.read(|state| state.servers.get(&id).map(|record| record.sealing_key.clone()));
+    let known = server.store.read(|state| state.servers.get(&id).map(|record| record.sealing_key.clone()));
     let Some(sealing_key) = known else { return Err(OperationError::Propose(Refusal::not_found("server", id).into())) };
     let sealing_key = SealingPublicKey::from_bytes(&sealing_key.0)
         .map_err(|_| OperationError::FailedPrecondition(format!("server {id} has not reported its sealing key yet")))?;

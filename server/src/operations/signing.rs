@@ -11,7 +11,7 @@ use muster_state::{
 };
 use muster_trust::{
     Peer, Role, SpiffeId,
-    device_key::LastingKeyProof,
+    device_key::DeviceKeyProof,
     sealing::{SealedToNode, SealingPublicKey, seal_to},
 };
 use prost::Message as _;
@@ -22,7 +22,7 @@ use super::{
     instruction::InstructionJob,
     payload::{self, File, Payload},
 };
-use crate::{ledger::ProposeError, peers::backend::SignError};
+use crate::{peers::backend::SignError, store::ProposeError};
 
 /// A node's request to replace its current key.
 pub struct Renewal {
@@ -33,7 +33,7 @@ pub struct Renewal {
     /// Certificate signing request for the new key, in PKCS#10 DER.
     pub csr: Bytes,
     /// The device key's signature over the new key.
-    pub lasting_key: Option<LastingKeyProof>,
+    pub device_key: Option<DeviceKeyProof>,
 }
 
 impl From<ProposeError> for SignError {
@@ -59,23 +59,23 @@ impl From<NotAVoter> for SignError {
 pub async fn certify(server: &Server, node: NodeId, renewal: Option<Renewal>) -> Result<(u64, Certificate), SignError> {
     let (generation, key, csr) = match renewal {
         Some(renewal) => bind_next(server, &node, renewal).await?,
-        None => server.ledger.read(|state| {
+        None => server.store.read(|state| {
             let identity = &state.node(&node)?.identity;
             Ok::<_, Refusal>((identity.generation, identity.key, identity.csr.clone()))
         })?,
     };
     let request = CertificateRequest::parse(&csr.0).map_err(invalid_request)?;
     let terms = LeafParams::node(node.as_str());
-    let certified = server.keys()?.pki.certify(&request, &terms, server.ledger.clock_ms()).map_err(invalid_request)?;
+    let certified = server.keys()?.pki.certify(&request, &terms, server.store.clock_ms()).map_err(invalid_request)?;
     let chain = certified.chain.iter().map(|der| Bytes(der.to_vec())).collect();
     let certificate = Certificate { chain, not_after_ms: certified.not_after_ms };
-    Ok((generation, server.ledger.propose(IssueCertificate { node, key, certificate }).await?))
+    Ok((generation, server.store.propose(IssueCertificate { node, key, certificate }).await?))
 }
 
 /// Checks whether a certificate is not valid yet, because the clock was ahead when it was issued.
 pub fn is_postdated(server: &Server, certificate: &Certificate) -> bool {
     let leaf = certificate.chain.first().and_then(|leaf| Peer::of_certificate(&leaf.0.as_slice().into()).ok());
-    leaf.is_some_and(|leaf| server.ledger.clock_ms() < leaf.not_before_ms)
+    leaf.is_some_and(|leaf| server.store.clock_ms() < leaf.not_before_ms)
 }
 
 fn invalid_request(error: impl std::fmt::Display) -> SignError {
@@ -86,16 +86,15 @@ fn invalid_request(error: impl std::fmt::Display) -> SignError {
 async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(u64, Digest, Bytes), SignError> {
     let Renewal { key, generation, ref csr, .. } = renewal;
     let request = CertificateRequest::parse(&csr.0).map_err(invalid_request)?;
-    let has_key =
-        server.ledger.read(|state| Ok::<_, Refusal>(state.node(node)?.identity.request_of(&key).is_some()))?;
+    let has_key = server.store.read(|state| Ok::<_, Refusal>(state.node(node)?.identity.request_of(&key).is_some()))?;
     // If the key does not belong to the node, the command below is refused.
-    let lasting_key = if has_key { super::lasting_key::verify_for_renewal(server, node, &renewal)? } else { None };
+    let device_key = if has_key { super::device_key::verify_for_renewal(server, node, &renewal)? } else { None };
     // Check before binding the key: a bound key that cannot be certified would block all others.
     let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(invalid_request)?;
     request.check_names(&identity).map_err(invalid_request)?;
     let new_key = Digest(*request.pin().as_bytes());
-    let command = RenewIdentity { node: node.clone(), key, generation, new_key, csr: csr.clone(), lasting_key };
-    match server.ledger.propose(command).await? {
+    let command = RenewIdentity { node: node.clone(), key, generation, new_key, csr: csr.clone(), device_key };
+    match server.store.propose(command).await? {
         0 => Err(Refusal::Locked("two different keys tried to renew the same key generation".into()).into()),
         next => Ok((next, new_key, renewal.csr)),
     }
@@ -122,10 +121,10 @@ pub async fn payload(
     // The machine has received nothing, so it is still in the state that earlier steps left.
     let has_run = |job: &Job| job.failures > 0 || job.state != JobState::Waiting;
     let is_resumed = step.kind.is_resumable()
-        && server.ledger.read(|state| state.nodes.get(node)?.job(&step.id).map(has_run)) == Some(true);
+        && server.store.read(|state| state.nodes.get(node)?.job(&step.id).map(has_run)) == Some(true);
     let clean = !is_resumed && !matches!(step.kind, JobKind::JoinEtcd | JobKind::JoinFinish);
     let outcome = JobOutcome::Failed { cause: Cause::InvalidConfiguration.to_string(), message: why, clean };
-    server.ledger.propose(Report { attempt, ..Report::new(node.clone(), step.id.clone(), outcome) }).await?;
+    server.store.propose(Report { attempt, ..Report::new(node.clone(), step.id.clone(), outcome) }).await?;
     Ok(None)
 }
 

@@ -19,7 +19,7 @@ mod take;
 mod verify;
 
 pub use export::Export;
-pub use receive::{SnapshotPiece, receive};
+pub use receive::{SnapshotChunk, receive};
 pub use reconcile::keep;
 pub use source::{Source, read_for};
 pub use store::Store;

@@ -21,10 +21,10 @@ use super::{
 pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, OperationError> {
     server.keys()?;
     let (present, holders) =
-        server.ledger.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), state.epoch_holders()));
+        server.store.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), state.epoch_holders()));
     // The server that generates the key has seen it, so it must be a holder. If it is removed after
     // this check, the command is refused because the holders have changed.
-    if !holders.contains(&server.ledger.status().id) {
+    if !holders.contains(&server.store.status().id) {
         let why = "this server will no longer hold data keys; another voter must start the new epoch";
         return Err(OperationError::FailedPrecondition(why.into()));
     }
@@ -37,9 +37,9 @@ pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, Opera
     let keys = holders.into_iter().map(seal).collect::<Result<BTreeMap<_, _>, _>>()?;
     let start = StartEpoch { epoch, keys };
     match request {
-        Some(request) => server.ledger.propose_for(request, start).await?,
-        None => server.ledger.propose(start).await?,
+        Some(request) => server.store.propose_for(request, start).await?,
+        None => server.store.propose(start).await?,
     }
     // After a retry, the current epoch may be lower than the one just generated.
-    Ok(server.ledger.read(|state| state.fleet.as_ref().map_or(epoch, |fleet| fleet.epoch)))
+    Ok(server.store.read(|state| state.fleet.as_ref().map_or(epoch, |fleet| fleet.epoch)))
 }

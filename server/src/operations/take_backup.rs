@@ -33,7 +33,7 @@ pub async fn authorize(server: &Server, request: Request, recipient: &Recipient)
     // Check first, so that no release is recorded for a backup that this server cannot build.
     server.keys()?;
     let (key, caller) = (Digest(Sha256::digest(recipient.to_string()).into()), request.caller.clone());
-    server.ledger.propose_for(request, ReleaseBackup { key, caller, server: server.spiffe.clone() }).await?;
+    server.store.propose_for(request, ReleaseBackup { key, caller, server: server.spiffe.clone() }).await?;
     Ok(())
 }
 
@@ -43,8 +43,8 @@ pub async fn authorize(server: &Server, request: Request, recipient: &Recipient)
 /// # Errors
 /// Returns the errors of [`seal`].
 pub async fn build(server: &Server, recipient: Recipient, with_snapshots: bool) -> Result<Backup, OperationError> {
-    let (index, own) = (server.ledger.status().applied_index.unwrap_or_default(), server.clone());
-    let state = tokio::task::spawn_blocking(move || Arc::new(own.ledger.read(State::clone))).await;
+    let (index, own) = (server.store.status().applied_index.unwrap_or_default(), server.clone());
+    let state = tokio::task::spawn_blocking(move || Arc::new(own.store.read(State::clone))).await;
     let (state, keys) = (state.context("copying the state")?, server.keys()?);
     let (mut inputs, mut snapshots, mut missing) = (Vec::new(), Vec::new(), Vec::new());
     for cluster in state.clusters.values() {
@@ -105,7 +105,7 @@ pub fn seal(
     let data_keys = data_keys.collect::<Result<Vec<_>, _>>()?;
     let head = Head {
         fleet: fleet.id.to_string(),
-        made_ms: state.now_ms,
+        created_ms: state.now_ms,
         index,
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };

@@ -11,17 +11,17 @@ use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Server, found_fleet,
+    Server, create_fleet,
     keyring::{self, Keyring},
     urls::UrlSettings,
 };
 use crate::{
     clock::now_ms,
     history::History,
-    ledger::Ledger,
     peers::{Client, RaftAccess, start_check::PeerHistories},
     releases::Releases,
     sessions::Sessions,
+    store::StateStore,
 };
 
 /// Timeout for the first leader election. Generous, because the test machine may be under load.
@@ -43,10 +43,10 @@ impl TestServer {
             .unwrap();
         consensus.initialize(muster_consensus::Peer { address: "127.0.0.1:1".into() }).await.unwrap();
         consensus.wait_ready(READY_TIMEOUT).await.unwrap();
-        let ledger = Ledger::new(consensus.clone());
+        let store = StateStore::new(consensus.clone());
         let seal = SealKey::from_bytes(&[7; 32]).unwrap();
-        ledger.propose(found_fleet::build(&seal, 1, now_ms()).unwrap()).await.unwrap();
-        let fleet = ledger.read(|state| state.fleet.clone()).unwrap();
+        store.propose(create_fleet::build(&seal, 1, now_ms()).unwrap()).await.unwrap();
+        let fleet = store.read(|state| state.fleet.clone()).unwrap();
         let own = OwnKeys { seal, before: None, sealing: SealingPrivateKey::generate().unwrap() };
         let keyring = Keyring::new(1, Arc::new(own));
         assert!(keyring.refresh(&fleet, now_ms()).unwrap());
@@ -60,7 +60,7 @@ impl TestServer {
             fleet: fleet.id,
             id: 1,
             start: 1,
-            ledger,
+            store,
             keyring,
             sessions: Sessions::default(),
             peers: Client::new(RaftAccess::default(), PeerHistories::default()),
@@ -77,7 +77,7 @@ impl TestServer {
     /// Copies all events to a new history at `temp_dir` and returns it, then drops the first `count`
     /// events from the state.
     pub(crate) fn forget_events(&self, temp_dir: &std::path::Path, count: usize) -> History {
-        let events = self.server.ledger.read(|state| state.events.iter().cloned().collect::<Vec<_>>());
+        let events = self.server.store.read(|state| state.events.iter().cloned().collect::<Vec<_>>());
         let history = History::open(temp_dir);
         history.append_events(events).unwrap();
         self.consensus.tamper(|state| drop(state.events.drain(..count)));

@@ -39,7 +39,7 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
             (Usages::AUTHENTICATION, format!("Muster: join-command by file{name}"))
         }
     };
-    let end_ms = server.ledger.read(|state| state.wall_ms(record.secret_expiry_ms()));
+    let end_ms = server.store.read(|state| state.wall_ms(record.secret_expiry_ms()));
     let expires = i64::try_from(end_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     let secret = TokenSecret {
         usages,
@@ -51,14 +51,14 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
 }
 
 fn token_role(server: &Server, record: &BootstrapToken) -> Role {
-    let of_node = || server.ledger.read(|state| Some(state.nodes.get(record.purpose.node()?)?.placement()?.role));
+    let of_node = || server.store.read(|state| Some(state.nodes.get(record.purpose.node()?)?.placement()?.role));
     record.purpose.join_command_role().or_else(of_node).unwrap_or(Role::Worker)
 }
 
 /// Returns the usages of a node's token. Only a node that uses token discovery gets the signing
 /// usage.
 fn node_usages(server: &Server, spec: &ClusterSpec, node: &muster_state::NodeId) -> Usages {
-    let by_token = server.ledger.read(|state| {
+    let by_token = server.store.read(|state| {
         let placement = state.nodes.get(node)?.placement()?;
         Some(spec.pool(&placement.pool)?.discovery != Discovery::File)
     });

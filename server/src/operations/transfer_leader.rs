@@ -4,7 +4,7 @@
 use muster_state::State;
 
 use super::{OperationError, remove_server::VOTER_UNREACHABLE_AFTER_MS};
-use crate::ledger::Status;
+use crate::store::Status;
 
 /// Checks whether the transfer is already complete: `to` is the leader, or a server other than
 /// `from` is. This keeps a retry after a lost response from transferring again.
@@ -27,7 +27,7 @@ pub fn choose(state: &State, seen: &Status, to: Option<u64>) -> Result<u64, Oper
 }
 
 fn is_staying(state: &State, id: u64) -> bool {
-    state.servers.get(&id).is_none_or(|server| !server.standing.is_removed())
+    state.servers.get(&id).is_none_or(|server| !server.approval_status.is_removed())
 }
 
 /// Returns the reachable voter with the least replication lag that satisfies `may_lead`. The lowest
@@ -35,7 +35,8 @@ fn is_staying(state: &State, id: u64) -> bool {
 pub fn best(status: &Status, may_lead: impl Fn(u64) -> bool) -> Option<u64> {
     let is_other = |id: u64| id != status.id && may_lead(id);
     let others = status.members.iter().filter(|(id, member)| is_other(**id) && member.voter);
-    let ready = others.filter(|(_, member)| member.silence_ms.is_some_and(|ms| ms <= VOTER_UNREACHABLE_AFTER_MS));
+    let ready =
+        others.filter(|(_, member)| member.last_contact_age_ms.is_some_and(|ms| ms <= VOTER_UNREACHABLE_AFTER_MS));
     let ranked = ready.filter_map(|(id, member)| Some((member.lag_entries?, *id)));
     ranked.min().map(|(_, id)| id)
 }
@@ -43,7 +44,7 @@ pub fn best(status: &Status, may_lead: impl Fn(u64) -> bool) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::testing::{mk_member, mk_status};
+    use crate::store::testing::{mk_member, mk_status};
 
     #[test]
     fn transfer_picks_reachable_voter_with_least_lag() {

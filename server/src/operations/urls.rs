@@ -4,7 +4,7 @@
 pub use muster_state::record::ServerUrls as Urls;
 use muster_state::{
     State,
-    record::{ServerRecord, ServerStanding},
+    record::{ServerRecord, ServerStatus},
 };
 
 /// URL path prefix of discovery files. The cluster name follows it.
@@ -72,13 +72,13 @@ impl UrlSettings {
         Urls {
             enrolment: self.list(state, id, |urls| &urls.enrolment),
             nodes: self.list(state, id, |urls| &urls.nodes),
-            operators: self.operator_urls(state, id),
+            users: self.user_urls(state, id),
         }
     }
 
     /// Returns only the user API URLs from [`UrlSettings::urls`].
-    pub fn operator_urls(&self, state: &State, id: u64) -> Vec<String> {
-        self.list(state, id, |urls| &urls.operators)
+    pub fn user_urls(&self, state: &State, id: u64) -> Vec<String> {
+        self.list(state, id, |urls| &urls.users)
     }
 
     fn list(&self, state: &State, id: u64, of: fn(&Urls) -> &Vec<String>) -> Vec<String> {
@@ -105,7 +105,7 @@ impl UrlSettings {
 
 /// Checks whether the server is a voter. One that is being promoted counts once it has the keys.
 fn is_voter(state: &State, server: &ServerRecord) -> bool {
-    server.standing == ServerStanding::Voter && state.holds_any_data_key(server.id)
+    server.approval_status == ServerStatus::Voter && state.holds_any_data_key(server.id)
 }
 
 #[cfg(test)]
@@ -120,17 +120,17 @@ mod tests {
 
     fn mk_urls(host: &str) -> Urls {
         let list = |port: u16| vec![format!("https://{host}:{port}")];
-        Urls { enrolment: list(9443), nodes: list(9444), operators: list(9445) }
+        Urls { enrolment: list(9443), nodes: list(9444), users: list(9445) }
     }
 
     fn record(state: &mut State, server: u64, host: &str) {
-        let Urls { enrolment, nodes, operators } = mk_urls(host);
+        let Urls { enrolment, nodes, users } = mk_urls(host);
         let start = RecordServer {
             server,
             key: Digest([0; 32]),
             sealing_key: Bytes(vec![1; 32]),
             address: format!("{host}:9446"),
-            urls: Urls { enrolment, nodes, operators },
+            urls: Urls { enrolment, nodes, users },
             version: String::new(),
             knows: muster_state::version::newest(),
             generation: 1,
@@ -162,8 +162,8 @@ mod tests {
         let (mut state, settings) = (mk_state(), UrlSettings { own: mk_urls("new"), ..UrlSettings::default() });
         record(&mut state, 1, "old");
         record(&mut state, 2, "b");
-        assert_eq!(settings.urls(&state, 1).operators, ["https://new:9445", "https://b:9445"]);
-        assert_eq!(settings.urls(&state, 2).operators[0], "https://old:9445", "other servers use the recorded address");
+        assert_eq!(settings.urls(&state, 1).users, ["https://new:9445", "https://b:9445"]);
+        assert_eq!(settings.urls(&state, 2).users[0], "https://old:9445", "other servers use the recorded address");
     }
 
     #[test]
@@ -181,7 +181,7 @@ mod tests {
         record(&mut state, 1, "a");
         let configured = Urls { nodes: vec!["https://balancer:9444".into()], ..Urls::default() };
         let urls = UrlSettings { own: mk_urls("a"), configured, ..UrlSettings::default() }.urls(&state, 1);
-        assert_eq!((urls.nodes, urls.operators), (vec!["https://balancer:9444".to_owned()], mk_urls("a").operators));
+        assert_eq!((urls.nodes, urls.users), (vec!["https://balancer:9444".to_owned()], mk_urls("a").users));
     }
 
     #[test]
@@ -189,7 +189,7 @@ mod tests {
         let mut state = mk_state();
         record(&mut state, 1, "a");
         record(&mut state, 2, "learner");
-        state.servers.get_mut(&2).unwrap().standing = ServerStanding::Learner;
+        state.servers.get_mut(&2).unwrap().approval_status = ServerStatus::Learner;
         let boot = BootLocation { configured: Vec::new(), port: 9080 };
         let settings = UrlSettings { own: mk_urls("a"), boot, ..UrlSettings::default() };
         assert_eq!(settings.urls(&state, 1), mk_urls("a"));

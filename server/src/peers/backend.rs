@@ -68,7 +68,7 @@ pub enum SignError {
 #[async_trait::async_trait]
 pub trait Backend: Send + Sync + 'static {
     /// Looks up a server. Must be fast: it is called for each announcement, proposal and request.
-    fn standing(&self, id: ServerId) -> ServerInfo;
+    fn approval_status(&self, id: ServerId) -> ServerInfo;
 
     /// Returns whether this server follows a leader that is a member in its own log, or is the
     /// leader with a quorum. A learner cannot determine whether its leader is alive, and returns

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use muster_consensus::transport::TransportError;
 use muster_consensus::types::{Peer, ServerId};
-use muster_proto::internal::raft::v1::{Answer, Envelope, Question};
+use muster_proto::internal::raft::v1::{Envelope, InvokeRequest, InvokeResponse};
 use muster_proto::internal::raft::v1::{TunnelRequest, peer_service_client::PeerServiceClient};
 use muster_proto::tunnel::{self, Tunnel};
 use muster_state::NodeId;
@@ -182,7 +182,7 @@ impl Client {
     }
 
     /// Sends one request and waits for its response.
-    async fn ask<A: DeserializeOwned>(
+    async fn invoke<A: DeserializeOwned>(
         &self,
         (to, peer, within): (ServerId, &Peer, Duration),
         peer_request: &PeerRequest,
@@ -244,19 +244,19 @@ impl Client {
     async fn send(
         &self,
         connection: &Arc<Connection>,
-        question: Question,
+        question: InvokeRequest,
         (call, within): (PeerCall, Duration),
-    ) -> Result<Answer, TransportError> {
+    ) -> Result<InvokeResponse, TransportError> {
         let up = connection.up().await.map_err(|why| TransportError::Unreachable(why.to_string()))?;
         let result = match call {
             // These are frequent, so they reuse a stream.
             PeerCall::Append | PeerCall::Forward => {
-                up.streams.send(question, |questions| async { up.client().converse(questions).await }).await
+                up.streams.send(question, |questions| async { up.client().invoke_stream(questions).await }).await
             }
             _ => {
                 let mut request = Request::new(question);
                 request.set_timeout(within);
-                up.client().ask(request).await
+                up.client().invoke(request).await
             }
         };
         match result {

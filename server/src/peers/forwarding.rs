@@ -19,7 +19,7 @@ pub fn may_forward(from: ServerId, votes: bool, command: &Command) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use muster_state::command::{LockNode, RecordDetached, RecordServer, Report};
+    use muster_state::command::{LockNode, RecordDisconnection, RecordServer, Report};
     use muster_state::fixture::{done, mk_enrol, mk_hello};
     use muster_state::record::{Attachment, ServerUrls, StreamEnd};
     use muster_state::{Bytes, Digest, NodeId};
@@ -33,7 +33,7 @@ mod tests {
             Command::from(mk_enrol("n", None)),
             mk_hello(&node, Default::default(), Some(stream)).into(),
             Report::new(node.clone(), "init".into(), done(None)).into(),
-            RecordDetached { node: node.clone(), stream, how: StreamEnd::Unseen }.into(),
+            RecordDisconnection { node: node.clone(), stream, how: StreamEnd::Unseen }.into(),
             LockNode { node, reason: String::new() }.into(),
         ] {
             assert!(may_forward(2, true, &command) && !may_forward(2, false, &command), "{}", command.name());

@@ -36,11 +36,11 @@ pub struct MemberProgress {
     /// The member's replication lag in entries.
     pub lag_entries: Option<u64>,
     /// Milliseconds since the member last responded.
-    pub silence_ms: Option<u64>,
+    pub last_contact_age_ms: Option<u64>,
     /// The offset of the member's clock from the voters' quorum in milliseconds; positive if ahead.
     pub clock_offset_ms: Option<i64>,
     /// The error from the latest attempt to reach the member, if it failed.
-    pub trouble: Option<String>,
+    pub health_problem: Option<String>,
 }
 
 impl Progress {
@@ -49,8 +49,8 @@ impl Progress {
     #[must_use]
     pub fn from_status(status: &Status) -> Option<Self> {
         let members = status.members.iter().map(|(id, member)| {
-            let Member { lag_entries, silence_ms, clock_offset_ms, trouble, .. } = member.clone();
-            (*id, MemberProgress { lag_entries, silence_ms, clock_offset_ms, trouble })
+            let Member { lag_entries, last_contact_age_ms, clock_offset_ms, health_problem, .. } = member.clone();
+            (*id, MemberProgress { lag_entries, last_contact_age_ms, clock_offset_ms, health_problem })
         });
         (status.role == Role::Leader).then(|| Self {
             term: status.term,
@@ -67,8 +67,8 @@ impl Progress {
         let mut members = own.members;
         for (id, member) in &mut members {
             let seen = seen.get(id).cloned().unwrap_or_default();
-            let MemberProgress { lag_entries, silence_ms, clock_offset_ms, trouble } = seen;
-            *member = Member { lag_entries, silence_ms, clock_offset_ms, trouble, ..member.clone() };
+            let MemberProgress { lag_entries, last_contact_age_ms, clock_offset_ms, health_problem } = seen;
+            *member = Member { lag_entries, last_contact_age_ms, clock_offset_ms, health_problem, ..member.clone() };
         }
         Status {
             id: leader,
@@ -85,7 +85,7 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::testing::{mk_member, mk_status};
+    use crate::store::testing::{mk_member, mk_status};
 
     #[test]
     fn leader_progress_is_merged_into_follower_status() {
@@ -102,6 +102,6 @@ mod tests {
         let leader = mk_status(1, [mk_member(1, true, None, Some(0))]);
         let own = mk_status(2, [mk_member(1, true, None, None), mk_member(3, false, Some(0), Some(0))]);
         let seen = Progress::from_status(&leader).unwrap().merge_into(1, own);
-        assert_eq!((seen.members[&3].lag_entries, seen.members[&3].silence_ms), (None, None));
+        assert_eq!((seen.members[&3].lag_entries, seen.members[&3].last_contact_age_ms), (None, None));
     }
 }

@@ -4,7 +4,7 @@
 use muster_consensus::transport::{AppendRequest, SnapshotChunk, TransferLeaderRequest, VoteRequest};
 use muster_consensus::types::{Entry, LogId, SnapshotMeta, Vote};
 use muster_consensus::{Machine, Peer, Proposal, ServerId, codec};
-use muster_proto::internal::raft::v1::{Envelope, Question, Start as WireStart};
+use muster_proto::internal::raft::v1::{Envelope, InvokeRequest, Start as WireStart};
 use muster_state::Digest;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -106,10 +106,10 @@ impl PeerRequest {
     }
 
     /// Encodes the request as its wire message.
-    pub(super) fn to_wire(&self, envelope: Envelope, attachments: Vec<Vec<u8>>) -> Question {
+    pub(super) fn to_wire(&self, envelope: Envelope, attachments: Vec<Vec<u8>>) -> InvokeRequest {
         // Cannot fail: requests contain only numbers and text.
         let json = serde_json::to_vec(self).unwrap_or_default();
-        Question { envelope: Some(envelope), json, attachments }
+        InvokeRequest { envelope: Some(envelope), json, attachments }
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use muster_consensus::transport::{AppendRequest, SnapshotChunk};
 use muster_consensus::{ForwardError, Forwarded, Machine, Peer, PeerError, PeerHandle, Sender, ServerId, codec};
 use muster_proto::internal::raft::v1::{
-    Answer, Envelope, Question, TunnelRequest,
+    Envelope, InvokeRequest, InvokeResponse, TunnelRequest,
     peer_service_server::{PeerService, PeerServiceServer},
 };
 use muster_proto::join::v1::TunnelFrame;
@@ -78,7 +78,7 @@ pub fn service<M: Machine>(server: PeerServer<M>) -> PeerServiceServer<impl Peer
 
 #[tonic::async_trait]
 impl<M: Machine> PeerService for PeerServer<M> {
-    type ConverseStream = ResponseStream<Answer>;
+    type InvokeStreamStream = ResponseStream<InvokeResponse>;
 
     type TunnelStream = ResponseStream<TunnelFrame>;
 
@@ -99,12 +99,15 @@ impl<M: Machine> PeerService for PeerServer<M> {
         Ok(Response::new(Box::pin(frames.map(Ok))))
     }
 
-    async fn ask(&self, request: Request<Question>) -> Result<Response<Answer>, Status> {
+    async fn invoke(&self, request: Request<InvokeRequest>) -> Result<Response<InvokeResponse>, Status> {
         let caller = request.extensions().get::<Caller>().cloned();
         self.answer(caller, request.into_inner()).await.map(Response::new)
     }
 
-    async fn converse(&self, request: Request<Streaming<Question>>) -> Result<Response<Self::ConverseStream>, Status> {
+    async fn invoke_stream(
+        &self,
+        request: Request<Streaming<InvokeRequest>>,
+    ) -> Result<Response<Self::InvokeStreamStream>, Status> {
         let server = Arc::new(self.clone());
         let answer = move |caller, question| {
             let server = server.clone();
@@ -115,8 +118,8 @@ impl<M: Machine> PeerService for PeerServer<M> {
 }
 
 impl<M: Machine> PeerServer<M> {
-    async fn answer(&self, caller: Option<Caller>, question: Question) -> Result<Answer, Status> {
-        let Question { envelope, json, attachments } = question;
+    async fn answer(&self, caller: Option<Caller>, question: InvokeRequest) -> Result<InvokeResponse, Status> {
+        let InvokeRequest { envelope, json, attachments } = question;
         let (caller, envelope) = (caller.as_ref(), envelope.as_ref());
         let from = self.sender(caller, envelope)?;
         let peer_request = serde_json::from_slice(&json);
@@ -140,7 +143,7 @@ impl<M: Machine> PeerServer<M> {
             }
             PeerRequest::ConfirmStart(start, at) => {
                 let own = start == self.start;
-                if !own && !self.backend.standing(from).removed {
+                if !own && !self.backend.approval_status(from).removed {
                     self.report_duplicate(self.id, at);
                 }
                 json_response(&own)
@@ -153,7 +156,7 @@ impl<M: Machine> PeerServer<M> {
         from: Sender,
         peer_request: RaftRequest,
         attachments: Vec<Vec<u8>>,
-    ) -> Result<Answer, Status> {
+    ) -> Result<InvokeResponse, Status> {
         match peer_request {
             RaftRequest::Append { vote, previous, committed } => {
                 // The entries need a newer binary: the upgrade was finished while this server ran
@@ -217,7 +220,7 @@ impl<M: Machine> PeerServer<M> {
         self.consensus.forward(from, proposal).await.map_err(refused)
     }
 
-    async fn handle_member(&self, from: ServerId, peer_request: MemberRequest) -> Result<Answer, Status> {
+    async fn handle_member(&self, from: ServerId, peer_request: MemberRequest) -> Result<InvokeResponse, Status> {
         let votes = self.member(from)?.votes;
         // Only users trigger these requests, and a learner serves no users.
         if !votes && matches!(peer_request, MemberRequest::HandOver(_) | MemberRequest::ReadLog(_)) {
@@ -248,7 +251,7 @@ impl<M: Machine> PeerServer<M> {
     fn check_raft_sender(&self, from: ServerId, envelope: Option<&Envelope>) -> Result<(), Status> {
         if !self.access.allows(from) {
             // A removed server is not asked to accept this server's start.
-            if !self.backend.standing(from).removed {
+            if !self.backend.approval_status(from).removed {
                 self.client.addresses().hint(from, address(envelope));
                 self.access.called_by(from);
             }
@@ -293,7 +296,7 @@ impl<M: Machine> PeerServer<M> {
                 return StartAnswer::Refused(StartRejection::LostLog { log_end, acknowledged });
             }
         }
-        let verdict = self.memory.check_announcement(from, announcement, self.backend.standing(from));
+        let verdict = self.memory.check_announcement(from, announcement, self.backend.approval_status(from));
         if verdict == StartAnswer::Accepted {
             self.client.addresses().confirm(from, logged.as_ref(), advertised);
         }
@@ -337,9 +340,9 @@ impl<M: Machine> PeerServer<M> {
 
     /// Rejects a server that is not a member of the group, or is being removed.
     fn member(&self, from: ServerId) -> Result<ServerInfo, Status> {
-        let standing = self.backend.standing(from);
-        if standing.member && !standing.removed {
-            return Ok(standing);
+        let approval_status = self.backend.approval_status(from);
+        if approval_status.member && !approval_status.removed {
+            return Ok(approval_status);
         }
         Err(Status::permission_denied(format!("server {from} is not a member of this fleet's Raft group")))
     }
@@ -350,9 +353,9 @@ fn address(envelope: Option<&Envelope>) -> Peer {
     Peer { address: envelope.map(|envelope| envelope.address.clone()).unwrap_or_default() }
 }
 
-fn json_response(answer: &impl Serialize) -> Result<Answer, Status> {
+fn json_response(answer: &impl Serialize) -> Result<InvokeResponse, Status> {
     let json = serde_json::to_vec(answer).map_err(|error| Status::internal(error.to_string()))?;
-    Ok(Answer { json })
+    Ok(InvokeResponse { json })
 }
 
 fn malformed(error: Malformed) -> Status {

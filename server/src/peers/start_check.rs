@@ -70,7 +70,7 @@ pub enum StartRejection {
     Removed,
     /// The server's binary is too old to apply the current log.
     #[error("the fleet's state has version {in_force}, but this binary supports up to {knows}")]
-    ProgramTooOld {
+    VersionTooOld {
         /// The newest state version that the binary supports.
         knows: Version,
         /// The fleet's current state version.
@@ -127,7 +127,7 @@ impl StartRejection {
             Self::Running { address } => {
                 format!("if this machine is the copy, {again}; if it is the original, stop muster at {address} first")
             }
-            Self::ProgramTooOld { .. } => {
+            Self::VersionTooOld { .. } => {
                 "install the release that the other servers run (`muster server list`), or a later one, and start \
                  it again"
                     .into()
@@ -205,18 +205,18 @@ impl PeerHistories {
         &self,
         server: ServerId,
         announcement: &Announcement,
-        standing: ServerInfo,
+        approval_status: ServerInfo,
     ) -> StartAnswer {
-        if standing.removed {
+        if approval_status.removed {
             return StartAnswer::Refused(StartRejection::Removed);
         }
-        let (knows, in_force) = (announcement.knows, standing.state_version);
+        let (knows, in_force) = (announcement.knows, approval_status.state_version);
         if knows < in_force {
-            return StartAnswer::Refused(StartRejection::ProgramTooOld { knows, in_force });
+            return StartAnswer::Refused(StartRejection::VersionTooOld { knows, in_force });
         }
         let mut all = self.0.lock();
         let seen = all.entry(server).or_default();
-        let refused = stale(seen, announcement, standing.generation)
+        let refused = stale(seen, announcement, approval_status.generation)
             .or_else(|| lost_vote(seen, announcement))
             .or_else(|| lost_log(seen, announcement));
         if let Some(refused) = refused {

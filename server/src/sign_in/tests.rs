@@ -9,18 +9,18 @@ use crate::clock::now_ms;
 
 const LOCALHOST: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
-/// Returns a `SignIn` whose certificate was issued at `made_ms`, and a user.
-fn mk_sign_in(made_ms: u64) -> (SignIn, Peer) {
-    let pki = FleetPki::generate("web", made_ms).unwrap().pki;
-    let identity = pki.issue(&LeafParams::server("1", vec!["muster.prod".into()]), made_ms).unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let (certificate, key) = (folder.path().join("crt"), folder.path().join("key"));
+/// Returns a `SignIn` whose certificate was issued at `created_ms`, and a user.
+fn mk_sign_in(created_ms: u64) -> (SignIn, Peer) {
+    let pki = FleetPki::generate("web", created_ms).unwrap().pki;
+    let identity = pki.issue(&LeafParams::server("1", vec!["muster.prod".into()]), created_ms).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let (certificate, key) = (directory.path().join("crt"), directory.path().join("key"));
     std::fs::write(&certificate, certificates_to_pem(&identity.certified.chain[..1])).unwrap();
     std::fs::write(&key, key_to_pem(&identity.key).as_bytes()).unwrap();
-    let operator = pki.issue(&LeafParams::operator("ann"), made_ms).unwrap();
+    let user = pki.issue(&LeafParams::user("ann"), created_ms).unwrap();
     let certificate = WebCertificate::read("dashboard", (certificate, key)).unwrap();
-    let operator = Peer::of_certificate(&operator.certified.chain[0]).unwrap();
-    (SignIn::new("muster.prod:9448", Arc::new(certificate)), operator)
+    let user = Peer::of_certificate(&user.certified.chain[0]).unwrap();
+    (SignIn::new("muster.prod:9448", Arc::new(certificate)), user)
 }
 
 fn code(link: &str) -> &str {

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 use muster_state::limits::network;
 use parking_lot::Mutex;
 
-/// The number of slots that one machine or operator needs at a time.
+/// The number of slots that one machine or user needs at a time.
 const SLOTS_PER_CLIENT: usize = 8;
 
 /// A limited number of connection slots. Connections from one network share a `T`, created with the

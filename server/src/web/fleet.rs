@@ -9,7 +9,7 @@ use std::time::Duration;
 use metrics::{counter, gauge, histogram};
 use muster_cluster::certificates::CertificateKind;
 use muster_proto::admin::v1::{Condition, condition::Status};
-use muster_state::record::{BootstrapTokenState, Node, PermitKind, Role, TokenStatus};
+use muster_state::record::{BootstrapTokenState, LockKind, Node, Role, TokenStatus};
 use muster_state::{NodeId, NodeProblem, Phase, State};
 use strum::VariantArray as _;
 
@@ -17,7 +17,7 @@ use super::metrics as names;
 use super::metrics::{count_value, gauge_value, role_label};
 
 const ROLES: [Option<Role>; 3] = [Some(Role::ControlPlane), Some(Role::Worker), None];
-const PERMITS: [PermitKind; 3] = [PermitKind::Init, PermitKind::EtcdJoin, PermitKind::ControlPlane];
+const LOCKS: [LockKind; 3] = [LockKind::Init, LockKind::EtcdJoin, LockKind::ControlPlane];
 const TOKEN_STATES: [(BootstrapTokenState, &str); 4] = [
     (BootstrapTokenState::Minted, "minted"),
     (BootstrapTokenState::Present, "present"),
@@ -53,7 +53,7 @@ impl FleetSampler {
         nodes(state, now_ms.max(state.now_ms));
         health(state, now_ms.max(state.now_ms));
         maintenance(state, now_ms.max(state.now_ms));
-        permits(state);
+        locks(state);
         snapshots(state);
         tokens(state);
         certificates(state);
@@ -124,29 +124,29 @@ fn nodes(state: &State, now_ms: u64) {
 /// Records disconnected machines and connected but unhealthy machines. A machine within its
 /// expected reboot time counts as neither.
 fn health(state: &State, now_ms: u64) {
-    let (mut away_since_ms, mut troubles) = (Vec::new(), Vec::new());
+    let (mut disconnected_since_ms, mut troubles) = (Vec::new(), Vec::new());
     // Disconnected and total machines per pool.
     let mut pools: BTreeMap<_, (usize, usize)> = BTreeMap::new();
     for (node, placement) in state.nodes.values().filter_map(|node| Some((node, node.placement()?))) {
         let pool = pools.entry((&placement.cluster, &placement.pool)).or_default();
         pool.1 += 1;
-        if node.back_by_ms().is_some_and(|back_by_ms| now_ms < back_by_ms) {
+        if node.reconnect_deadline_ms().is_some_and(|reconnect_deadline_ms| now_ms < reconnect_deadline_ms) {
             continue;
         }
         if let Some(departure) = node.disconnection() {
             pool.0 += 1;
-            away_since_ms.push(departure.at_ms);
+            disconnected_since_ms.push(departure.at_ms);
         } else {
             troubles.extend(state.node_problem(node));
         }
     }
-    gauge!(names::NODES_AWAY).set(count_value(away_since_ms.len()));
-    gauge!(names::NODE_AWAY_SINCE).set(seconds(away_since_ms.into_iter().min().unwrap_or_default()));
-    let shares = pools.into_values().map(|(away, all)| count_value(away) / count_value(all));
-    gauge!(names::POOL_AWAY_RATIO).set(shares.fold(0.0, f64::max));
+    gauge!(names::NODES_DISCONNECTED).set(count_value(disconnected_since_ms.len()));
+    gauge!(names::NODE_DISCONNECTED_SINCE).set(seconds(disconnected_since_ms.into_iter().min().unwrap_or_default()));
+    let shares = pools.into_values().map(|(disconnected, all)| count_value(disconnected) / count_value(all));
+    gauge!(names::POOL_DISCONNECTED_RATIO).set(shares.fold(0.0, f64::max));
     for problem in NodeProblem::VARIANTS {
         let count = troubles.iter().filter(|has| *has == problem).count();
-        gauge!(names::NODES_IN_TROUBLE, "trouble" => <&str>::from(problem)).set(count_value(count));
+        gauge!(names::NODES_UNHEALTHY, "problem" => <&str>::from(problem)).set(count_value(count));
     }
 }
 
@@ -170,16 +170,16 @@ fn snapshots(state: &State) {
     let desired = state.snapshot_keepers().len().min(muster_state::etcd_snapshots::COPIES);
     let newest = state.clusters.values().filter_map(|cluster| cluster.snapshots.kept.last());
     let lacking = newest.filter(|snapshot| state.holders(snapshot).count() < desired).count();
-    gauge!(names::SNAPSHOTS_LACKING_COPIES).set(count_value(lacking));
+    gauge!(names::SNAPSHOTS_UNDER_REPLICATED).set(count_value(lacking));
 }
 
-fn permits(state: &State) {
-    for kind in PERMITS {
-        let held = state.clusters.values().filter(|cluster| state.permit(cluster, kind).holder.is_some()).count();
-        gauge!(names::PERMITS_IN_USE, "kind" => kind.to_string()).set(count_value(held));
+fn locks(state: &State) {
+    for kind in LOCKS {
+        let held = state.clusters.values().filter(|cluster| state.lock(cluster, kind).holder.is_some()).count();
+        gauge!(names::LOCKS_IN_USE, "kind" => kind.to_string()).set(count_value(held));
     }
-    let waiting = state.nodes.values().filter(|node| node.phase == Phase::WaitingForEtcdPermit).count();
-    gauge!(names::PERMITS_WAITING, "kind" => PermitKind::EtcdJoin.to_string()).set(count_value(waiting));
+    let waiting = state.nodes.values().filter(|node| node.phase == Phase::WaitingForEtcdLock).count();
+    gauge!(names::LOCKS_WAITING, "kind" => LockKind::EtcdJoin.to_string()).set(count_value(waiting));
 }
 
 fn tokens(state: &State) {
@@ -192,7 +192,7 @@ fn tokens(state: &State) {
     let enrolment = state
         .enrolment_tokens
         .values()
-        .filter(|token| token.standing(state.now_ms) == TokenStatus::Live)
+        .filter(|token| token.approval_status(state.now_ms) == TokenStatus::Live)
         .map(|token| token.expires_ms);
     if let Some(next_ms) = bootstrap.chain(enrolment).min() {
         gauge!(names::TOKEN_NEXT_EXPIRY).set(seconds(next_ms));

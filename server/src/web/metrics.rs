@@ -25,7 +25,7 @@ pub const SEALED: &str = "muster_sealed";
 /// Gauge that is 1 while a Raft leader is known.
 pub const RAFT_HAS_LEADER: &str = "muster_raft_has_leader";
 /// Gauge that is 1 while a quorum of voters has responded in the last few seconds.
-pub const RAFT_HAS_MAJORITY: &str = "muster_raft_has_majority";
+pub const RAFT_HAS_QUORUM: &str = "muster_raft_has_quorum";
 /// Gauge that is 1 while this server is the Raft leader.
 pub const RAFT_IS_LEADER: &str = "muster_raft_is_leader";
 /// Gauge that is 1 while this server is a non-voting learner.
@@ -62,13 +62,13 @@ pub const NODES: &str = "muster_nodes";
 /// Longest time that any machine has spent in its current phase, by phase.
 pub const NODE_PHASE_AGE: &str = "muster_node_phase_age_seconds";
 /// Number of machines whose agent is disconnected.
-pub const NODES_AWAY: &str = "muster_nodes_away";
+pub const NODES_DISCONNECTED: &str = "muster_nodes_disconnected";
 /// Disconnect time of the longest-disconnected machine; 0 if all are connected.
-pub const NODE_AWAY_SINCE: &str = "muster_node_away_since_timestamp_seconds";
+pub const NODE_DISCONNECTED_SINCE: &str = "muster_node_disconnected_since_timestamp_seconds";
 /// Highest fraction of disconnected machines in any pool, from 0 to 1.
-pub const POOL_AWAY_RATIO: &str = "muster_pool_away_ratio";
+pub const POOL_DISCONNECTED_RATIO: &str = "muster_pool_disconnected_ratio";
 /// Number of connected but unhealthy machines, by problem.
-pub const NODES_IN_TROUBLE: &str = "muster_nodes_in_trouble";
+pub const NODES_UNHEALTHY: &str = "muster_nodes_unhealthy";
 /// Number of clusters with a Kubernetes upgrade in progress.
 pub const CLUSTER_UPGRADES: &str = "muster_cluster_upgrades";
 /// Number of machines cordoned by Muster.
@@ -80,17 +80,17 @@ pub const MAINTENANCE_MOVED: &str = "muster_maintenance_progress_timestamp_secon
 /// 1 for the current status of each condition of each cluster, and 0 for the other statuses.
 pub const CLUSTER_CONDITION: &str = "muster_cluster_condition";
 /// Number of clusters whose latest etcd snapshot is stored on too few servers.
-pub const SNAPSHOTS_LACKING_COPIES: &str = "muster_etcd_snapshots_lacking_copies";
+pub const SNAPSHOTS_UNDER_REPLICATED: &str = "muster_etcd_snapshots_under_replicated";
 /// Number of finished node joins, by role and result.
 pub const JOINS: &str = "muster_joins_total";
 /// Time from a node's approval until it is Ready.
 pub const JOIN_DURATION: &str = "muster_join_duration_seconds";
 /// Time spent in each phase by nodes that became Ready.
 pub const JOIN_PHASE_DURATION: &str = "muster_join_phase_duration_seconds";
-/// Number of permits currently held, by kind.
-pub const PERMITS_IN_USE: &str = "muster_join_permits_in_use";
-/// Number of nodes waiting for a permit.
-pub const PERMITS_WAITING: &str = "muster_join_permits_waiting";
+/// Number of locks currently held, by kind.
+pub const LOCKS_IN_USE: &str = "muster_join_locks_in_use";
+/// Number of nodes waiting for a lock.
+pub const LOCKS_WAITING: &str = "muster_join_locks_waiting";
 /// Number of bootstrap tokens by state.
 pub const BOOTSTRAP_TOKENS: &str = "muster_bootstrap_tokens";
 /// Earliest expiry time of any valid token; absent if there is none.
@@ -165,7 +165,7 @@ pub fn describe() {
         (BUILD_INFO, Unit::Count, "Version and revision of this binary; always 1."),
         (SEALED, Unit::Count, "1 while the server is sealed (its data keys are unavailable)."),
         (RAFT_HAS_LEADER, Unit::Count, "1 while a leader is known."),
-        (RAFT_HAS_MAJORITY, Unit::Count, "1 while a quorum of voters has responded in the last few seconds."),
+        (RAFT_HAS_QUORUM, Unit::Count, "1 while a quorum of voters has responded in the last few seconds."),
         (RAFT_IS_LEADER, Unit::Count, "1 while this server is the Raft leader."),
         (RAFT_IS_LEARNER, Unit::Count, "1 while this server is a non-voting learner."),
         (RAFT_TERM, Unit::Count, "The Raft term."),
@@ -178,18 +178,18 @@ pub fn describe() {
         (AGENTS_CONNECTED, Unit::Count, "Agents connected to this server."),
         (NODES, Unit::Count, "Machines by role and phase."),
         (NODE_PHASE_AGE, Unit::Seconds, "Longest time any machine has spent in its current phase."),
-        (NODES_AWAY, Unit::Count, "Machines whose agent is disconnected."),
-        (NODE_AWAY_SINCE, Unit::Seconds, "Disconnect time of the longest-disconnected machine; 0 if none."),
-        (POOL_AWAY_RATIO, Unit::Count, "Highest fraction of disconnected machines in any pool."),
-        (NODES_IN_TROUBLE, Unit::Count, "Connected but unhealthy machines, by problem."),
+        (NODES_DISCONNECTED, Unit::Count, "Machines whose agent is disconnected."),
+        (NODE_DISCONNECTED_SINCE, Unit::Seconds, "Disconnect time of the longest-disconnected machine; 0 if none."),
+        (POOL_DISCONNECTED_RATIO, Unit::Count, "Highest fraction of disconnected machines in any pool."),
+        (NODES_UNHEALTHY, Unit::Count, "Connected but unhealthy machines, by problem."),
         (CLUSTER_CONDITION, Unit::Count, "1 for the current status of a condition of a cluster, otherwise 0."),
-        (SNAPSHOTS_LACKING_COPIES, Unit::Count, "Clusters whose latest etcd snapshot is on too few servers."),
+        (SNAPSHOTS_UNDER_REPLICATED, Unit::Count, "Clusters whose latest etcd snapshot is on too few servers."),
         (CLUSTER_UPGRADES, Unit::Count, "Clusters with a Kubernetes upgrade in progress."),
         (NODES_CORDONED, Unit::Count, "Machines that Muster has cordoned."),
         (MAINTENANCE_STOPPED, Unit::Count, "Clusters whose upgrade or reboots need manual intervention."),
         (MAINTENANCE_MOVED, Unit::Seconds, "Last progress of the longest-waiting maintenance; 0 if none."),
-        (PERMITS_IN_USE, Unit::Count, "Permits held."),
-        (PERMITS_WAITING, Unit::Count, "Nodes waiting for a permit."),
+        (LOCKS_IN_USE, Unit::Count, "Locks held."),
+        (LOCKS_WAITING, Unit::Count, "Nodes waiting for a lock."),
         (BOOTSTRAP_TOKENS, Unit::Count, "Bootstrap tokens by state."),
         (TOKEN_NEXT_EXPIRY, Unit::Seconds, "Earliest expiry of any valid token, in Unix seconds."),
         (CERTIFICATE_EXPIRY, Unit::Seconds, "Earliest expiry of any certificate with this name."),
@@ -246,8 +246,8 @@ fn start_counters() {
 }
 
 /// Records whether a quorum of voters has responded recently.
-pub fn has_majority(has: bool) {
-    gauge!(RAFT_HAS_MAJORITY).set(bool_value(has));
+pub fn has_quorum(has: bool) {
+    gauge!(RAFT_HAS_QUORUM).set(bool_value(has));
 }
 
 /// Records whether the server is sealed (its data keys are unavailable).

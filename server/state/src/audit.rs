@@ -36,7 +36,7 @@ impl Action {
         };
         let mut by = request.map_or_else(|| "muster".into(), |request| request.caller.to_message());
         let what = match command {
-            Command::FoundFleet(it) => msg::fleet(&it.id),
+            Command::CreateFleet(it) => msg::fleet(&it.id),
             Command::CreateCluster(it) => msg::cluster(&it.spec.name),
             Command::UpdateCluster(it) => msg::cluster(&cluster(&it.id)),
             Command::DeleteCluster(it) => msg::cluster(&cluster(&it.id)),
@@ -63,21 +63,21 @@ impl Action {
             Command::DenyNode(it) => node(&it.node),
             Command::RetryNode(it) if !it.automatic => node(&it.node),
             Command::RemoveNode(it) => node(&it.node),
-            Command::RemoveWaiting(it) => msg::pending_machines(&it.nodes.len()),
+            Command::RemovePendingNodes(it) => msg::pending_machines(&it.nodes.len()),
             Command::RecordRollback(it) => msg::unrecorded_certificate(&node(&it.node), &it.key),
             Command::RecordLostEntries(it) => msg::lost_log_position(&node(&it.node)),
             Command::LockNode(it) => node(&it.node),
             Command::UnlockNode(it) => node(&it.node),
             Command::AdoptNode(it) => node(&it.node),
-            Command::OrderJob(it) => msg::job_for_node(&it.kind, &it.argument, &node(&it.node)),
+            Command::SubmitJob(it) => msg::job_for_node(&it.kind, &it.argument, &node(&it.node)),
             Command::CancelJob(it) => it.job.to_message(),
             Command::RenewCertificates(it) => {
                 msg::cluster_with_options(&cluster(&it.cluster), &it.force.then(msg::forced))
             }
             Command::UpgradeCluster(it) => msg::upgrade_target(&cluster(&it.cluster), &it.describe()),
-            Command::SteerMaintenance(it) => msg::action_on_cluster(&it.steering, &cluster(&it.cluster)),
+            Command::ControlMaintenance(it) => msg::action_on_cluster(&it.action, &cluster(&it.cluster)),
             Command::MaintainNodes(it) => it.describe(state),
-            Command::FreePermit(it) => msg::held_permit(&it.kind, &cluster(&it.cluster), &node(&it.holder)),
+            Command::ReleaseLock(it) => msg::held_lock(&it.kind, &cluster(&it.cluster), &node(&it.holder)),
             Command::Release(it) => {
                 by = it.caller.to_message();
                 msg::step_secrets(&it.job, &it.attempt, &node(&it.node), &it.key)
@@ -99,35 +99,35 @@ impl Action {
                 by = it.caller.to_message();
                 msg::snapshot_with_keys(&it.number, &cluster(&it.cluster))
             }
-            Command::AddOperator(it) => {
+            Command::AddUser(it) => {
                 by = it.server.map_or(by, |server| msg::server(&server));
                 msg::user_with_role(&it.name, &it.role, &it.key)
             }
-            Command::RevokeOperator(it) => it.describe(state),
-            Command::RenewOperator(it) => msg::user(&it.name),
+            Command::RevokeUser(it) => it.describe(state),
+            Command::RenewUser(it) => msg::user(&it.name),
             Command::CreateServerToken(it) => msg::server_token(&it.id),
             Command::ApproveServer(it) => msg::server_with_key(&it.server, &it.fingerprint),
             Command::PromoteServer(it) => msg::server(&it.server),
             Command::RemoveServer(it) => msg::server(&it.server),
-            Command::HandDataKeys(it) => msg::data_keys_to_server(&it.keys.len(), &it.server),
+            Command::DistributeDataKeys(it) => msg::data_keys_to_server(&it.keys.len(), &it.server),
             Command::StartEpoch(it) => msg::data_key(&it.epoch),
             Command::EndEpoch(it) => msg::data_key(&it.epoch),
-            Command::RotateAuthorities(_) | Command::FinishRotation(_) => msg::fleet_cas(),
-            Command::FinishUpgrade(_) => msg::state_version(),
+            Command::RotateCa(_) | Command::FinishCaRotation(_) => msg::fleet_cas(),
+            Command::FinishServerUpgrade(_) => msg::state_version(),
             Command::RetryNode(_)
             | Command::IssueCertificate(_)
             | Command::RenewIdentity(_)
             | Command::RecordHello(_)
-            | Command::RecordDetached(_)
-            | Command::JudgePreflight(_)
+            | Command::RecordDisconnection(_)
+            | Command::EvaluatePreflight(_)
             | Command::Instruct(_)
-            | Command::GrantPermit(_)
+            | Command::GrantLock(_)
             | Command::MintBootstrapToken(_)
             | Command::Report(_)
             | Command::RecordLabels(_)
-            | Command::RecordKept(_)
-            | Command::KeepMachine(_)
-            | Command::FollowVersion(_)
+            | Command::RecordDriftCheck(_)
+            | Command::ReconcileMachine(_)
+            | Command::RecordClusterVersion(_)
             | Command::AdvanceMaintenance(_)
             | Command::RecordApplied(_)
             | Command::RecordDrain(_)
@@ -148,16 +148,16 @@ impl Action {
             | Command::CompareState(_)
             | Command::ResealSecrets(_)
             | Command::ReplaceDataKeyCopies(_)
-            | Command::RecordLink(_)
+            | Command::RecordApiAccess(_)
             | Command::ObserveNodes(_)
             | Command::DecideCsr(_)
-            | Command::MoveTokens(_)
+            | Command::AdvanceTokens(_)
             | Command::ObserveEtcd(_)
             | Command::DropEtcdLearner(_)
             | Command::EndEtcdRemoval(_)
             | Command::CompareTokens(_)
-            | Command::MoveCertificates(_)
-            | Command::RenewAuthorities(_) => return None,
+            | Command::AdvanceCertsSecret(_)
+            | Command::RenewCaCertificates(_) => return None,
         };
         Some(Self { by, name: command.name(), what })
     }

@@ -9,57 +9,56 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Digest, Refusal, State, limits, message::msg, size_limit::Effect, state::Context};
 
-mod add_operator;
+mod add_user;
 mod adopt_node;
+mod advance_certs_secret;
 mod advance_maintenance;
+mod advance_tokens;
 mod approve_node;
 mod approve_server;
 mod begin_snapshot;
 mod cancel_job;
 mod compare_state;
 mod compare_tokens;
+mod control_maintenance;
 mod create_cluster;
 mod create_enrolment_token;
+mod create_fleet;
 mod create_server_token;
 mod decide_csr;
 mod delete_cluster;
 mod deny_node;
+mod distribute_data_keys;
 mod drop_etcd_learner;
 mod end_epoch;
 mod end_etcd_removal;
 mod enrol;
-mod finish_rotation;
-mod finish_upgrade;
-mod follow_version;
-mod found_fleet;
-mod free_permit;
-mod grant_permit;
-mod hand_data_keys;
+mod evaluate_preflight;
+mod finish_ca_rotation;
+mod finish_server_upgrade;
+mod grant_lock;
 mod instruct;
 mod issue_certificate;
 mod issue_kubelet_certificate;
 mod issue_server_certificate;
-mod judge_preflight;
-mod keep_machine;
 mod lock_node;
 mod maintain_nodes;
 mod mint_bootstrap_token;
-mod move_certificates;
-mod move_tokens;
 mod observe_etcd;
 mod observe_nodes;
-mod order_job;
 mod promote_server;
+mod reconcile_machine;
+mod record_api_access;
 mod record_applied;
 mod record_clock;
+mod record_cluster_version;
 mod record_copy;
-mod record_detached;
+mod record_disconnection;
 mod record_drain;
+mod record_drift_check;
 mod record_health;
 mod record_hello;
-mod record_kept;
 mod record_labels;
-mod record_link;
 mod record_lost_entries;
 mod record_rollback;
 mod record_server;
@@ -72,29 +71,30 @@ mod release;
 mod release_backup;
 mod release_cluster_certificate;
 mod release_join_command;
+mod release_lock;
 mod release_snapshot;
 mod remove_etcd_member;
 mod remove_node;
+mod remove_pending_nodes;
 mod remove_server;
-mod remove_waiting;
-mod renew_authorities;
+mod renew_ca_certificates;
 mod renew_certificates;
 mod renew_enrolment_token;
 mod renew_identity;
-mod renew_operator;
+mod renew_user;
 mod replace_certificate_key;
 mod replace_data_key_copies;
 mod report;
 mod request_server;
 mod reseal_secrets;
 mod retry_node;
-mod revoke_operator;
 mod revoke_token;
-mod rotate_authorities;
+mod revoke_user;
+mod rotate_ca;
 mod set_credentials;
 mod set_manifests;
 mod start_epoch;
-mod steer_maintenance;
+mod submit_job;
 mod sweep;
 mod unlock_node;
 mod update_cluster;
@@ -240,7 +240,7 @@ macro_rules! commands {
 }
 
 commands! {
-    found_fleet::FoundFleet: Spares -> (),
+    create_fleet::CreateFleet: Spares -> (),
     create_cluster::CreateCluster: Adds -> crate::ClusterId,
     update_cluster::UpdateCluster: Adds -> u64,
     create_enrolment_token::CreateEnrolmentToken: Adds -> (),
@@ -256,31 +256,31 @@ commands! {
     lock_node::LockNode: Spares -> (),
     unlock_node::UnlockNode: Changes -> (),
     record_hello::RecordHello: Changes -> (),
-    record_detached::RecordDetached: Spares -> (),
-    judge_preflight::JudgePreflight: Changes -> (),
+    record_disconnection::RecordDisconnection: Spares -> (),
+    evaluate_preflight::EvaluatePreflight: Changes -> (),
     instruct::Instruct: Changes -> u32,
-    grant_permit::GrantPermit: Changes -> (),
+    grant_lock::GrantLock: Changes -> (),
     mint_bootstrap_token::MintBootstrapToken: Changes -> (),
     release::Release: Changes -> (),
     release_join_command::ReleaseJoinCommand: Changes -> (),
     release_backup::ReleaseBackup: Spares -> (),
-    add_operator::AddOperator: Spares -> (),
-    revoke_operator::RevokeOperator: Spares -> (),
-    renew_operator::RenewOperator: Spares -> (),
+    add_user::AddUser: Spares -> (),
+    revoke_user::RevokeUser: Spares -> (),
+    renew_user::RenewUser: Spares -> (),
     report::Report: Changes -> (),
-    order_job::OrderJob: Changes -> u64,
+    submit_job::SubmitJob: Changes -> u64,
     cancel_job::CancelJob: Spares -> (),
     renew_certificates::RenewCertificates: Changes -> (),
     record_labels::RecordLabels: Changes -> (),
-    record_kept::RecordKept: Changes -> (),
-    keep_machine::KeepMachine: Changes -> u64,
-    follow_version::FollowVersion: Changes -> (),
+    record_drift_check::RecordDriftCheck: Changes -> (),
+    reconcile_machine::ReconcileMachine: Changes -> u64,
+    record_cluster_version::RecordClusterVersion: Changes -> (),
     upgrade_cluster::UpgradeCluster: Changes -> (),
-    steer_maintenance::SteerMaintenance: Spares -> (),
+    control_maintenance::ControlMaintenance: Spares -> (),
     maintain_nodes::MaintainNodes: Changes -> (),
     advance_maintenance::AdvanceMaintenance: Changes -> (),
     replace_certificate_key::ReplaceCertificateKey: Changes -> (),
-    free_permit::FreePermit: Spares -> (),
+    release_lock::ReleaseLock: Spares -> (),
     record_token_misuse::RecordTokenMisuse: Spares -> (),
     sweep::Sweep: Spares -> (),
     create_server_token::CreateServerToken: Spares -> (),
@@ -291,22 +291,22 @@ commands! {
     remove_server::RemoveServer: Spares -> (),
     record_server::RecordServer: Spares -> (),
     record_copy::RecordCopy: Spares -> (),
-    hand_data_keys::HandDataKeys: Spares -> (),
+    distribute_data_keys::DistributeDataKeys: Spares -> (),
     start_epoch::StartEpoch: Spares -> (),
     compare_state::CompareState: Spares -> (),
     reseal_secrets::ResealSecrets: Spares -> u32,
     end_epoch::EndEpoch: Spares -> (),
     replace_data_key_copies::ReplaceDataKeyCopies: Spares -> (),
-    record_link::RecordLink: Changes -> (),
+    record_api_access::RecordApiAccess: Changes -> (),
     observe_nodes::ObserveNodes: Changes -> (),
     decide_csr::DecideCsr: Changes -> crate::csr::CsrDecision,
-    move_tokens::MoveTokens: Changes -> (),
+    advance_tokens::AdvanceTokens: Changes -> (),
     observe_etcd::ObserveEtcd: Changes -> (),
     drop_etcd_learner::DropEtcdLearner: Changes -> (),
     remove_etcd_member::RemoveEtcdMember: Changes -> (),
     end_etcd_removal::EndEtcdRemoval: Changes -> (),
     compare_tokens::CompareTokens: Changes -> (),
-    move_certificates::MoveCertificates: Changes -> (),
+    advance_certs_secret::AdvanceCertsSecret: Changes -> (),
     set_credentials::SetCredentials: Changes -> (),
     set_manifests::SetManifests: Adds -> (),
     record_applied::RecordApplied: Changes -> (),
@@ -316,11 +316,11 @@ commands! {
     record_survey::RecordSurvey: Changes -> (),
     release_cluster_certificate::ReleaseClusterCertificate: Changes -> (),
     delete_cluster::DeleteCluster: Spares -> (),
-    renew_authorities::RenewAuthorities: Changes -> (),
-    rotate_authorities::RotateAuthorities: Spares -> (),
-    finish_rotation::FinishRotation: Spares -> (),
-    finish_upgrade::FinishUpgrade: Spares -> crate::version::Version,
-    remove_waiting::RemoveWaiting: Spares -> u32,
+    renew_ca_certificates::RenewCaCertificates: Changes -> (),
+    rotate_ca::RotateCa: Spares -> (),
+    finish_ca_rotation::FinishCaRotation: Spares -> (),
+    finish_server_upgrade::FinishServerUpgrade: Spares -> crate::version::Version,
+    remove_pending_nodes::RemovePendingNodes: Spares -> u32,
     record_rollback::RecordRollback: Spares -> (),
     begin_snapshot::BeginSnapshot: Changes -> (),
     record_snapshot::RecordSnapshot: Changes -> (),
@@ -332,14 +332,14 @@ commands! {
     record_lost_entries::RecordLostEntries: Spares -> (),
 }
 
+pub use advance_certs_secret::CertificatesStep;
+pub use advance_tokens::TokenStep;
+pub use control_maintenance::MaintenanceAction;
 pub use enrol::Enrolled;
-pub(crate) use judge_preflight::SERVER_CHECK;
+pub(crate) use evaluate_preflight::SERVER_CHECK;
 pub use maintain_nodes::NodeAction;
-pub use move_certificates::CertificatesStep;
-pub use move_tokens::TokenStep;
-pub use observe_etcd::EtcdSeen;
+pub use observe_etcd::EtcdObserved;
 pub use record_applied::Applied;
 pub use report::JobOutcome;
 pub use request_server::ServerRequested;
 pub use reseal_secrets::Resealed;
-pub use steer_maintenance::MaintenanceAction;

@@ -83,15 +83,16 @@ impl State {
 fn agent_condition(node: &Node) -> Condition {
     match (node.attached, node.disconnection()) {
         (Some(_), _) => Condition::new(True, "Connected", ""),
-        (None, Some(away)) => {
-            Condition { since_ms: away.at_ms, ..Condition::new(False, "Disconnected", "the agent is not connected") }
-        }
+        (None, Some(disconnected)) => Condition {
+            since_ms: disconnected.at_ms,
+            ..Condition::new(False, "Disconnected", "the agent is not connected")
+        },
         (None, None) => Condition::new(NotApplicable, "NotExpected", "no agent is expected to be connected"),
     }
 }
 
 fn ready_condition(cluster: &Cluster, node: &Node) -> Condition {
-    if node.rehearsed && node.api.is_none() {
+    if node.simulated && node.api.is_none() {
         return Condition::new(NotApplicable, "Simulated", "a simulated machine has no kubelet");
     }
     if !cluster.is_connected() {

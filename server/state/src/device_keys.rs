@@ -14,7 +14,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeviceKeyOutcome {
     /// The machine is approved automatically once the node is known to be gone.
-    ComesBack,
+    Rejoins,
     /// A second machine has the same key.
     Copied,
     /// The key is stored in firmware, which the pool no longer allows.
@@ -38,29 +38,29 @@ impl State {
     /// Returns the node's device key if it is trusted: it was not copied, and the pool allows its
     /// kind.
     pub fn device_key_of(&self, node: &Node) -> Option<Digest> {
-        let lasting = node.identity.lasting_key.filter(|it| !it.copied && self.allows(node, it.proved))?;
-        Some(lasting.proved.key)
+        let device = node.identity.device_key.filter(|it| !it.copied && self.allows(node, it.proved))?;
+        Some(device.proved.key)
     }
 
     /// Checks whether a node's machine should create a device key in its firmware if it has no TPM.
     pub fn wants_firmware_key(&self, node: &Node) -> bool {
-        node.identity.lasting_key.is_none()
+        node.identity.device_key.is_none()
             && node.facts.ephemeral_state
             && self.pool_of_worker(node).is_some_and(|pool| pool.firmware_keys)
     }
 
-    fn with_lasting_key<'a>(&'a self, key: &Digest) -> impl Iterator<Item = &'a Node> + use<'a> {
-        self.index.with_lasting_key(key).filter_map(|id| self.nodes.get(id))
+    fn with_device_key<'a>(&'a self, key: &Digest) -> impl Iterator<Item = &'a Node> + use<'a> {
+        self.index.with_device_key(key).filter_map(|id| self.nodes.get(id))
     }
 
     /// Returns the node that this device key is bound to.
     pub fn holder_of(&self, key: &Digest) -> Option<&Node> {
-        self.with_lasting_key(key).find(|node| node.placement().is_some())
+        self.with_device_key(key).find(|node| node.placement().is_some())
     }
 
     /// Returns the pending machines that have proved this device key.
     pub(crate) fn waiting_with<'a>(&'a self, key: &Digest) -> impl Iterator<Item = &'a Node> + use<'a> {
-        self.with_lasting_key(key).filter(|node| node.pending_from().is_some())
+        self.with_device_key(key).filter(|node| node.pending_from().is_some())
     }
 
     /// Returns the worker that has this device key, if the key is trusted and the hardware matches.
@@ -71,16 +71,16 @@ impl State {
 
     /// Returns the node whose device key a pending machine has proved, and the resulting outcome.
     pub fn device_key_outcome(&self, machine: &Node) -> Option<(&Node, DeviceKeyOutcome)> {
-        let key = machine.pending_from().and(machine.identity.lasting_key)?.proved.key;
+        let key = machine.pending_from().and(machine.identity.device_key)?.proved.key;
         let node = self.holder_of(&key)?;
-        let claim = if node.identity.lasting_key.is_some_and(|it| !self.allows(node, it.proved)) {
+        let claim = if node.identity.device_key.is_some_and(|it| !self.allows(node, it.proved)) {
             DeviceKeyOutcome::NotAllowed
         } else if self.worker_of(&key, &machine.facts).is_none() {
             DeviceKeyOutcome::Copied
         } else if self.is_liveness_unknown(node) {
             DeviceKeyOutcome::NobodyToAsk
         } else {
-            DeviceKeyOutcome::ComesBack
+            DeviceKeyOutcome::Rejoins
         };
         Some((node, claim))
     }
@@ -112,7 +112,7 @@ impl State {
 
     /// Checks whether `node` has a trusted device key that the pending `machine` has not proved.
     pub fn lacks_device_key(&self, machine: &Node, node: &Node) -> bool {
-        let proved = machine.identity.lasting_key.map(|lasting| lasting.proved.key);
+        let proved = machine.identity.device_key.map(|device| device.proved.key);
         self.device_key_of(node).is_some_and(|key| proved != Some(key))
     }
 
@@ -120,7 +120,7 @@ impl State {
     /// also applies to a device key that is marked as copied, because an attacker with only the
     /// identity key can cause that mark.
     pub(crate) fn check_device_key(&self, node: &Node, proved: Option<VerifiedDeviceKey>) -> Result<(), Refusal> {
-        let bound = node.identity.lasting_key.map(|it| it.proved).filter(|bound| self.allows(node, *bound));
+        let bound = node.identity.device_key.map(|it| it.proved).filter(|bound| self.allows(node, *bound));
         if bound.is_none_or(|bound| proved.is_some_and(|proved| proved.key == bound.key)) {
             return Ok(());
         }
@@ -131,19 +131,19 @@ impl State {
     /// Keeps the device key of a newly approved node bound to it, unless the key is already bound,
     /// was copied, or is not allowed by the pool.
     pub(crate) fn bind_device_key(&mut self, id: &NodeId) {
-        let Some((node, lasting)) = self.nodes.get(id).and_then(|node| Some((node, node.identity.lasting_key?))) else {
+        let Some((node, device)) = self.nodes.get(id).and_then(|node| Some((node, node.identity.device_key?))) else {
             return;
         };
         if node.placement().is_none() {
             return;
         }
         let is_other = |other: &&Node| other.id != *id && other.placement().is_some();
-        let holder = self.with_lasting_key(&lasting.proved.key).find(is_other).map(|other| other.id.clone());
-        let is_free = holder.is_none() && !self.copied_lasting_keys.contains(&lasting.proved.key);
-        let (stays, label) = (is_free && self.allows(node, lasting.proved), node.label());
+        let holder = self.with_device_key(&device.proved.key).find(is_other).map(|other| other.id.clone());
+        let is_free = holder.is_none() && !self.copied_device_keys.contains(&device.proved.key);
+        let (stays, label) = (is_free && self.allows(node, device.proved), node.label());
         if !stays {
             // Cannot fail: the node was just found.
-            let _changed = self.change_node(id, |node| node.identity.lasting_key = None);
+            let _changed = self.change_node(id, |node| node.identity.device_key = None);
         }
         if let Some(holder) = holder {
             self.mark_device_key_copied(&holder, msg::device_key_shared(&label));
@@ -153,9 +153,9 @@ impl State {
     /// Marks a node's device key as copied if a pending machine also has it. Call this when the
     /// node's agent has responded.
     pub(crate) fn detect_pending_clone(&mut self, id: &NodeId) {
-        let Some(lasting) = self.nodes.get(id).and_then(|node| node.identity.lasting_key) else { return };
+        let Some(device) = self.nodes.get(id).and_then(|node| node.identity.device_key) else { return };
         // A pending entry that is being probed may be this same machine before its last boot.
-        let copy = self.waiting_with(&lasting.proved.key).find(|machine| machine.probed_ms.is_none());
+        let copy = self.waiting_with(&device.proved.key).find(|machine| machine.probed_ms.is_none());
         if let Some(copy) = copy.map(|machine| machine.id.clone()) {
             self.mark_device_key_copied(id, msg::device_key_used_concurrently(&copy));
         }
@@ -163,17 +163,17 @@ impl State {
 
     /// Records that a second machine has a node's device key, and warns once.
     pub(crate) fn mark_device_key_copied(&mut self, id: &NodeId, evidence: Message) {
-        let lasting = self.nodes.get_mut(id).and_then(|node| node.identity.lasting_key.as_mut());
-        let Some(lasting) = lasting.filter(|lasting| !lasting.copied) else { return };
-        lasting.copied = true;
-        let key = lasting.proved.key;
-        if self.copied_lasting_keys.len() >= limits::COPIED_DEVICE_KEYS_KEPT {
-            self.copied_lasting_keys.pop_first();
+        let device = self.nodes.get_mut(id).and_then(|node| node.identity.device_key.as_mut());
+        let Some(device) = device.filter(|device| !device.copied) else { return };
+        device.copied = true;
+        let key = device.proved.key;
+        if self.copied_device_keys.len() >= limits::COPIED_DEVICE_KEYS_KEPT {
+            self.copied_device_keys.pop_first();
         }
-        self.copied_lasting_keys.insert(key);
+        self.copied_device_keys.insert(key);
         let text = msg::device_key_copied(&evidence);
         self.node_event(true, Reason::DuplicateHardware, text, id);
-        let concerned: Vec<NodeId> = self.index.with_lasting_key(&key).cloned().collect();
+        let concerned: Vec<NodeId> = self.index.with_device_key(&key).cloned().collect();
         concerned.iter().for_each(|id| self.refresh_node(id));
     }
 }

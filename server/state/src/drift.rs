@@ -1,7 +1,7 @@
 //! Schedules drift checks and records their results. The settings that Muster manages are checked
 //! once a day, and whenever a machine reports a new version. See docs/concepts/drift-correction.md.
 
-use muster_cluster::upkeep::{AUTHORITY_LOST, ClusterSettings, MachineSettings};
+use muster_cluster::drift::{CA_LOST, ClusterSettings, MachineSettings};
 
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,
@@ -26,7 +26,7 @@ impl State {
     /// Returns the settings that the leader must reconcile in the cluster's API, if a check is due.
     /// In an imported cluster, Muster has not removed any binding or omitted any add-on.
     pub fn settings_due(&self, cluster: &Cluster, now_ms: u64) -> Option<ClusterSettings> {
-        let times = cluster.upkeep.settings;
+        let times = cluster.drift.settings;
         let is_old = now_ms.saturating_sub(times.checked_ms.max(cluster.created_ms)) >= DAY_MS;
         if cluster.safety_pause().is_some() {
             return None;
@@ -37,8 +37,8 @@ impl State {
         Some(ClusterSettings {
             no_approvals: cluster.needs_muster_for_renewals(),
             closed: cluster.spec.has_closed_cluster_info(),
-            left_out: if cluster.origin == Origin::Created { cluster.spec.left_out() } else { Vec::new() },
-            upgraded: cluster.upkeep.upgraded_ms > times.checked_ms,
+            excluded: if cluster.origin == Origin::Created { cluster.spec.excluded() } else { Vec::new() },
+            upgraded: cluster.drift.upgraded_ms > times.checked_ms,
         })
     }
 
@@ -49,8 +49,8 @@ impl State {
             return None;
         }
         let is_due = |node: &&Node| {
-            let last_ms = node.upkeep.labels_ms.max(node.created_ms);
-            let changed_ms = cluster.upkeep.settings.changed_ms.max(node.upkeep.settings.changed_ms);
+            let last_ms = node.drift.labels_ms.max(node.created_ms);
+            let changed_ms = cluster.drift.settings.changed_ms.max(node.drift.settings.changed_ms);
             let is_due = changed_ms > last_ms || now_ms.saturating_sub(last_ms) >= DAY_MS;
             is_due && node.has_joined()
         };
@@ -64,7 +64,7 @@ impl State {
     /// Returns the settings that a machine must check on itself, if a check is due and nothing
     /// blocks it.
     pub fn machine_due(&self, node: &Node, now_ms: u64) -> Option<MachineSettings> {
-        let cluster = self.clusters.get(&node.placement().filter(|_| node.upkeep.settings.is_outdated())?.cluster)?;
+        let cluster = self.clusters.get(&node.placement().filter(|_| node.drift.settings.is_outdated())?.cluster)?;
         let patches = cluster.spec.patches(node.steps.iter().any(|step| step.kind == JobKind::Init)).to_owned();
         let settings = MachineSettings { patches, control_plane: node.is_control_plane() };
         let has_work = !settings.patches.is_empty() || node.preflight.as_ref().is_some_and(lacks_ca);
@@ -87,7 +87,7 @@ impl State {
     /// Checks whether this control plane's static Pods may be restarted now.
     fn may_restart(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let version = |node: &Node| node.preflight.as_ref().map(|report| report.api_server_version.clone());
-        let ago_ms = |node: &Node| now_ms.saturating_sub(node.upkeep.settings.changed_ms);
+        let ago_ms = |node: &Node| now_ms.saturating_sub(node.drift.settings.changed_ms);
         let is_over = self.joined_control_planes(&cluster.id).all(|other| version(other) == version(node))
             && self
                 .nodes_of(&cluster.id)
@@ -95,7 +95,7 @@ impl State {
         let is_upgraded_by_muster = cluster.maintenance.running().is_some() && !cluster.maintenance.paused;
         !is_upgraded_by_muster
             && (is_over || ago_ms(node) >= MANUAL_UPGRADE_IDLE_MS)
-            && self.blocker(node, JobKind::KeepControlPlane, false).is_none()
+            && self.blocker(node, JobKind::ReconcileControlPlane, false).is_none()
     }
 
     /// Schedules drift checks if a joined machine's new preflight report shows a change.
@@ -110,14 +110,14 @@ impl State {
             || old.kubelet_version != new.kubelet_version
             || old.kubeadm_version != new.kubeadm_version;
         if has_changed || lacks_ca(new) {
-            node.upkeep.settings.changed_ms = now_ms;
+            node.drift.settings.changed_ms = now_ms;
         }
         // A worker's report triggers checks only for that worker.
         let place = node.placement().filter(|_| has_changed && node.is_control_plane());
         if let Some(cluster) = place.and_then(|place| self.clusters.get_mut(&place.cluster)) {
-            cluster.upkeep.settings.changed_ms = now_ms;
+            cluster.drift.settings.changed_ms = now_ms;
             if is_upgraded {
-                cluster.upkeep.upgraded_ms = now_ms;
+                cluster.drift.upgraded_ms = now_ms;
             }
             self.changes.push(Change::Cluster(cluster.id.clone()));
         }
@@ -126,10 +126,10 @@ impl State {
     /// Records a machine's successful check, with an event if it has restored something.
     pub(crate) fn record_machine_check(&mut self, id: &ClusterId, job: &Job, summary: &str) {
         let Some(node) = self.nodes.get_mut(&job.node) else { return };
-        let last_ms = std::mem::replace(&mut node.upkeep.settings.checked_ms, job.created_ms).max(node.created_ms);
+        let last_ms = std::mem::replace(&mut node.drift.settings.checked_ms, job.created_ms).max(node.created_ms);
         if !summary.is_empty() {
             let text = msg::quote(&self.drift_corrected_message(last_ms), &summary);
-            self.event(true, Reason::SetAgain, text, Some(id.clone()), Some(job.node.clone()));
+            self.event(true, Reason::DriftCorrected, text, Some(id.clone()), Some(job.node.clone()));
         }
     }
 
@@ -139,7 +139,7 @@ impl State {
         let note = |name: &NodeName| {
             let node = self.nodes.get_mut(self.index.by_name(cluster, name)?)?;
             self.changes.push(Change::Node(node.id.clone()));
-            Some(std::mem::replace(&mut node.upkeep.labels_ms, at_ms).max(node.created_ms))
+            Some(std::mem::replace(&mut node.drift.labels_ms, at_ms).max(node.created_ms))
         };
         names.iter().filter_map(note).min()
     }
@@ -157,9 +157,9 @@ impl State {
 
 /// Checks whether the job is a drift check of its own machine.
 pub(crate) fn is_machine_drift_check(job: &Job) -> bool {
-    matches!(job.task(), Some(Task::KeepMachine(_)))
+    matches!(job.task(), Some(Task::ReconcileMachine(_)))
 }
 
 fn lacks_ca(report: &Preflight) -> bool {
-    report.finding(AUTHORITY_LOST).is_some()
+    report.finding(CA_LOST).is_some()
 }

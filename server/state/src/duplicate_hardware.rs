@@ -132,12 +132,12 @@ impl State {
     /// Returns the node that a pending machine resembles. Returns `None` if there is none or the
     /// machine is not pending.
     pub fn hardware_match_of(&self, machine: &Node) -> Option<HardwareMatch<'_>> {
-        let ApprovalStatus::Pending { suggested, .. } = &machine.standing else { return None };
-        let twins = self.hardware_matches(&machine.facts);
+        let ApprovalStatus::Pending { suggested, .. } = &machine.approval_status else { return None };
+        let duplicates = self.hardware_matches(&machine.facts);
         // A locked node is not probed.
         let has_answered =
             |node: &Node| (node.attached.is_some() && node.locked.is_none()) || machine.other_than.contains(&node.id);
-        let Some(&(what, node)) = twins.iter().find(|(_, node)| has_answered(node)).or(twins.first()) else {
+        let Some(&(what, node)) = duplicates.iter().find(|(_, node)| has_answered(node)).or(duplicates.first()) else {
             let to = suggested.as_ref()?;
             let node = self.node_named(&to.cluster, to.name.as_ref()?).filter(|node| !node.has_verified_key())?;
             return Some(HardwareMatch { node, what: IdentifierKind::Name, likeness: Likeness::Same });
@@ -148,7 +148,7 @@ impl State {
             Likeness::Another
         } else if self.is_ready_in_cluster(node) {
             Likeness::ReadyInCluster
-        } else if twins.len() == 1 && self.identifies(machine, node) {
+        } else if duplicates.len() == 1 && self.identifies(machine, node) {
             Likeness::Same
         } else {
             Likeness::Unclear
@@ -181,7 +181,7 @@ impl State {
     /// Returns the worker that a pending machine would resume as if it were approved, after losing
     /// its keys as a diskless machine does at each reboot. Control planes are excluded, because
     /// their etcd member needs a user's attention. So is a node whose device key the machine lacks.
-    pub fn returns_as(&self, machine: &Node) -> Option<&Node> {
+    pub fn previous_name(&self, machine: &Node) -> Option<&Node> {
         let HardwareMatch { node, likeness, .. } = self.hardware_match_of(machine)?;
         (likeness == Likeness::Same && node.may_return() && !self.lacks_device_key(machine, node)).then_some(node)
     }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use crate::{
     ClusterId, NodeId, Phase, State,
     message::{Message, msg},
-    record::{Cluster, EtcdMember, Node, Permit, PermitKind, WatchedMember},
+    record::{Cluster, ClusterLock, EtcdMember, LockKind, Node, WatchedMember},
 };
 
 /// The etcd peer port that kubeadm configures.
@@ -69,19 +69,19 @@ pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     if declared.is_empty() { node.facts.addresses.clone() } else { declared }
 }
 
-/// Checks whether the node shares an address with the permit's last holder, if that holder was
+/// Checks whether the node shares an address with the lock's last holder, if that holder was
 /// removed or its machine was reset.
-pub fn reuses_abandoned_address(cluster: &Cluster, permit: &Permit, node: &Node) -> bool {
-    permit.abandoned && addresses(cluster, node).iter().any(|address| permit.addresses.contains(address))
+pub fn reuses_abandoned_address(cluster: &Cluster, lock: &ClusterLock, node: &Node) -> bool {
+    lock.abandoned && addresses(cluster, node).iter().any(|address| lock.addresses.contains(address))
 }
 
-/// Returns the member that a permit holder left behind: a learner that never started, at the
+/// Returns the member that a lock holder left behind: a learner that never started, at the
 /// holder's address, after the holder was reset or removed. Never returns another node's member, or
 /// one that has run.
-pub fn left_behind<'a>(cluster: &'a Cluster, permit: &Permit) -> Option<&'a WatchedMember> {
-    let is_over = permit.holder.is_some() && permit.evidence_wanted && permit.abandoned;
+pub fn left_behind<'a>(cluster: &'a Cluster, lock: &ClusterLock) -> Option<&'a WatchedMember> {
+    let is_over = lock.holder.is_some() && lock.etcd_check_requested && lock.abandoned;
     let view = cluster.etcd.as_ref().filter(|_| is_over)?;
-    view.members.iter().find(|watched| watched.is_unstarted_learner() && is_at(watched, &permit.addresses))
+    view.members.iter().find(|watched| watched.is_unstarted_learner() && is_at(watched, &lock.addresses))
 }
 
 impl State {
@@ -102,7 +102,7 @@ impl State {
         self.former_member(node).or_else(|| members.iter().find(|watched| watched.member.name == place.name.as_str()))
     }
 
-    /// Returns why the node cannot join etcd now even if the permit is free, or `None` if it can.
+    /// Returns why the node cannot join etcd now even if the lock is free, or `None` if it can.
     pub fn etcd_join_blocker(&self, cluster: &ClusterId, node: &Node) -> Option<Message> {
         if let Some(job) = self.exclusive_job(cluster) {
             let holder = self.nodes.get(&job.node).map(Node::label).unwrap_or_default();
@@ -127,33 +127,33 @@ impl State {
         Some(msg::etcd_join_waits_for_removal(&pending.member))
     }
 
-    /// Checks whether this learner, which blocks the permit, has never run and its machine is back,
-    /// wiped and waiting for the permit. kubeadm reuses such a learner, so it need not be removed.
+    /// Checks whether this learner, which blocks the lock, has never run and its machine is back,
+    /// wiped and waiting for the lock. kubeadm reuses such a learner, so it need not be removed.
     pub(crate) fn is_reusable_learner(&self, cluster: &Cluster, learner: &EtcdMember) -> bool {
-        let permit = cluster.permit(PermitKind::EtcdJoin);
+        let lock = cluster.lock(LockKind::EtcdJoin);
         let is_its = |address: &String| learner.peer_urls.iter().any(|url| is_peer_url_of(url, address));
         let is_back =
-            |node: &Node| node.phase == Phase::WaitingForEtcdPermit && reuses_abandoned_address(cluster, &permit, node);
-        learner.name.is_empty() && permit.addresses.iter().any(is_its) && self.nodes_of(&cluster.id).any(is_back)
+            |node: &Node| node.phase == Phase::WaitingForEtcdLock && reuses_abandoned_address(cluster, &lock, node);
+        learner.name.is_empty() && lock.addresses.iter().any(is_its) && self.nodes_of(&cluster.id).any(is_back)
     }
 
-    /// Records that a permit's holder ended without becoming a voter. The permit stays until a
+    /// Records that a lock's holder ended without becoming a voter. The lock stays until a
     /// later member list shows no learner. `abandoned` means that its machine was reset or its node
     /// was removed.
     pub(crate) fn want_etcd_evidence(&mut self, cluster: &ClusterId, holder: &NodeId, abandoned: bool) {
         let last_event = self.last_event;
         let Some(record) = self.clusters.get_mut(cluster) else { return };
         let is_elsewhere = record.spec.has_external_etcd();
-        let permit = record.permits.get_mut(&PermitKind::EtcdJoin);
-        if let Some(permit) = permit.filter(|permit| permit.holder.as_ref() == Some(holder)) {
+        let lock = record.locks.get_mut(&LockKind::EtcdJoin);
+        if let Some(lock) = lock.filter(|lock| lock.holder.as_ref() == Some(holder)) {
             if is_elsewhere {
                 // With external etcd, the holder cannot have left a member behind.
-                permit.holder = None;
+                lock.holder = None;
                 return;
             }
-            permit.evidence_wanted = true;
-            permit.evidence_after = last_event;
-            permit.abandoned = abandoned;
+            lock.etcd_check_requested = true;
+            lock.evidence_after = last_event;
+            lock.abandoned = abandoned;
         }
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use crate::{
     Change, ClusterId, NodeId, Refusal, State,
     message::msg,
-    record::{Cluster, Job, JobKind, Node, Placement, ServerStanding, Snapshot, Task},
+    record::{Cluster, Job, JobKind, Node, Placement, ServerStatus, Snapshot, Task},
 };
 
 const HOUR_MS: u64 = 3_600_000;
@@ -31,16 +31,18 @@ pub fn is_snapshot_id(text: &str) -> bool {
 impl State {
     /// Returns the IDs of the current servers that have a copy of the snapshot.
     pub fn holders<'a>(&'a self, snapshot: &'a Snapshot) -> impl Iterator<Item = u64> {
-        let is_member = |id: &u64| self.servers.get(id).is_some_and(|server| server.standing.is_member());
+        let is_member = |id: &u64| self.servers.get(id).is_some_and(|server| server.approval_status.is_member());
         snapshot.servers.iter().copied().filter(is_member)
     }
 
     /// Returns the servers that store all etcd snapshots: the voters, plus one learner if there is
     /// only one voter.
     pub fn snapshot_keepers(&self) -> BTreeSet<u64> {
-        let with = |standing| self.servers.values().filter(move |it| it.standing == standing).map(|it| it.id);
-        let voters = with(ServerStanding::Voter).count();
-        with(ServerStanding::Voter).chain(with(ServerStanding::Learner)).take(voters.max(COPIES)).collect()
+        let with = |approval_status| {
+            self.servers.values().filter(move |it| it.approval_status == approval_status).map(|it| it.id)
+        };
+        let voters = with(ServerStatus::Voter).count();
+        with(ServerStatus::Voter).chain(with(ServerStatus::Learner)).take(voters.max(COPIES)).collect()
     }
 
     /// Returns the cluster's newest etcd snapshot that at least one server stores.
@@ -51,7 +53,7 @@ impl State {
     /// Returns the time since which the cluster has had no new etcd snapshot, in Unix milliseconds.
     /// Returns `None` if none is expected: snapshots are disabled, etcd is external, or Muster has
     /// joined no control plane.
-    pub fn snapshot_waited_since(&self, cluster: &Cluster) -> Option<u64> {
+    pub fn snapshot_pending_since(&self, cluster: &Cluster) -> Option<u64> {
         if cluster.spec.etcd_snapshots == Some(false) || cluster.spec.has_external_etcd() {
             return None;
         }
@@ -75,7 +77,7 @@ impl State {
 
     /// Checks whether a cluster's hourly etcd snapshot should start now.
     pub fn is_snapshot_due(&self, cluster: &Cluster, now_ms: u64) -> bool {
-        let Some(since_ms) = self.snapshot_waited_since(cluster) else { return false };
+        let Some(since_ms) = self.snapshot_pending_since(cluster) else { return false };
         let period_ms = if self.newest_snapshot(cluster).is_some() { HOUR_MS } else { SNAPSHOT_DELAY_MS };
         now_ms >= since_ms.saturating_add(period_ms)
             && now_ms >= cluster.snapshots.asked_ms.saturating_add(SNAPSHOT_DELAY_MS)
@@ -94,8 +96,8 @@ impl State {
         let mut able: Vec<&Node> =
             self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
         // Simulated snapshots must not displace real ones.
-        if self.joined_control_planes(&cluster.id).any(|node| !node.rehearsed) {
-            able.retain(|node| !node.rehearsed);
+        if self.joined_control_planes(&cluster.id).any(|node| !node.simulated) {
+            able.retain(|node| !node.simulated);
         }
         if able.is_empty() {
             return Err("no joined control plane has a connected agent");

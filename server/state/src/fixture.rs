@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::{
     Bytes, ClusterId, Digest, FleetId, NodeId, NodeName, NodeTokens, Sealed, State, TokenId,
     command::{
-        ApproveNode, CreateCluster, CreateEnrolmentToken, Enrol, FoundFleet, JobOutcome, MintBootstrapToken,
+        ApproveNode, CreateCluster, CreateEnrolmentToken, CreateFleet, Enrol, JobOutcome, MintBootstrapToken,
         RecordHello,
     },
     facts::{Facts, Preflight, Selector},
@@ -77,7 +77,7 @@ pub fn mk_spec() -> ClusterSpec {
 /// token.
 pub fn mk_state() -> State {
     let mut state = State::default();
-    let found = FoundFleet {
+    let found = CreateFleet {
         id: FleetId::from("fleet"),
         version: version::newest(),
         root: Bytes(b"no certificate".to_vec()),
@@ -146,7 +146,7 @@ pub fn mk_enrol(id: &str, token: Option<(TokenId, Digest)>) -> Enrol {
         sealing_key: Bytes(vec![1; 32]),
         facts: Facts { uuid: id.into(), ..Facts::default() },
         from: "192.0.2.1".into(),
-        lasting_key: None,
+        device_key: None,
     }
 }
 
@@ -158,7 +158,7 @@ pub fn mk_hello(node: &NodeId, facts: Facts, stream: Option<Attachment>) -> Reco
         agent_version: "0".into(),
         facts,
         preflight: Preflight::default(),
-        rehearsed: true,
+        simulated: true,
         job_kinds: JobKinds::EVERY,
         stream,
         key: None,
@@ -203,7 +203,7 @@ pub fn mk_approval(state: &State, node: &NodeId, pool: &str, name: &str) -> Appr
         pool: Some(pool.into()),
         name: Some(NodeName::parse(name).unwrap()),
         replace: false,
-        beside: false,
+        alongside: false,
         undo: false,
         force: false,
         workers_only: false,

@@ -12,7 +12,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grant {
     /// A user who is not revoked.
-    Operator(String),
+    User(String),
     /// An enrolment token.
     Token(TokenId),
     /// A token with which a server can request to join.
@@ -42,38 +42,37 @@ pub(crate) fn created_by_command(request: Option<&Request>, command: &Command) -
         Command::UpdateCluster(it) => (&request?.caller, tokens(&it.tokens)),
         Command::ApproveServer(it) => (&request?.caller, server(it.server)),
         Command::PromoteServer(it) => (&request?.caller, server(it.server)),
-        Command::AddOperator(it) => (
-            &request?.caller,
-            IssuedCredentials { operators: [it.name.clone()].into(), ..IssuedCredentials::default() },
-        ),
+        Command::AddUser(it) => {
+            (&request?.caller, IssuedCredentials { users: [it.name.clone()].into(), ..IssuedCredentials::default() })
+        }
         Command::ReleaseJoinCommand(it) => (&it.caller, token(&it.token)),
         Command::ReleaseBackup(it) => (&it.caller, IssuedCredentials { backups: 1, ..IssuedCredentials::default() }),
         // An exported etcd snapshot contains one cluster's keys, so it counts as a backup.
         Command::ReleaseSnapshot(it) => (&it.caller, IssuedCredentials { backups: 1, ..IssuedCredentials::default() }),
         _ => return None,
     };
-    Some((caller.split_once("/operator/")?.1.to_owned(), made))
+    Some((caller.split_once("/user/")?.1.to_owned(), made))
 }
 
 impl State {
-    pub(crate) fn record_grants(&mut self, operator: &str, mut new: IssuedCredentials) {
+    pub(crate) fn record_grants(&mut self, user: &str, mut new: IssuedCredentials) {
         // Of the tokens that come with a cluster file, only the needed ones were stored.
         new.tokens.retain(|id| self.is_token_id_taken(id));
-        let Some(made) = self.operators.get_mut(operator).map(|operator| &mut operator.made) else { return };
+        let Some(made) = self.users.get_mut(user).map(|user| &mut user.made) else { return };
         made.tokens.extend(new.tokens);
-        made.operators.extend(new.operators);
+        made.users.extend(new.users);
         made.servers.extend(new.servers);
         made.backups = made.backups.saturating_add(new.backups);
     }
 
     /// Removes tokens and servers that no longer exist from their creators' records.
     pub(crate) fn prune_grants(&mut self) {
-        let mut operators = std::mem::take(&mut self.operators);
-        for operator in operators.values_mut() {
-            operator.made.tokens.retain(|id| self.is_token_id_taken(id));
-            operator.made.servers.retain(|id| self.servers.contains_key(id));
+        let mut users = std::mem::take(&mut self.users);
+        for user in users.values_mut() {
+            user.made.tokens.retain(|id| self.is_token_id_taken(id));
+            user.made.servers.retain(|id| self.servers.contains_key(id));
         }
-        self.operators = operators;
+        self.users = users;
     }
 
     /// Returns everything still valid that `name` created, directly or through users that it added
@@ -82,12 +81,12 @@ impl State {
     pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name, asker]), vec![name], Vec::new());
         while let Some(maker) = open.pop() {
-            let Some(made) = self.operators.get(maker).map(|operator| &operator.made) else { continue };
-            let added: Vec<&str> = made.operators.iter().map(String::as_str).filter(|name| seen.insert(name)).collect();
+            let Some(made) = self.users.get(maker).map(|user| &user.made) else { continue };
+            let added: Vec<&str> = made.users.iter().map(String::as_str).filter(|name| seen.insert(name)).collect();
             open.extend(&added);
-            let commands = |name: &&str| self.operators.get(*name).is_some_and(|it| it.revoked_ms.is_none());
-            let is_member = |id: &u64| self.servers.get(id).is_some_and(|server| server.standing.is_member());
-            let grants = (added.into_iter().filter(commands).map(|name| Grant::Operator(name.to_owned())))
+            let commands = |name: &&str| self.users.get(*name).is_some_and(|it| it.revoked_ms.is_none());
+            let is_member = |id: &u64| self.servers.get(id).is_some_and(|server| server.approval_status.is_member());
+            let grants = (added.into_iter().filter(commands).map(|name| Grant::User(name.to_owned())))
                 .chain(made.tokens.iter().filter_map(|id| self.grant_of_token(id, now_ms)))
                 .chain(made.servers.iter().copied().filter(is_member).map(Grant::Server))
                 .chain((made.backups > 0).then_some(Grant::Backups(made.backups)));
@@ -103,10 +102,10 @@ impl State {
     pub fn live_certificates<'a>(&'a self, name: &'a str, now_ms: u64) -> Vec<(&'a str, &'a ClusterId, u64)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name]), vec![name], Vec::new());
         while let Some(holder) = open.pop() {
-            let Some(operator) = self.operators.get(holder) else { continue };
-            open.extend(operator.made.operators.iter().map(String::as_str).filter(|added| seen.insert(added)));
-            if holder == name || operator.revoked_ms.is_some() {
-                let live = operator.made.certified_until_ms.iter().filter(|(_, end_ms)| **end_ms > now_ms);
+            let Some(user) = self.users.get(holder) else { continue };
+            open.extend(user.made.users.iter().map(String::as_str).filter(|added| seen.insert(added)));
+            if holder == name || user.revoked_ms.is_some() {
+                let live = user.made.certified_until_ms.iter().filter(|(_, end_ms)| **end_ms > now_ms);
                 found.extend(live.map(|(cluster, end_ms)| (holder, cluster, *end_ms)));
             }
         }
@@ -115,7 +114,7 @@ impl State {
 
     fn grant_of_token(&self, id: &TokenId, now_ms: u64) -> Option<Grant> {
         let works = |token: &BootstrapToken| token.state == BootstrapTokenState::Minted || token.is_live(now_ms);
-        if self.enrolment_tokens.get(id).is_some_and(|token| token.standing(now_ms) == TokenStatus::Live) {
+        if self.enrolment_tokens.get(id).is_some_and(|token| token.approval_status(now_ms) == TokenStatus::Live) {
             Some(Grant::Token(id.clone()))
         } else if self.server_tokens.get(id).is_some_and(|token| token.is_live(now_ms)) {
             Some(Grant::ServerToken(id.clone()))

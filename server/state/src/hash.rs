@@ -47,7 +47,7 @@ impl State {
         add_part(hash, part, &self.bootstrap_tokens);
         add_part(hash, part, &self.servers);
         add_part(hash, part, &self.server_tokens);
-        add_part(hash, part, &self.operators);
+        add_part(hash, part, &self.users);
         add_part(hash, part, &self.events);
         add_part(hash, part, &self.replies);
     }
@@ -61,21 +61,21 @@ impl State {
 #[rustfmt::skip]
 fn computed_fields(node: &Node) -> impl Serialize {
     let Node {
-        id, created_ms, facts: _, facts_revision, identity, standing, enrolment_token, phase, message, timeline, locked,
-        preflight, preflight_revision, preflight_judged, preflight_passed, boot_id, instances, agent_version, rehearsed,
-        last_seen_ms, attempt, steps, jobs, job_kinds, labelling, upkeep, maintenance, failure, failures,
+        id, created_ms, facts: _, facts_revision, identity, approval_status, enrolment_token, phase, message, timeline, locked,
+        preflight, preflight_revision, preflight_judged, preflight_passed, boot_id, instances, agent_version, simulated,
+        last_seen_ms, attempt, steps, jobs, job_kinds, labelling, drift, maintenance, failure, failures,
         bootstrap_token, observation, attached, departure, probed_ms, other_than, api, requests, revision,
     } = node;
-    let Identity { generation, key, csr: _, sealing_key: _, certificate: _, next, previous, lasting_key } = identity;
-    let next = next.as_ref().map(|next| (&next.key, &next.lasting_key));
+    let Identity { generation, key, csr: _, sealing_key: _, certificate: _, next, previous, device_key } = identity;
+    let next = next.as_ref().map(|next| (&next.key, &next.device_key));
     let findings = preflight.as_ref().map(|report| &report.findings);
     (
-        (id, created_ms, facts_revision, standing, enrolment_token, phase, message, timeline, locked, revision),
-        (generation, key, identity.certified_until_ms(), next, previous, lasting_key),
+        (id, created_ms, facts_revision, approval_status, enrolment_token, phase, message, timeline, locked, revision),
+        (generation, key, identity.certified_until_ms(), next, previous, device_key),
         (findings, preflight_revision, preflight_judged, preflight_passed),
-        (boot_id, instances, agent_version, rehearsed, last_seen_ms, attached, departure, probed_ms, other_than),
+        (boot_id, instances, agent_version, simulated, last_seen_ms, attached, departure, probed_ms, other_than),
         (attempt, steps, jobs, job_kinds, failure, failures, bootstrap_token),
-        (labelling, upkeep, maintenance, observation, api, requests),
+        (labelling, drift, maintenance, observation, api, requests),
     )
 }
 

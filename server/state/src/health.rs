@@ -14,7 +14,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantArray)]
 pub enum NodeProblem {
     /// A preflight finding, or an existing Node with the same name, blocks the join.
-    Unfit,
+    PreflightFailing,
     /// The node has joined, but its agent reports that the kubelet is not running.
     KubeletDown,
     /// The node was Ready and no longer is, for any other reason.
@@ -50,7 +50,7 @@ impl State {
     pub fn node_problem(&self, node: &Node) -> Option<NodeProblem> {
         if node.phase == Phase::Preflight {
             let has_finding = !node.preflight_passed && node.preflight.as_ref().is_some_and(|report| !report.passes());
-            return (has_finding || node.has_name_conflict()).then_some(NodeProblem::Unfit);
+            return (has_finding || node.has_name_conflict()).then_some(NodeProblem::PreflightFailing);
         }
         let was_ready =
             matches!(node.phase, Phase::Ready | Phase::WaitingForNodeReady) && node.current_step().is_none();

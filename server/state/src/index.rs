@@ -20,7 +20,7 @@ pub(crate) struct Index {
     /// Nodes by their current, next and previous keys.
     keys: BTreeMap<Digest, NodeId>,
     /// Nodes and pending machines by their device key.
-    lasting_keys: BTreeMap<Digest, BTreeSet<NodeId>>,
+    device_keys: BTreeMap<Digest, BTreeSet<NodeId>>,
     names: BTreeMap<(ClusterId, NodeName), NodeId>,
     /// The control planes of each cluster.
     control_planes: BTreeMap<ClusterId, BTreeSet<NodeId>>,
@@ -144,7 +144,7 @@ impl Index {
 
     pub(crate) fn add(&mut self, node: &Node) {
         self.keys.extend(keys(node).map(|key| (key, node.id.clone())));
-        match &node.standing {
+        match &node.approval_status {
             ApprovalStatus::Denied(_) => return,
             ApprovalStatus::Pending { from, .. } => {
                 *self.queue.entry(network(from)).or_default() += 1;
@@ -160,8 +160,8 @@ impl Index {
                 }
             }
         }
-        if let Some(lasting) = node.identity.lasting_key {
-            self.lasting_keys.entry(lasting.proved.key).or_default().insert(node.id.clone());
+        if let Some(device) = node.identity.device_key {
+            self.device_keys.entry(device.proved.key).or_default().insert(node.id.clone());
         }
         for mark in HardwareId::of(&node.facts) {
             self.marks_like(node).entry(mark).or_default().insert(node.id.clone());
@@ -170,7 +170,7 @@ impl Index {
 
     pub(crate) fn remove(&mut self, node: &Node) {
         keys(node).for_each(|key| drop(self.keys.remove(&key)));
-        match &node.standing {
+        match &node.approval_status {
             ApprovalStatus::Denied(_) => return,
             ApprovalStatus::Pending { from, .. } => {
                 self.queued = self.queued.saturating_sub(1);
@@ -193,8 +193,8 @@ impl Index {
                 }
             }
         }
-        if let Some(lasting) = node.identity.lasting_key {
-            removed::remove_entry(&mut self.lasting_keys, &lasting.proved.key, &node.id);
+        if let Some(device) = node.identity.device_key {
+            removed::remove_entry(&mut self.device_keys, &device.proved.key, &node.id);
         }
         HardwareId::of(&node.facts).for_each(|mark| removed::remove_entry(self.marks_like(node), &mark, &node.id));
     }
@@ -209,8 +209,8 @@ impl Index {
     }
 
     /// Returns the node and the pending machines that have this device key.
-    pub(crate) fn with_lasting_key(&self, key: &Digest) -> impl Iterator<Item = &NodeId> + use<'_> {
-        self.lasting_keys.get(key).into_iter().flatten()
+    pub(crate) fn with_device_key(&self, key: &Digest) -> impl Iterator<Item = &NodeId> + use<'_> {
+        self.device_keys.get(key).into_iter().flatten()
     }
 
     /// Returns the node with this name in the cluster.

@@ -2,7 +2,7 @@
 
 use crate::{
     Change, ClusterId, JobId, NodeId, State, limits,
-    record::{Cluster, Job, JobKind, Labelling, Node, PermitKind, Relabel, Task},
+    record::{Cluster, Job, JobKind, Labelling, LockKind, Node, Relabel, Task},
 };
 
 impl State {
@@ -11,16 +11,16 @@ impl State {
         self.nodes.values().flat_map(|node| &node.jobs).find(|job| job.id == *id)
     }
 
-    /// Checks whether the node holds the permit that this kind of job needs, or the job needs none.
+    /// Checks whether the node holds the lock that this kind of job needs, or the job needs none.
     pub fn may_run(&self, node: &Node, kind: JobKind) -> bool {
-        // The control plane permit is held implicitly by the job itself.
-        let Some(kind) = kind.permit().filter(|kind| *kind != PermitKind::ControlPlane) else { return true };
+        // The control plane lock is held implicitly by the job itself.
+        let Some(kind) = kind.lock().filter(|kind| *kind != LockKind::ControlPlane) else { return true };
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
-        let permit = cluster.permit(kind);
-        permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt
+        let lock = cluster.lock(kind);
+        lock.holder.as_ref() == Some(&node.id) && lock.attempt == node.attempt
     }
 
-    /// Checks whether the job may run now: no other job, permit or node lock blocks it.
+    /// Checks whether the job may run now: no other job, lock or node lock blocks it.
     pub fn is_due(&self, node: &Node, job: &Job) -> bool {
         // A re-enrolled worker keeps its jobs, but must join first.
         let joins_first = node.is_returning() && !job.kind.is_step() && !node.has_joined();

@@ -39,7 +39,7 @@ pub mod bytes;
 mod certificates;
 pub mod command;
 mod conditions;
-mod control_plane_permit;
+mod control_plane_lock;
 pub mod csr;
 mod device_keys;
 mod drift;
@@ -89,7 +89,7 @@ pub mod version;
 
 pub use bytes::{Bytes, Digest, Sealed};
 pub use command::{Command, CommandEnvelope, Reply, Request, TypedCommand};
-pub use control_plane_permit::Blocker;
+pub use control_plane_lock::Blocker;
 pub use device_keys::DeviceKeyOutcome;
 pub use duplicate_hardware::{HardwareMatch, IdentifierKind, Likeness};
 pub use health::NodeProblem;

@@ -41,7 +41,7 @@ pub const PROBE_MS: u64 = 5_000;
 /// The maximum number of earlier queue entries with the same hardware identifiers that are probed
 /// when a machine enrols. Each probe costs a log entry, and a whole series of boards may share one
 /// UUID.
-pub const PROBED_TWINS_MAX: usize = 4;
+pub const PROBED_DUPLICATES_MAX: usize = 4;
 /// The maximum number of entries of a full approval queue that are probed at once.
 pub const PROBED_FOR_ROOM_MAX: usize = 32;
 /// How long an entry of a full approval queue must be silent before it is probed.
@@ -99,7 +99,7 @@ pub const ENDED_JOBS_KEPT: usize = 16;
 /// The maximum number of unfinished user-requested jobs per node. The agent runs one at a time.
 pub const OPEN_ORDERS_MAX: usize = 8;
 /// How long a node may be disconnected before its user-requested jobs that have not started are
-/// cancelled: 1 hour. A machine that returns next week must not run stale jobs. Permits have no
+/// cancelled: 1 hour. A machine that returns next week must not run stale jobs. Locks have no
 /// such timeout.
 pub const JOB_START_TIMEOUT_MS: u64 = 3600 * 1000;
 /// The maximum number of Nodes in one update of labels and taints.
@@ -122,7 +122,7 @@ pub const CSR_MAX: usize = 8 * 1024;
 /// The maximum length of a request's caller (a SPIFFE ID) or ID (a UUID), in bytes.
 pub const REQUEST_TEXT_MAX: usize = 512;
 /// The maximum number of users, including revoked ones.
-pub const OPERATORS_MAX: usize = 4_096;
+pub const USERS_MAX: usize = 4_096;
 /// The maximum number of servers in a fleet, including those pending approval.
 pub const SERVERS_MAX: usize = 64;
 /// The maximum number of voters. Each voter slows down every command, and 7 already tolerate 3

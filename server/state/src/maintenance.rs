@@ -37,7 +37,7 @@ use crate::{
 
 /// The kinds of jobs that an agent must support to take part in maintenance.
 pub const MAINTENANCE_JOB_KINDS: [JobKind; 5] = [
-    JobKind::FetchPrograms,
+    JobKind::FetchBinaries,
     JobKind::UpgradeEtcd,
     JobKind::UpgradeControlPlane,
     JobKind::UpgradeKubelet,
@@ -108,7 +108,7 @@ impl Node {
         if !self.has_joined() {
             return Some(msg::not_joined_yet());
         }
-        MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::control_plane_permit::why_unable(self, *kind))
+        MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::control_plane_lock::why_unable(self, *kind))
     }
 
     /// Checks whether the node runs `version` or later. The preflight report shows only what is
@@ -136,7 +136,7 @@ impl Node {
 
     /// Returns the deadline by which the agent of a rebooting node should reconnect, in Unix
     /// milliseconds. Returns `None` if the node is not rebooting.
-    pub fn back_by_ms(&self) -> Option<u64> {
+    pub fn reconnect_deadline_ms(&self) -> Option<u64> {
         let own = &self.maintenance;
         let reboots = own.turn.as_ref().is_some_and(|turn| turn.is_at_work() && turn.boot_id.is_some());
         (reboots && own.failure.is_none()).then(|| own.rebooted_ms + JobKind::Reboot.limit_ms())

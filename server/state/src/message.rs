@@ -16,7 +16,7 @@ use crate::{
     ClusterId, Digest, FleetId, JobId, NodeId, NodeName, PauseReason, Phase, TokenId,
     command::NodeAction,
     limits,
-    record::{JobKind, LinkCondition, OperatorRole, Origin, PermitKind, Role, maintenance::Purpose},
+    record::{JobKind, LinkCondition, LockKind, Origin, Role, UserRole, maintenance::Purpose},
     version::Version,
 };
 
@@ -233,9 +233,9 @@ macro_rules! data {
 }
 
 data!("{}": str, String, u32, u64, usize, Digest, Version, ClusterId, FleetId, JobId, NodeId, NodeName, TokenId);
-data!("{}": JobKind, NodeAction, Origin, PauseReason, PermitKind, Phase, Purpose, Role);
+data!("{}": JobKind, NodeAction, Origin, PauseReason, LockKind, Phase, Purpose, Role);
 data!("{}": muster_cluster::condition::ClusterCondition, muster_cluster::condition::ConditionStatus);
-data!("{:?}": LinkCondition, OperatorRole);
+data!("{:?}": LinkCondition, UserRole);
 
 #[cfg(test)]
 mod tests {

@@ -89,7 +89,7 @@ impl State {
     fn name_conflict(&self, cluster: &Cluster, name: &NodeName) -> Option<Message> {
         let is_for_token = || {
             let mut for_name = self.enrolment_tokens.values().filter(|it| it.node_name.as_ref() == Some(name));
-            for_name.any(|token| token.cluster == cluster.id && token.standing(self.now_ms) == TokenStatus::Live)
+            for_name.any(|token| token.cluster == cluster.id && token.approval_status(self.now_ms) == TokenStatus::Live)
         };
         if self.node_named(&cluster.id, name).is_some() {
             Some(msg::name_taken())
@@ -119,7 +119,7 @@ impl State {
     /// Returns why a machine with a valid token is still pending, if the cause is that it cannot
     /// have the name that it claims.
     pub(crate) fn why_name_blocks_admission(&self, machine: &Node) -> Option<Message> {
-        let ApprovalStatus::Pending { suggested: Some(to), .. } = &machine.standing else { return None };
+        let ApprovalStatus::Pending { suggested: Some(to), .. } = &machine.approval_status else { return None };
         let cluster = self.clusters.get(&to.cluster).filter(|_| machine.enrolment_token.is_some())?;
         let pool = cluster.spec.pool(&to.pool).filter(|pool| to.name.is_none() && !pool.names.is_empty())?;
         if cluster.spec.admission(pool) != Admission::Token {

@@ -7,7 +7,7 @@ use crate::{
     ClusterId, Phase, State,
     command::SERVER_CHECK,
     message::{Message, msg},
-    record::{ApprovalStatus, Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind},
+    record::{ApprovalStatus, Cluster, Job, JobKind, JobState, LinkCondition, LockKind, Node, Origin},
 };
 
 /// The findings by which an agent reports that a joined machine is no longer a cluster member: it
@@ -33,7 +33,7 @@ impl State {
         if let Some(reason) = &node.locked {
             return (Phase::Locked, msg::with_advice(&reason, &msg::advice_for_locked(&node.id)));
         }
-        let place = match &node.standing {
+        let place = match &node.approval_status {
             ApprovalStatus::Denied(reason) => {
                 return (Phase::Denied, msg::with_advice(&reason, &msg::advice_for_denied(&node.id)));
             }
@@ -82,16 +82,16 @@ impl State {
     }
 
     fn at_step(&self, node: &Node, cluster: &ClusterId, step: &Job) -> (Phase, Message) {
-        // Show a running step as running, even if a user has since released its permit.
+        // Show a running step as running, even if a user has since released its lock.
         if step.state == JobState::Waiting && !self.may_run(node, step.kind) {
-            return match step.kind.permit() {
-                Some(PermitKind::Init) => (Phase::WaitingForInit, self.permit_holder(cluster, PermitKind::Init)),
-                Some(PermitKind::EtcdJoin | PermitKind::ControlPlane) | None => {
+            return match step.kind.lock() {
+                Some(LockKind::Init) => (Phase::WaitingForInit, self.lock_holder(cluster, LockKind::Init)),
+                Some(LockKind::EtcdJoin | LockKind::ControlPlane) | None => {
                     if let Some(hindrance) = self.etcd_join_blocker(cluster, node) {
-                        return (Phase::WaitingForEtcdPermit, hindrance);
+                        return (Phase::WaitingForEtcdLock, hindrance);
                     }
-                    let holder = self.permit_holder(cluster, PermitKind::EtcdJoin);
-                    (Phase::WaitingForEtcdPermit, msg::waiting_for_etcd_permit(&holder))
+                    let holder = self.lock_holder(cluster, LockKind::EtcdJoin);
+                    (Phase::WaitingForEtcdLock, msg::waiting_for_etcd_lock(&holder))
                 }
             };
         }
@@ -161,8 +161,8 @@ impl State {
         Some(msg::no_control_planes_left(&self.clusters.get(id).filter(is_gone)?.spec.name))
     }
 
-    fn permit_holder(&self, cluster: &ClusterId, kind: PermitKind) -> Message {
-        let held = self.clusters.get(cluster).and_then(|cluster| cluster.permit(kind).holder);
+    fn lock_holder(&self, cluster: &ClusterId, kind: LockKind) -> Message {
+        let held = self.clusters.get(cluster).and_then(|cluster| cluster.lock(kind).holder);
         held.map_or_else(msg::next_in_line, |id| match self.nodes.get(&id) {
             Some(node) => msg::current_holder(&node.label()),
             None => msg::holder_was_removed(&id),

@@ -43,7 +43,7 @@ impl State {
     pub fn live_node_tokens(&self, cluster: &ClusterId, now_ms: u64) -> BTreeMap<NodeName, Vec<TokenId>> {
         let mut found = BTreeMap::<_, Vec<_>>::new();
         for token in self.enrolment_tokens.values().filter(|token| token.cluster == *cluster) {
-            if let Some(node) = token.node_name.clone().filter(|_| token.standing(now_ms) == TokenStatus::Live) {
+            if let Some(node) = token.node_name.clone().filter(|_| token.approval_status(now_ms) == TokenStatus::Live) {
                 found.entry(node).or_default().push(token.id.clone());
             }
         }

@@ -31,7 +31,7 @@ pub enum PauseReason {
     /// Most connected control planes disagree with the servers' clock. Ends when they agree.
     ClockMismatch,
     /// The servers' clock is behind the state's time. Ends when it has caught up.
-    ClockWentBack,
+    ClockMovedBackwards,
 }
 
 impl PauseReason {
@@ -42,7 +42,7 @@ impl PauseReason {
             Self::RolledBack => msg::pause_rolled_back(),
             Self::Restored => msg::pause_restored(),
             Self::ClockMismatch => msg::pause_clock_mismatch(),
-            Self::ClockWentBack => msg::pause_clock_went_back(),
+            Self::ClockMovedBackwards => msg::pause_clock_moved_backwards(),
         }
     }
 
@@ -50,7 +50,9 @@ impl PauseReason {
     pub fn effect(self) -> Message {
         match self {
             Self::MayExist => msg::init_paused(),
-            Self::RolledBack | Self::Restored | Self::ClockMismatch | Self::ClockWentBack => msg::disruptions_paused(),
+            Self::RolledBack | Self::Restored | Self::ClockMismatch | Self::ClockMovedBackwards => {
+                msg::disruptions_paused()
+            }
         }
     }
 }

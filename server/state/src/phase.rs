@@ -40,7 +40,7 @@ pub enum Phase {
     /// The control plane is writing certificates and manifests, and starting its kubelet.
     Preparing,
     /// The control plane is waiting for its turn to join etcd.
-    WaitingForEtcdPermit,
+    WaitingForEtcdLock,
     /// The control plane is running kubeadm's `etcd-join` phase, until its etcd member is a voter.
     JoiningEtcd,
     /// The node is running `kubeadm join`, or its last part.

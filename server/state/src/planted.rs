@@ -34,12 +34,12 @@ pub enum Bug {
     AnswersMixedUp,
     /// A token is redeemed with a separate read and write.
     SplitRedemption,
-    /// A permit is granted without checking whether it is already held.
-    PermitGivenTwice,
+    /// A lock is granted without checking whether it is already held.
+    LockGivenTwice,
     /// A retried request is executed again.
     RequestRepeated,
     /// The leader serves a read without confirming its leadership with a quorum.
-    ReadWithoutMajority,
+    ReadWithoutQuorum,
     /// A proposal whose outcome is unknown is reported as not applied.
     UnknownTakenForNothing,
     /// A proposal that was already applied is applied again.

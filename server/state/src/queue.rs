@@ -52,23 +52,23 @@ impl State {
     }
 
     /// Probes the nodes and queue entries that a new machine may have been before its last boot.
-    pub(crate) fn probe_twins(&mut self, id: &NodeId) {
+    pub(crate) fn probe_duplicates(&mut self, id: &NodeId) {
         let Some(machine) = self.nodes.get(id) else { return };
         let is_same = |other: &Node| crate::duplicate_hardware::same_hardware_ids(&other.facts, &machine.facts);
         let waiting = self.waiting_like(&machine.facts).filter(|other| other.id != *id && other.may_be_probed());
         let mut earlier: Vec<&Node> = waiting.collect();
         earlier.sort_by_cached_key(|other| Reverse((other.facts.macs == machine.facts.macs, other.created_ms)));
-        earlier.truncate(limits::PROBED_TWINS_MAX);
-        let twins =
+        earlier.truncate(limits::PROBED_DUPLICATES_MAX);
+        let duplicates =
             self.hardware_matches(&machine.facts).into_iter().map(|(_, node)| node).filter(|node| node.id != *id);
-        let twins: Vec<&Node> = twins.collect();
+        let duplicates: Vec<&Node> = duplicates.collect();
         // If the machine's earlier queue entry was known to be distinct from a node, so is the new
         // entry.
         let was_other = |node: &Node| earlier.iter().any(|it| is_same(it) && it.other_than.contains(&node.id));
-        let others = twins.iter().filter(|node| !is_same(node) && was_other(node));
+        let others = duplicates.iter().filter(|node| !is_same(node) && was_other(node));
         let others: Vec<NodeId> = others.map(|node| node.id.clone()).collect();
-        let attached = twins.iter().filter(|node| node.attached.is_some() && node.locked.is_none());
-        let attached = attached.take(limits::PROBED_TWINS_MAX);
+        let attached = duplicates.iter().filter(|node| node.attached.is_some() && node.locked.is_none());
+        let attached = attached.take(limits::PROBED_DUPLICATES_MAX);
         let probed: Vec<NodeId> = attached.chain(&earlier).map(|node| node.id.clone()).collect();
         probed.into_iter().for_each(|id| self.probe(id));
         if let Some(machine) = self.nodes.get_mut(id).filter(|machine| machine.other_than.is_empty()) {

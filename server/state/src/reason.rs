@@ -14,7 +14,7 @@ pub enum Reason {
     /// A user denied a machine.
     NodeDenied,
     /// A machine resumed as its former node.
-    NodeCameBack,
+    NodeResumed,
     /// A node was locked.
     NodeLocked,
     /// A user unlocked a node.
@@ -26,7 +26,7 @@ pub enum Reason {
     /// A failed node started a new attempt.
     NodeRetried,
     /// A user removed machines from the approval queue.
-    WaitingRemoved,
+    PendingNodesRemoved,
     /// A pending machine became unreachable and was removed from the approval queue.
     QueueEntryExpired,
     /// Events about pending machines are being rate-limited.
@@ -34,11 +34,11 @@ pub enum Reason {
     /// A machine has the same hardware identity as a node.
     DuplicateHardware,
     /// A machine has the disk of another node.
-    DiskOfAnother,
+    DiskMoved,
     /// Two agents seem to use one key.
-    AgentsCollide,
+    DuplicateAgent,
     /// A node proved its key again.
-    IdentityProved,
+    IdentityVerified,
     /// A node renewed its identity key.
     IdentityRenewed,
     /// A machine passed its preflight checks.
@@ -46,7 +46,7 @@ pub enum Reason {
     /// A machine failed its preflight checks.
     PreflightFailed,
     /// A join attempt started.
-    Instructed,
+    JoinStarted,
     /// A join step succeeded.
     StepDone,
     /// A join step failed.
@@ -54,7 +54,7 @@ pub enum Reason {
     /// A task or a user-requested job failed.
     JobFailed,
     /// A user requested a job.
-    JobOrdered,
+    JobSubmitted,
     /// A job succeeded.
     JobDone,
     /// A user-requested job was cancelled.
@@ -63,27 +63,27 @@ pub enum Reason {
     ConditionChanged,
     /// Secrets were released to a machine or to a user.
     SecretsReleased,
-    /// A node was granted a permit.
-    PermitGranted,
-    /// A permit was released.
-    PermitReleased,
-    /// A user force-released a permit.
-    PermitFreed,
-    /// A permit is held until the etcd members have been listed.
-    EvidenceWanted,
-    /// A permit is still held, because the etcd member list does not show that it is safe to
+    /// A node was granted a lock.
+    LockGranted,
+    /// A lock was released.
+    LockReleased,
+    /// A user force-released a lock.
+    LockForceReleased,
+    /// A lock is held until the etcd members have been listed.
+    EtcdCheckRequested,
+    /// A lock is still held, because the etcd member list does not show that it is safe to
     /// release.
-    EvidenceMissing,
+    EtcdCheckFailed,
     /// A cluster was created or imported.
     ClusterCreated,
     /// A cluster file was applied.
     ClusterConfigured,
     /// A cluster's spec was updated to the version that its control planes run.
-    VersionFollowed,
+    VersionChangeDetected,
     /// A setting that Muster manages had drifted and was corrected.
-    SetAgain,
+    DriftCorrected,
     /// A user started a Kubernetes upgrade.
-    ClusterUpgradeBegun,
+    ClusterUpgradeStarted,
     /// A Kubernetes upgrade entered another stage.
     ClusterUpgradeAdvanced,
     /// A Kubernetes upgrade completed or was cancelled.
@@ -93,11 +93,11 @@ pub enum Reason {
     /// A cluster's maintenance was resumed.
     MaintenanceResumed,
     /// A user requested to drain, reboot, uncordon or skip machines.
-    MaintenanceAsked,
+    MaintenanceRequested,
     /// A machine's maintenance started.
-    MaintenanceBegun,
+    MaintenanceStarted,
     /// A Pod is blocking a machine's drain.
-    MaintenanceWaits,
+    MaintenanceWaiting,
     /// An upgrade or reboot job failed.
     MaintenanceFailed,
     /// A machine's maintenance finished, or a requested drain completed.
@@ -109,17 +109,17 @@ pub enum Reason {
     /// A cluster's kubeconfig was replaced.
     CredentialsReplaced,
     /// A cluster's CA certificates were renewed.
-    AuthoritiesRenewed,
+    CaCertificatesRenewed,
     /// A cluster has a new certificate key.
     CertificateKeyReplaced,
     /// A cluster's `kubeadm-certs` Secret was written or deleted.
-    CertificatesMoved,
+    CertsSecretChanged,
     /// An approved CSR may have come from someone other than the node.
-    CertificateDoubted,
+    CertificateSuspicious,
     /// The leader can use a cluster's API.
-    LinkUp,
+    ApiAvailable,
     /// The leader cannot use a cluster's API.
-    LinkDown,
+    ApiUnavailable,
     /// A kubelet's CSR was approved.
     CsrApproved,
     /// A CSR was denied.
@@ -131,9 +131,9 @@ pub enum Reason {
     /// Events about CSRs are being rate-limited.
     CsrFlood,
     /// The members of a cluster's etcd can be listed again.
-    EtcdSeen,
+    EtcdObserved,
     /// The members of a cluster's etcd cannot be listed.
-    EtcdUnseen,
+    EtcdUnreachable,
     /// A learner that a failed join left behind is being removed from etcd.
     EtcdLearnerDropped,
     /// A user requested the removal of an etcd member.
@@ -141,7 +141,7 @@ pub enum Reason {
     /// A member was removed from etcd.
     EtcdMemberRemoved,
     /// A scheduled removal of an etcd member was abandoned.
-    EtcdMemberKept,
+    EtcdMemberRemovalAborted,
     /// An enrolment token was created.
     TokenCreated,
     /// A machine used a token.
@@ -151,35 +151,35 @@ pub enum Reason {
     /// A spent, expired or revoked token was presented.
     TokenMisused,
     /// A bootstrap token's Secret differs from Muster's record.
-    TokenDiffers,
+    TokenDrifted,
     /// A bootstrap token's Secret matches Muster's record again.
-    TokenAgrees,
+    TokenInSync,
     /// The leader has installed RBAC with administrator credentials.
     RbacInstalled,
     /// A join command was used twice.
-    JoinLineStolen,
+    JoinCommandMisused,
     /// The fleet was created.
-    FleetFounded,
+    FleetCreated,
     /// The fleet was restored from a backup.
     FleetRestored,
     /// A machine proved that the fleet's data was rolled back.
-    DataWentBack,
+    DataRolledBack,
     /// A backup was released to a user.
-    BackupReleased,
+    BackupExported,
     /// A new state version was activated.
-    UpgradeFinished,
+    ServerUpgradeFinished,
     /// The servers' states have diverged.
-    StatesDiffer,
+    StateDiverged,
     /// A CA rotation started, and the fleet has a new root CA.
-    AuthoritiesRotated,
+    CaRotated,
     /// A CA rotation finished, and the previous root CA is no longer trusted.
-    RotationFinished,
+    CaRotationFinished,
     /// Secrets are sealed with a new data key.
     EpochStarted,
     /// An old data key was deleted.
     EpochEnded,
     /// A server was given the data keys.
-    DataKeysHanded,
+    DataKeysDistributed,
     /// A server token was created.
     ServerTokenCreated,
     /// A server requested to join.
@@ -197,13 +197,13 @@ pub enum Reason {
     /// A server was removed.
     ServerRemoved,
     /// A user was added.
-    OperatorAdded,
+    UserAdded,
     /// A user's certificate was renewed.
-    OperatorRenewed,
+    UserRenewed,
     /// A user was revoked.
-    OperatorRevoked,
+    UserRevoked,
     /// The user of a removed server's host was not revoked, because it is the last administrator.
-    OperatorKept,
+    LastAdminRetained,
 }
 
 impl Reason {

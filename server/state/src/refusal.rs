@@ -67,7 +67,7 @@ pub enum Refusal {
         mebibytes(*bytes),
         mebibytes(*limit)
     )]
-    NoRoom {
+    NoCapacity {
         /// The size of the state, in bytes.
         bytes: u64,
         /// The largest state size at which the command is accepted, in bytes.
@@ -88,7 +88,7 @@ pub enum Refusal {
     TokenRevoked(TokenId),
     /// The token is for a different cluster, pool, node or machine.
     #[error("enrolment token {token} does not match this machine: {problem}")]
-    #[strum(serialize = "NotYourToken")]
+    #[strum(serialize = "TokenNodeMismatch")]
     TokenMismatch {
         /// The ID of the token.
         token: TokenId,
@@ -99,7 +99,7 @@ pub enum Refusal {
     #[error(
         "this key belongs to {node}, which runs on other hardware ({differs}): this disk is a copy, and its machine enrols as a new one"
     )]
-    KeyOfAnother {
+    KeyInUse {
         /// The name or ID of the node.
         node: String,
         /// The hardware identifier of this machine and the one on record.
@@ -113,7 +113,7 @@ pub enum Refusal {
     Locked(Message),
     /// A node with the same hardware is enrolled with another key.
     #[error(
-        "another machine with the same {what} is enrolled as {other}; if this is the same machine with new keys, approve it with --replace; if both exist, with --beside"
+        "another machine with the same {what} is enrolled as {other}; if this is the same machine with new keys, approve it with --replace; if both exist, with --alongside"
     )]
     DuplicateHardware {
         /// The kind of hardware identifier that matches, such as UUID or serial number.
@@ -131,7 +131,7 @@ pub enum Refusal {
     },
     /// The record no longer matches what the caller read.
     #[error("{what} changed since you last checked; review with `muster describe node` and retry")]
-    SeenDiffers {
+    FactsChanged {
         /// The part that changed, such as the key fingerprint or the facts.
         what: Message,
     },
@@ -143,20 +143,20 @@ pub enum Refusal {
         /// The reason why the operation is not possible.
         problem: Message,
     },
-    /// Another node holds the permit.
-    #[error("permit {kind} is held by node {holder}")]
-    PermitHeld {
-        /// The kind of permit: `init` or `etcd-join`.
+    /// Another node holds the lock.
+    #[error("lock {kind} is held by node {holder}")]
+    LockHeld {
+        /// The kind of lock: `init` or `etcd-join`.
         kind: String,
-        /// The node that holds the permit.
+        /// The node that holds the lock.
         holder: String,
     },
-    /// The permit cannot be released, because its holder may still need it.
-    #[error("permit {kind} cannot be released: {problem}")]
+    /// The lock cannot be released, because its holder may still need it.
+    #[error("lock {kind} cannot be released: {problem}")]
     NoEvidence {
-        /// The kind of permit.
+        /// The kind of lock.
         kind: String,
-        /// The reason why the permit cannot be released.
+        /// The reason why the lock cannot be released.
         problem: Message,
     },
     /// The request ID was already used with a different body.
@@ -192,7 +192,7 @@ pub enum Refusal {
     ServerRemoved(u64),
     /// The operation is not possible in the server's current role.
     #[error("server {server}: {problem}")]
-    ServerStanding {
+    ServerStatus {
         /// The ID of the server.
         server: u64,
         /// The reason why the operation is not possible.
@@ -203,7 +203,7 @@ pub enum Refusal {
         "server {server} is registered with different keys; compare the fingerprint on the machine with `muster \
          describe server {server}`"
     )]
-    FingerprintDiffers {
+    FingerprintMismatch {
         /// The ID of the server.
         server: u64,
     },
@@ -213,7 +213,7 @@ pub enum Refusal {
          {current}: the directory was rolled back. Run `muster server remove {server}` on another server, then wipe \
          the directory and run `muster server join`"
     )]
-    ServerWentBack {
+    ServerRolledBack {
         /// The ID of the server.
         server: u64,
         /// The number of times that the data directory was opened, according to the server.
@@ -240,13 +240,13 @@ pub enum Refusal {
         "the upgrade can't be finished while server {} runs an older version: upgrade it, or remove it with \
          `muster server remove`", list(.0)
     )]
-    UpgradeWaits(BTreeSet<u64>),
+    UpgradeBlocked(BTreeSet<u64>),
     /// The server's binary is too old to apply the current log.
     #[error(
         "the fleet's state has version {in_force}, but this server's binary supports at most {knows}: install the \
          release that the other servers run (`muster server list`), or a later one"
     )]
-    ProgramTooOld {
+    VersionTooOld {
         /// The newest state version that the server supports.
         knows: Version,
         /// The fleet's active state version.
@@ -272,8 +272,8 @@ pub enum Refusal {
     /// The operation would disrupt a working node, and the user did not set `force`.
     #[error("{0}")]
     NeedsForce(Message),
-    /// The operation requires the role `administer`.
-    #[error("{0}: that requires a user with the role administer")]
+    /// The operation requires the role `admin`.
+    #[error("{0}: that requires a user with the role admin")]
     NeedsAdministrator(Message),
 }
 
@@ -309,7 +309,7 @@ impl Refusal {
     /// Creates the refusal for a server that is still pending approval.
     pub fn not_approved(server: u64) -> Self {
         let problem = msg::server_not_approved(&server);
-        Self::ServerStanding { server, problem }
+        Self::ServerStatus { server, problem }
     }
 
     /// Returns the machine-readable reason code, as used in the gRPC metadata `muster-reason` and

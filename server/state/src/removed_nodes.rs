@@ -47,13 +47,13 @@ impl State {
 
     /// Refreshes the matching pending machines, whose status messages mention an earlier removal.
     fn touch_waiting_like(&mut self, removed: &RemovedNode) {
-        let twins = self.waiting_like(&removed.hardware).map(|machine| &machine.id);
+        let duplicates = self.waiting_like(&removed.hardware).map(|machine| &machine.id);
         let of_key = removed.keys.iter().filter_map(|key| self.index.by_key(key));
         let waits = |id: &&NodeId| {
             let node = self.nodes.get(*id);
-            node.is_some_and(|node| matches!(node.standing, ApprovalStatus::Pending { .. }))
+            node.is_some_and(|node| matches!(node.approval_status, ApprovalStatus::Pending { .. }))
         };
-        let like: BTreeSet<NodeId> = twins.chain(of_key).filter(waits).cloned().collect();
+        let like: BTreeSet<NodeId> = duplicates.chain(of_key).filter(waits).cloned().collect();
         like.iter().for_each(|id| self.refresh_node(id));
     }
 

@@ -38,7 +38,7 @@ pub struct NewFleet {
 pub enum RestoreError<E> {
     /// The state contains no fleet.
     #[error("the state contains no fleet")]
-    NotFounded,
+    NotInitialised,
     /// The epoch was already used, so a data key of the old fleet could be mistaken for the new
     /// one.
     #[error("epoch {0} belongs to the fleet that was backed up")]
@@ -64,7 +64,7 @@ impl State {
         new: NewFleet,
         mut reseal: impl FnMut(&SecretName, &SealedSecret) -> Result<SealedSecret, E>,
     ) -> Result<Self, RestoreError<E>> {
-        let Some(old) = self.fleet.take() else { return Err(RestoreError::NotFounded) };
+        let Some(old) = self.fleet.take() else { return Err(RestoreError::NotInitialised) };
         let NewFleet { fleet: id, intermediates, keys, epoch, wrapped, now_ms } = new;
         if old.epochs.last_key_value().is_some_and(|(last, _)| *last >= epoch) {
             return Err(RestoreError::EpochTaken(epoch));
@@ -88,12 +88,12 @@ impl State {
         self.now_ms = self.now_ms.max(now_ms);
         self.clock_lead_ms = 0;
         for cluster in self.clusters.values_mut() {
-            cluster.maintenance.safety_pauses.remove(&PauseReason::ClockWentBack);
+            cluster.maintenance.safety_pauses.remove(&PauseReason::ClockMovedBackwards);
         }
         let message = msg::fleet_restored(&old.id, &id);
         let epochs = BTreeMap::from([(epoch, wrapped)]);
-        let founded_ms = self.now_ms;
-        self.fleet = Some(Fleet { id, founded_ms, root: old.root, intermediates, keys, epochs, epoch, former: None });
+        let created_ms = self.now_ms;
+        self.fleet = Some(Fleet { id, created_ms, root: old.root, intermediates, keys, epochs, epoch, former: None });
         self.void_tokens(alive_ms);
         self.drop_servers();
         self.invalidate_nodes();
@@ -107,7 +107,7 @@ impl State {
         self.servers.clear();
         // The users' certificates name the old fleet. The first server adds its host's user, who
         // adds the others.
-        self.operators.clear();
+        self.users.clear();
         // The stored replies belong to callers of the old fleet.
         self.replies.clear();
         self.reindex();
@@ -122,7 +122,8 @@ impl State {
     /// an expired token could be renewed.
     fn void_tokens(&mut self, alive_ms: u64) {
         let now_ms = self.now_ms;
-        let live = self.enrolment_tokens.values_mut().filter(|token| token.standing(alive_ms) == TokenStatus::Live);
+        let live =
+            self.enrolment_tokens.values_mut().filter(|token| token.approval_status(alive_ms) == TokenStatus::Live);
         live.for_each(|token| token.revoked_ms = Some(now_ms));
         self.server_tokens.values_mut().for_each(|token| token.expires_ms = token.expires_ms.min(now_ms));
     }
@@ -138,7 +139,8 @@ impl State {
 
     fn invalidate_nodes(&mut self) {
         // A pending machine enrols again by itself. Denied and locked machines must be kept.
-        self.nodes.retain(|_, node| node.locked.is_some() || !matches!(node.standing, ApprovalStatus::Pending { .. }));
+        self.nodes
+            .retain(|_, node| node.locked.is_some() || !matches!(node.approval_status, ApprovalStatus::Pending { .. }));
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
             node.identity = invalidated_identity(&node.identity);
             (node.attached, node.probed_ms) = (None, None);
@@ -169,7 +171,7 @@ pub(crate) fn invalidated_identity(identity: &Identity) -> Identity {
         certificate: None,
         next: None,
         previous: identity.previous.iter().copied().chain([identity.key]).chain(next).collect(),
-        lasting_key: None,
+        device_key: None,
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::{
     Digest, Reason, Refusal, State, TokenId,
     message::Message,
-    record::{ServerRecord, ServerStanding},
+    record::{ServerRecord, ServerStatus},
 };
 
 impl State {
@@ -20,13 +20,13 @@ impl State {
     }
 
     /// Returns the servers with the given desired role, ordered by ID.
-    pub fn servers_with_standing(&self, standing: ServerStanding) -> impl Iterator<Item = &ServerRecord> {
-        self.servers.values().filter(move |server| server.standing == standing)
+    pub fn servers_with_approval_status(&self, approval_status: ServerStatus) -> impl Iterator<Item = &ServerRecord> {
+        self.servers.values().filter(move |server| server.approval_status == approval_status)
     }
 
     /// Returns the IDs of removed servers, which agents and CLIs must no longer contact.
     pub fn removed_servers(&self) -> impl Iterator<Item = u64> {
-        self.servers.values().filter(|server| server.standing.is_removed()).map(|server| server.id)
+        self.servers.values().filter(|server| server.approval_status.is_removed()).map(|server| server.id)
     }
 
     /// Checks whether the server has a copy of the data key of every epoch.
@@ -45,14 +45,14 @@ impl State {
         let Some(copies) = self.fleet.as_ref().and_then(|fleet| fleet.epochs.get(&fleet.epoch)) else {
             return BTreeSet::new();
         };
-        let votes = |id: &u64| self.servers.get(id).is_some_and(|server| server.standing == ServerStanding::Voter);
+        let votes = |id: &u64| self.servers.get(id).is_some_and(|server| server.approval_status == ServerStatus::Voter);
         copies.keys().copied().filter(votes).collect()
     }
 
     /// Checks whether a new epoch is needed because a removed server had the current data key.
     pub fn is_epoch_due(&self) -> bool {
         let epoch = self.fleet.as_ref().map_or(u32::MAX, |fleet| fleet.epoch);
-        self.servers.values().any(|server| server.standing.is_removed() && server.knew_epoch >= epoch)
+        self.servers.values().any(|server| server.approval_status.is_removed() && server.knew_epoch >= epoch)
     }
 
     /// Adds an event about a server.

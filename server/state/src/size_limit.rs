@@ -85,7 +85,7 @@ impl State {
             self.measure_size(now_ms);
         }
         let StateSize { bytes, .. } = self.weight;
-        if bytes > limit { Err(Refusal::NoRoom { bytes, limit }) } else { Ok(()) }
+        if bytes > limit { Err(Refusal::NoCapacity { bytes, limit }) } else { Ok(()) }
     }
 
     /// Records that a command of `bytes` bytes has changed the state, and measures the state again

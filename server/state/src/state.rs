@@ -18,7 +18,7 @@ use crate::{
     queue::QueueEvents,
     record::{
         ApprovalStatus, AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, EnrolmentToken, Event,
-        Fleet, Node, Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken,
+        Fleet, Node, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStatus, ServerToken, User,
     },
     size_limit::StateSize,
     version::Version,
@@ -48,7 +48,7 @@ pub enum Change {
     Fleet,
     /// A token was deleted from the state, and no longer appears in token lists.
     TokenGone(TokenId),
-    /// Something else that the controller reconciles changed, such as a token or a permit.
+    /// Something else that the controller reconciles changed, such as a token or a lock.
     Other,
 }
 
@@ -94,7 +94,7 @@ pub struct State {
     pub removed_nodes: BTreeMap<NodeId, RemovedNode>,
     /// The SHA-256 digests of device keys that were seen on two machines.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub(crate) copied_lasting_keys: BTreeSet<Digest>,
+    pub(crate) copied_device_keys: BTreeSet<Digest>,
     /// The latest certificate expiry of any removed node, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) left_certified_until_ms: u64,
@@ -116,7 +116,7 @@ pub struct State {
     /// The tokens with which servers can request to join, by public ID.
     pub server_tokens: BTreeMap<TokenId, ServerToken>,
     /// The users, by name. Revoked users are kept, so that their keys are never accepted again.
-    pub operators: BTreeMap<String, Operator>,
+    pub users: BTreeMap<String, User>,
     /// The voters' state hashes, by the index of the last log entry of each window.
     pub comparisons: BTreeMap<u64, Comparison>,
     /// The latest events, oldest first.
@@ -191,8 +191,8 @@ impl State {
         let made = crate::grants::created_by_command(request, &command);
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
-            if let Some((operator, made)) = made {
-                self.record_grants(&operator, made);
+            if let Some((user, made)) = made {
+                self.record_grants(&user, made);
             }
             if let Some(action) = action {
                 self.audit(action, &reply);
@@ -227,7 +227,7 @@ impl State {
 
     /// Returns the name that the current cluster file assigns to a pending machine, if any.
     pub fn named_for(&self, node: &Node) -> Option<&NodeName> {
-        let ApprovalStatus::Pending { suggested: Some(to), .. } = &node.standing else { return None };
+        let ApprovalStatus::Pending { suggested: Some(to), .. } = &node.approval_status else { return None };
         let (pool, named) = self.clusters.get(&to.cluster)?.spec.named_node(to.name.as_ref()?)?;
         (pool.name == to.pool && node.facts.fit(&named.selector)).then_some(&named.name)
     }
@@ -352,9 +352,9 @@ impl State {
     }
 
     /// Sets a server's desired role.
-    pub(crate) fn set_standing(&mut self, server: u64, standing: ServerStanding, context: Context) {
+    pub(crate) fn set_approval_status(&mut self, server: u64, approval_status: ServerStatus, context: Context) {
         if let Some(server) = self.servers.get_mut(&server) {
-            server.standing = standing;
+            server.approval_status = approval_status;
             server.since_ms = context.now_ms;
         }
     }

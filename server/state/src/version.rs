@@ -3,7 +3,7 @@
 //! During an upgrade, servers of two releases must apply each log entry in the same way. Anything
 //! that the previous release does not know (a command, a field, a different effect) therefore
 //! belongs to a new version, and can be used only after
-//! [`FinishUpgrade`](crate::command::FinishUpgrade) has activated it. See CONTRIBUTING.md.
+//! [`FinishServerUpgrade`](crate::command::FinishServerUpgrade) has activated it. See CONTRIBUTING.md.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -81,7 +81,7 @@ impl State {
     /// Returns the progress of the servers' upgrade, based on the versions that they reported at
     /// startup.
     pub fn upgrade(&self) -> Upgrade {
-        let members = || self.servers.values().filter(|server| server.standing.is_member());
+        let members = || self.servers.values().filter(|server| server.approval_status.is_member());
         let is_behind = |server: &&ServerRecord| server.knows <= self.version;
         let behind: BTreeSet<u64> = members().filter(is_behind).map(|server| server.id).collect();
         match members().map(|server| server.knows).min() {

@@ -4,7 +4,7 @@
 use muster_state::{
     Bytes, NodeId, Phase, Reason, Refusal,
     command::{
-        ApproveNode, DenyNode, Enrol, Instruct, IssueCertificate, JudgePreflight, LockNode, RecordHello, Release,
+        ApproveNode, DenyNode, Enrol, EvaluatePreflight, Instruct, IssueCertificate, LockNode, RecordHello, Release,
         RenewIdentity, Sweep, UnlockNode, UpdateCluster,
     },
     facts::Selector,
@@ -73,17 +73,17 @@ fn approval_with_stale_key_or_facts_is_rejected() {
     let node = world.pending(1);
     let seen = approval(&world, &node);
     let refused = world.apply(ApproveNode { key: digest(9), ..seen.clone() });
-    assert_eq!(refused, Err(Refusal::SeenDiffers { what: coded("key_fingerprint", &[]) }));
+    assert_eq!(refused, Err(Refusal::FactsChanged { what: coded("key_fingerprint", &[]) }));
     let mut changed = enrol(1, None);
     changed.facts.hostname = "another".into();
     world.done(changed);
-    assert_eq!(world.apply(seen), Err(Refusal::SeenDiffers { what: coded("machine_facts", &[]) }));
+    assert_eq!(world.apply(seen), Err(Refusal::FactsChanged { what: coded("machine_facts", &[]) }));
     let seen = approval(&world, &node);
     let mut reseals = enrol(1, None);
     reseals.facts.hostname = "another".into();
     reseals.sealing_key = Bytes(vec![66]);
     world.done(reseals);
-    assert_eq!(world.apply(seen).unwrap_err().reason_code(), "SeenDiffers", "the sealing key was seen too");
+    assert_eq!(world.apply(seen).unwrap_err().reason_code(), "FactsChanged", "the sealing key was seen too");
     let seen = approval(&world, &node);
     world.done(seen.clone());
     assert_eq!(world.apply(seen).unwrap_err().reason_code(), "WrongPhase", "once is enough");
@@ -172,9 +172,9 @@ fn machines_with_duplicate_serial_can_be_approved_side_by_side() {
     let mut world = World::new();
     let one = world.worker(1);
     let other = world.done(Enrol { facts: facts(1), ..enrol(2, None) }).node;
-    let beside = ApproveNode { beside: true, ..world.approval(&other) };
-    assert_eq!(world.apply(ApproveNode { replace: true, ..beside.clone() }).unwrap_err().reason_code(), "Invalid");
-    world.done(beside);
+    let alongside = ApproveNode { alongside: true, ..world.approval(&other) };
+    assert_eq!(world.apply(ApproveNode { replace: true, ..alongside.clone() }).unwrap_err().reason_code(), "Invalid");
+    world.done(alongside);
     let places = [&one, &other].map(|node| world.node(node).placement().cloned().expect("a place"));
     assert_eq!((&places[0].cluster, &places[0].pool), (&places[1].cluster, &places[1].pool));
     assert_ne!(places[0].name, places[1].name);
@@ -209,7 +209,7 @@ pub(crate) fn renewal(node: &NodeId, key: u8, generation: u64, new_key: u8) -> R
         generation,
         new_key: digest(new_key),
         csr: Bytes(vec![new_key]),
-        lasting_key: None,
+        device_key: None,
     }
 }
 
@@ -223,7 +223,7 @@ fn identity_renewal_takes_effect_on_first_use() {
     world.done(world.confirmation(&node, digest(1)));
     world.done(world.confirmation(&node, digest(101)));
     assert_eq!(world.node(&node).identity.generation, 2);
-    assert_eq!(world.apply(renewal(&node, 1, 1, 102)).unwrap_err().reason_code(), "SeenDiffers");
+    assert_eq!(world.apply(renewal(&node, 1, 1, 102)).unwrap_err().reason_code(), "FactsChanged");
     assert_eq!(world.apply(renewal(&node, 101, 1, 102)).unwrap_err().reason_code(), "WrongGeneration");
 }
 
@@ -244,7 +244,7 @@ fn competing_renewals_of_one_generation_lock_node() {
     }
     assert!(world.state.joined_control_planes(&"c1".into()).next().is_none(), "a locked node does not count as joined");
     world.done(UnlockNode { node: node.clone() });
-    assert_eq!(world.done(renewal(&node, 1, 1, 102)), 2, "either may ask again after an operator looked");
+    assert_eq!(world.done(renewal(&node, 1, 1, 102)), 2, "either may ask again after a user looked");
 }
 
 #[test]
@@ -271,7 +271,7 @@ fn hello_confirms_renewed_key_and_records_nothing_for_clone() {
     world.done(shown(101));
     assert_eq!((world.node(&node).identity.generation, world.node(&node).identity.key), (2, digest(101)));
     let seen = world.node(&node).clone();
-    assert_eq!(world.apply(shown(102)).unwrap_err().reason_code(), "SeenDiffers");
+    assert_eq!(world.apply(shown(102)).unwrap_err().reason_code(), "FactsChanged");
     assert_eq!(world.node(&node), &seen, "a hello with an unknown key records nothing");
     world.done(RecordHello { boot_id: "boot-of-the-copy".into(), ..shown(2) });
     assert!(world.node(&node).locked.as_ref().unwrap().to_string().contains("earlier generation"));
@@ -305,7 +305,7 @@ fn secret_release_requires_current_key_and_open_step() {
     world.advance_to(&node, JobKind::Init);
     let release = Release { node: node.clone(), attempt: 1, job: "init".into(), key: digest(1), caller: "s".into() };
     for (word, wrong) in [
-        ("SeenDiffers", Release { key: digest(2), ..release.clone() }),
+        ("FactsChanged", Release { key: digest(2), ..release.clone() }),
         ("WrongPhase", Release { attempt: 2, ..release.clone() }),
         ("WrongPhase", Release { job: "join".into(), ..release.clone() }),
         ("WrongPhase", Release { job: "job-1".into(), ..release.clone() }),
@@ -380,7 +380,7 @@ fn failed_preflight_is_reevaluated_after_spec_change() {
     world.done(world.confirmation(&node, digest(1)));
     world.done(hello(&node, facts(1)));
     let revision = world.node(&node).preflight_revision;
-    world.done(JudgePreflight { node: node.clone(), revision, problem: "its kubelet is newer".into() });
+    world.done(EvaluatePreflight { node: node.clone(), revision, problem: "its kubelet is newer".into() });
     // An identical report does not trigger a new evaluation.
     world.done(hello(&node, facts(1)));
     assert_eq!(world.node(&node).preflight_judged, revision);
@@ -388,6 +388,6 @@ fn failed_preflight_is_reevaluated_after_spec_change() {
     spec.kubernetes.version = "v1.37.0".into();
     world.done(UpdateCluster::new("c1".into(), 1, spec));
     assert_ne!(world.node(&node).preflight_judged, revision, "the preflight report would never be evaluated again");
-    world.done(JudgePreflight { node: node.clone(), revision, problem: String::new() });
+    world.done(EvaluatePreflight { node: node.clone(), revision, problem: String::new() });
     assert!(world.node(&node).preflight_passed);
 }

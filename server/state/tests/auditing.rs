@@ -10,7 +10,7 @@ use muster_state::{
 use crate::world::{self, World, digest, enrol, facts};
 
 fn by_ann(id: &str, command: impl Into<muster_state::Command>) -> CommandEnvelope {
-    let caller = "spiffe://muster/fleet/operator/ann".to_owned();
+    let caller = "spiffe://muster/fleet/user/ann".to_owned();
     CommandEnvelope { request: Some(Request { caller, id: id.into(), digest: digest(1) }), command: command.into() }
 }
 
@@ -31,7 +31,7 @@ fn user_action_is_audited_once_and_rejection_is_not() {
     }
     let (count, words) = latest(&world);
     assert_eq!(count, before + 1, "{words}");
-    assert_eq!(words, "spiffe://muster/fleet/operator/ann: RemoveNode node workers-n01node (01node)");
+    assert_eq!(words, "spiffe://muster/fleet/user/ann: RemoveNode node workers-n01node (01node)");
     let refused = world.command(by_ann("r2", RevokeToken { id: "none".into() })).reply.unwrap_err();
     assert!(matches!(refused, Refusal::NotFound { .. }), "{refused}");
     assert_eq!(latest(&world).0, count);

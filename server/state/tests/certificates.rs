@@ -1,10 +1,12 @@
-//! Tests of control plane certificate renewal and the permit that serializes it.
+//! Tests of control plane certificate renewal and the lock that serializes it.
 
 use muster_cluster::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS};
 use muster_state::{
     Blocker, JobId, NodeId, Refusal,
-    command::{FreePermit, GrantPermit, JobOutcome, OrderJob, RecordDetached, RecordHello, RenewCertificates, Report},
-    record::{Attachment, JobKind, JobState, PermitKind, StreamEnd},
+    command::{
+        GrantLock, JobOutcome, RecordDisconnection, RecordHello, ReleaseLock, RenewCertificates, Report, SubmitJob,
+    },
+    record::{Attachment, JobKind, JobState, LockKind, StreamEnd},
 };
 
 use crate::world::driver::{done, failed};
@@ -28,8 +30,8 @@ fn report_certificates(world: &mut World, id: &NodeId, days_left: u64, stopped: 
     world.done(hello(id, world.node(id).facts.clone(), world.now_ms + days_left * DAY_MS, stopped));
 }
 
-pub(crate) fn renew(node: &NodeId) -> OrderJob {
-    OrderJob { kind: JobKind::RenewCertificates, ..crate::jobs::inspect(node) }
+pub(crate) fn renew(node: &NodeId) -> SubmitJob {
+    SubmitJob { kind: JobKind::RenewCertificates, ..crate::jobs::inspect(node) }
 }
 
 pub(crate) fn ask(force: bool) -> RenewCertificates {
@@ -53,7 +55,7 @@ fn end(world: &mut World, number: u64, outcome: JobOutcome) {
 }
 
 fn disconnect(world: &mut World, id: &NodeId) {
-    world.done(RecordDetached { node: id.clone(), stream: STREAM, how: StreamEnd::Silent });
+    world.done(RecordDisconnection { node: id.clone(), stream: STREAM, how: StreamEnd::Silent });
 }
 
 #[test]
@@ -68,7 +70,7 @@ fn renewals_are_serialized_and_exclude_etcd_joins() {
         matches!(world.apply(renew(&two)), Err(Refusal::WrongPhase { problem, .. }) if problem.to_string().contains("cp1"))
     );
     world.report(&fourth, done(None));
-    let grant = GrantPermit { cluster: "c1".into(), kind: PermitKind::EtcdJoin, node: fourth.clone() };
+    let grant = GrantLock { cluster: "c1".into(), kind: LockKind::EtcdJoin, node: fourth.clone() };
     assert!(
         world.apply(grant.clone()).is_err() && world.node(&fourth).message.to_string().contains("renew-certificates")
     );
@@ -120,9 +122,9 @@ fn failed_renewal_backs_off_and_ineffective_one_needs_request() {
 }
 
 #[test]
-fn disconnected_node_keeps_renewal_permit_until_released() {
+fn disconnected_node_keeps_renewal_lock_until_released() {
     let free =
-        |holder| FreePermit { cluster: "c1".into(), kind: PermitKind::ControlPlane, holder, reason: "off".into() };
+        |holder| ReleaseLock { cluster: "c1".into(), kind: LockKind::ControlPlane, holder, reason: "off".into() };
     for by_force in [false, true] {
         let (mut world, [one, two, _]) = (formed(), planes());
         let number = world.done(renew(&one));

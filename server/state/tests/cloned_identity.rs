@@ -3,7 +3,7 @@
 
 use muster_state::{
     Phase, Reason,
-    command::{Enrol, RecordDetached, RecordHello, RemoveNode, UnlockNode},
+    command::{Enrol, RecordDisconnection, RecordHello, RemoveNode, UnlockNode},
     facts::{Facts, Finding},
     record::{Attachment, StreamEnd},
 };
@@ -48,14 +48,14 @@ fn key_on_other_hardware_is_rejected_or_locks_node() {
         ..hello(&node, facts(machine))
     };
     world.done(shown(2, 1, 1));
-    assert_eq!(world.apply(shown(3, 2, 2)).unwrap_err().reason_code(), "KeyOfAnother");
+    assert_eq!(world.apply(shown(3, 2, 2)).unwrap_err().reason_code(), "KeyInUse");
     // Replacing the NIC does not make it a different machine.
     let mut changed = shown(2, 1, 3);
     changed.facts.macs = vec!["02:00:00:00:00:99".into()];
     world.done(changed);
     assert!(world.node(&node).locked.is_none());
 
-    let detached = RecordDetached {
+    let detached = RecordDisconnection {
         node: node.clone(),
         stream: Attachment { server: 1, start: 1, stream: 3 },
         how: StreamEnd::Unseen,
@@ -82,7 +82,7 @@ fn competing_agents_lock_node_but_restart_does_not() {
         world.done(shown(restart));
     }
     assert!(world.node(&node).locked.is_none(), "a delayed hello does not count as a second agent");
-    assert!(world.state.events.iter().any(|event| event.reason == Reason::AgentsCollide && event.warning));
+    assert!(world.state.events.iter().any(|event| event.reason == Reason::DuplicateAgent && event.warning));
     world.done(shown(3));
     assert!(world.node(&node).locked.as_ref().expect("locked").to_string().contains("two agents"));
     world.done(UnlockNode { node: node.clone() });

@@ -7,7 +7,7 @@ use muster_cluster::condition::{
 };
 use muster_state::{
     Change, CommandEnvelope, NodeId, Reason,
-    command::{ObserveNodes, RecordDetached, RecordHealth, RecordHello, RecordLink},
+    command::{ObserveNodes, RecordApiAccess, RecordDisconnection, RecordHealth, RecordHello},
     limits,
     record::{ApiNode, Attachment, Cluster, ClusterHealth, Condition, LinkCondition, StreamEnd},
 };
@@ -39,8 +39,8 @@ pub(crate) fn random(kind: u8, status: u8) -> RecordHealth {
     observed(kind, ConditionStatus::VARIANTS[usize::from(status % 4)], "Random", &["cp1"][..usize::from(status / 128)])
 }
 
-pub(crate) fn link(condition: LinkCondition, message: &str) -> RecordLink {
-    RecordLink { cluster: "c1".into(), condition, message: message.into(), cluster_info_public: None }
+pub(crate) fn link(condition: LinkCondition, message: &str) -> RecordApiAccess {
+    RecordApiAccess { cluster: "c1".into(), condition, message: message.into(), cluster_info_public: None }
 }
 
 fn cluster(world: &World) -> &Cluster {
@@ -145,7 +145,7 @@ fn route_change_is_recorded_but_reworded_error_is_not() {
     let events = world.state.last_event;
     world.now_ms += 1_000;
     world.done(connected(tunnel));
-    let public = RecordLink { cluster_info_public: Some(true), ..connected("") };
+    let public = RecordApiAccess { cluster_info_public: Some(true), ..connected("") };
     assert!(public.changes_state(&world.state));
     world.done(public.clone());
     assert!(!public.changes_state(&world.state) && !connected(tunnel).changes_state(&world.state));
@@ -189,7 +189,7 @@ fn node_ready_follows_api_and_is_unknown_without_it() {
     assert_eq!(["01node", "04node", "06node"].map(count), [5, 2, 0]);
     let ready = |world: &World| node_condition(world, "04node", NodeCondition::NodeReady);
     assert_eq!(ready(&world), "NotApplicable/Simulated");
-    world.state.nodes.get_mut(&"04node".into()).unwrap().rehearsed = false;
+    world.state.nodes.get_mut(&"04node".into()).unwrap().simulated = false;
     assert_eq!(ready(&world), "Unknown/NotObserved");
     let name = world::name(&world.node(&"04node".into()).label());
     for (seen, expected) in [(Some(false), "False/NotReady"), (None, "False/NodeMissing"), (Some(true), "True/Ready")] {
@@ -221,7 +221,7 @@ fn static_pods_are_unknown_while_agent_is_disconnected() {
     assert_eq!(both(&world), ["True/Connected", "False/NotReady"]);
     attach(&mut world, "01node", |_| {});
     assert_eq!(both(&world), ["True/Connected", "True/Running"]);
-    world.done(RecordDetached { node: "01node".into(), stream: STREAM, how: StreamEnd::Silent });
+    world.done(RecordDisconnection { node: "01node".into(), stream: STREAM, how: StreamEnd::Silent });
     assert_eq!(both(&world), ["False/Disconnected", "Unknown/AgentDisconnected"]);
 }
 

@@ -18,7 +18,7 @@ fn voters(count: u8) -> World {
 }
 
 fn divergence_events(world: &World) -> Vec<Option<u64>> {
-    world.state.events.iter().filter(|event| event.reason == Reason::StatesDiffer).map(|event| event.server).collect()
+    world.state.events.iter().filter(|event| event.reason == Reason::StateDiverged).map(|event| event.server).collect()
 }
 
 fn report_digest(server: u64, digest: u8) -> muster_state::command::CompareState {
@@ -64,7 +64,7 @@ fn comparison_without_quorum_is_disputed() {
 fn comparison_accepts_only_voters_and_keeps_latest_windows() {
     let mut world = voters(2);
     world.learner(3);
-    assert_eq!(world.apply(report_digest(3, 7)).unwrap_err().reason_code(), "ServerStanding");
+    assert_eq!(world.apply(report_digest(3, 7)).unwrap_err().reason_code(), "ServerStatus");
     assert_eq!(world.apply(report_digest(9, 7)).unwrap_err().reason_code(), "NotFound");
     for window in 1..=limits::COMPARISONS_KEPT as u64 + 2 {
         world.done(compare(1, window * 256, 7));
@@ -94,7 +94,7 @@ fn any_state_difference_changes_partial_hash() {
         |state| state.enrolment_tokens.values_mut().last().unwrap().uses += 1,
         |state| state.servers.values_mut().last().unwrap().generation += 1,
         |state| state.events.back_mut().unwrap().warning ^= true,
-        |state| state.fleet.as_mut().unwrap().founded_ms += 1,
+        |state| state.fleet.as_mut().unwrap().created_ms += 1,
     ];
     for (at, spoil) in spoil.into_iter().enumerate() {
         let mut spoilt = world.state.clone();

@@ -22,7 +22,7 @@ fn cluster_deletion_removes_records_and_frees_name() {
     world.done(delete("c1", false));
     let state = &world.state;
     assert!(state.clusters.keys().all(|id| id.as_str() == "c2") && state.tasks(&"c1".into()).next().is_none());
-    assert!(state.nodes_of(&"c1".into()).next().is_none() && state.nodes.len() == 1, "one waits for an operator");
+    assert!(state.nodes_of(&"c1".into()).next().is_none() && state.nodes.len() == 1, "one waits for a user");
     let keys_of = |secret: &str| secret.contains("c1");
     assert!(state.secrets().all(|(name, _)| !keys_of(&name.to_string())), "a CA key of the deleted cluster remains");
     let told = state.events.iter().find(|event| event.reason == Reason::ClusterDeleted).expect("an event");
@@ -64,17 +64,17 @@ fn cluster_deletion_clears_suggestions_of_pending_machines() {
     world.settle();
     // One machine has a worker's hardware but new keys; another is queued for the cluster by its
     // token.
-    let twin = muster_state::command::Enrol { facts: world::facts(4), ..enrol(20, None) };
-    let twin = world.done(twin).node;
+    let duplicate = muster_state::command::Enrol { facts: world::facts(4), ..enrol(20, None) };
+    let duplicate = world.done(duplicate).node;
     let token = world.token("t-queue", "queue", None, 1);
     let queued = world.enrol(21, Some(token)).expect("queued").node;
-    let waits = |world: &World, id| match &world.node(id).standing {
+    let waits = |world: &World, id| match &world.node(id).approval_status {
         ApprovalStatus::Pending { suggested, conflict, .. } => (suggested.is_some(), conflict.is_some()),
         other => panic!("{other:?}"),
     };
-    assert_eq!((waits(&world, &twin), waits(&world, &queued)), ((true, true), (true, false)));
+    assert_eq!((waits(&world, &duplicate), waits(&world, &queued)), ((true, true), (true, false)));
     world.done(delete("c1", false));
-    assert_eq!((waits(&world, &twin), waits(&world, &queued)), ((false, false), (false, false)));
+    assert_eq!((waits(&world, &duplicate), waits(&world, &queued)), ((false, false), (false, false)));
 }
 
 #[test]

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use muster_state::{
     Bytes, DeviceKeyOutcome, JobId, NodeId, Phase, Reason, Refusal,
     command::{
-        ApproveNode, Enrol, LockNode, ObserveNodes, RecordDetached, RecordHello, RecordLink, RemoveNode, RenewIdentity,
-        Sweep, UnlockNode, UpdateCluster,
+        ApproveNode, Enrol, LockNode, ObserveNodes, RecordApiAccess, RecordDisconnection, RecordHello, RemoveNode,
+        RenewIdentity, Sweep, UnlockNode, UpdateCluster,
     },
     facts::Facts,
     limits,
@@ -25,15 +25,15 @@ fn facts() -> Facts {
 }
 
 /// Returns the enrolment of machine 9 after a boot, with new keys derived from `keys`.
-fn boot(keys: u8, lasting_key: Option<VerifiedDeviceKey>) -> Enrol {
-    Enrol { facts: facts(), lasting_key, ..enrol(keys, None) }
+fn boot(keys: u8, device_key: Option<VerifiedDeviceKey>) -> Enrol {
+    Enrol { facts: facts(), device_key, ..enrol(keys, None) }
 }
 
 /// Adds machine 9 as a Ready worker with a connected agent.
-fn with_worker(mut world: World, lasting_key: Option<VerifiedDeviceKey>) -> (World, NodeId) {
+fn with_worker(mut world: World, device_key: Option<VerifiedDeviceKey>) -> (World, NodeId) {
     world.control_plane(1, "cp1");
     let token = Some(world.token("t-pool", "workers", None, 5));
-    let id = world.done(Enrol { token, ..boot(9, lasting_key) }).node;
+    let id = world.done(Enrol { token, ..boot(9, device_key) }).node;
     world.settle();
     attach(&mut world, &id);
     (world, id)
@@ -44,7 +44,7 @@ fn attach(world: &mut World, id: &NodeId) {
 }
 
 fn disconnect(world: &mut World, id: &NodeId, how: StreamEnd, for_ms: u64) {
-    world.done(RecordDetached { node: id.clone(), stream: STREAM, how });
+    world.done(RecordDisconnection { node: id.clone(), stream: STREAM, how });
     advance_time(world, for_ms);
 }
 
@@ -69,7 +69,7 @@ fn allow_firmware(world: &mut World, is_allowed: bool) {
     world.done(UpdateCluster { id, revision, spec, tokens, endpoint_confirmed: false });
 }
 
-fn renewal(world: &World, id: &NodeId, lasting_key: Option<VerifiedDeviceKey>) -> RenewIdentity {
+fn renewal(world: &World, id: &NodeId, device_key: Option<VerifiedDeviceKey>) -> RenewIdentity {
     let identity = &world.node(id).identity;
     let (key, generation) = (identity.key, identity.generation);
     RenewIdentity {
@@ -78,7 +78,7 @@ fn renewal(world: &World, id: &NodeId, lasting_key: Option<VerifiedDeviceKey>) -
         generation,
         new_key: digest(100 + u8::try_from(generation).unwrap()),
         csr: Bytes(vec![9]),
-        lasting_key,
+        device_key,
     }
 }
 
@@ -109,7 +109,7 @@ fn spoofed_hardware_ids_neither_admit_nor_block_returning_worker() {
     let strangers = [boot(20, None), boot(21, Some(VerifiedDeviceKey { key: digest(201), ..TPM }))];
     for stranger in strangers {
         let stranger = world.done(stranger);
-        assert!(!stranger.admitted && world.state.returns_as(world.node(&stranger.node)).is_none());
+        assert!(!stranger.admitted && world.state.previous_name(world.node(&stranger.node)).is_none());
     }
     assert_eq!(world.done(boot(22, Some(TPM))).node, id);
 }
@@ -137,7 +137,7 @@ fn early_return_waits_for_disconnect_grace_period() {
     {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         let machine = world.done(boot(20, Some(TPM))).node;
-        assert!(world.node(&id).probed_ms.is_some() && claim(&world, &machine) == Some(DeviceKeyOutcome::ComesBack));
+        assert!(world.node(&id).probed_ms.is_some() && claim(&world, &machine) == Some(DeviceKeyOutcome::Rejoins));
         disconnect(&mut world, &id, how, after_ms - 1);
         assert_eq!(world.node(&id).identity.key, digest(9));
         advance_time(&mut world, 1);
@@ -165,7 +165,7 @@ fn device_key_copied_from_running_node_is_invalidated() {
     world.done(RemoveNode { node: copy, reason: String::new(), force: false });
     let machine = world.done(boot(21, Some(TPM))).node;
     world.done(ApproveNode { replace: true, ..world.approval(&machine) });
-    assert_eq!(world.node(&machine).identity.lasting_key, None, "nor is it bound to the next record");
+    assert_eq!(world.node(&machine).identity.device_key, None, "nor is it bound to the next record");
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn clone_on_other_hardware_gets_no_device_key() {
     for token in [None, Some(world::token_proof("t-pool"))] {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         lose_power(&mut world, &id);
-        let clone = world.done(Enrol { lasting_key: Some(TPM), ..enrol(20, token.clone()) });
+        let clone = world.done(Enrol { device_key: Some(TPM), ..enrol(20, token.clone()) });
         assert!(clone.node != id && clone.admitted == token.is_some());
         assert_eq!([&id, &clone.node].map(|id| world.state.device_key_of(world.node(id))), [None, None]);
     }
@@ -214,7 +214,7 @@ fn return_waits_while_kubernetes_node_is_ready() {
     let (mut world, id) = with_worker(World::with_approval(), Some(TPM));
     let (cluster, name) = (muster_state::ClusterId::from("c1"), world.node(&id).placement().unwrap().name.clone());
     let (condition, message) = (LinkCondition::Connected, String::new());
-    world.done(RecordLink { cluster: cluster.clone(), condition, message, cluster_info_public: None });
+    world.done(RecordApiAccess { cluster: cluster.clone(), condition, message, cluster_info_public: None });
     let seen = |ready| {
         let node = ApiNode { uid: "u".into(), ready, message: String::new(), kubelet_version: String::new() };
         ObserveNodes { cluster: cluster.clone(), nodes: BTreeMap::from([(name.clone(), Some(node))]) }
@@ -231,19 +231,19 @@ fn return_waits_while_kubernetes_node_is_ready() {
 fn locked_removed_restored_or_unverifiable_node_cannot_return() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
-    let away = || World { state: world.state.clone(), now_ms: world.now_ms };
+    let disconnected = || World { state: world.state.clone(), now_ms: world.now_ms };
 
-    let mut locked = away();
+    let mut locked = disconnected();
     locked.done(LockNode { node: id.clone(), reason: "looked at".into() });
     assert_eq!(locked.apply(boot(20, Some(TPM))), Err(Refusal::Locked(coded("user_reason", &["looked at"]))));
     locked.done(UnlockNode { node: id.clone() });
     assert!(locked.done(boot(20, Some(TPM))).admitted);
 
-    let mut removed = away();
+    let mut removed = disconnected();
     removed.done(RemoveNode { node: id.clone(), reason: String::new(), force: false });
     assert!(!removed.done(boot(20, Some(TPM))).admitted);
 
-    let mut restored = away();
+    let mut restored = disconnected();
     crate::restoring::restore(&mut restored);
     let machine = restored.done(boot(20, Some(TPM)));
     assert!(!machine.admitted);
@@ -262,7 +262,7 @@ fn control_plane_gets_no_device_key_and_needs_approval() {
     let mut world = World::new();
     let token = Some(world.token("t-cp", "control", Some("cp1"), 1));
     let id = world.done(Enrol { token, ..boot(9, Some(TPM)) }).node;
-    assert_eq!(world.node(&id).identity.lasting_key, None);
+    assert_eq!(world.node(&id).identity.device_key, None);
     advance_time(&mut world, world::HOUR_MS);
     assert!(!world.done(boot(20, Some(TPM))).admitted);
 }
@@ -285,7 +285,7 @@ fn firmware_key_is_bound_once_and_requires_pool_setting() {
     let (mut world, id) = with_worker(World::new(), Some(FIRMWARE));
     world.done(renewal(&world, &id, Some(FIRMWARE)));
     world.done(world.confirmation(&id, digest(101)));
-    assert!(world.node(&id).identity.lasting_key.is_none() && !world.state.wants_firmware_key(world.node(&id)));
+    assert!(world.node(&id).identity.device_key.is_none() && !world.state.wants_firmware_key(world.node(&id)));
     allow_firmware(&mut world, true);
     world.done(renewal(&world, &id, Some(TPM)));
     world.done(world.confirmation(&id, digest(102)));

@@ -2,7 +2,7 @@
 
 use muster_state::{
     JobId, NodeId, Reason,
-    command::{JobOutcome, KeepMachine, RecordHello, RecordKept, RecordSettings, Report},
+    command::{JobOutcome, ReconcileMachine, RecordDriftCheck, RecordHello, RecordSettings, Report},
     facts::Preflight,
     record::{Attachment, Cluster},
 };
@@ -58,7 +58,7 @@ fn settings_are_checked_daily_and_after_control_plane_change() {
         world.now_ms += 1;
         let settings = due(world).unwrap();
         world.done(reconciled(world.now_ms, summary));
-        let told = world.state.events.iter().rfind(|event| event.reason == Reason::SetAgain);
+        let told = world.state.events.iter().rfind(|event| event.reason == Reason::DriftCorrected);
         (settings.upgraded, due(world), told.map(|event| event.message.to_string()))
     };
     world.now_ms += DAY_MS;
@@ -82,7 +82,7 @@ fn change_during_check_triggers_another_check() {
 #[test]
 fn control_planes_are_repatched_serially_after_upgrade() {
     let mut world = formed();
-    let keep = |world: &mut World, id: &str| world.apply(KeepMachine { node: id.into() }).ok();
+    let keep = |world: &mut World, id: &str| world.apply(ReconcileMachine { node: id.into() }).ok();
     assert_eq!(keep(&mut world, WORKER), None, "nothing has changed");
     runs(&mut world, PLANES[0], "v1.37.0");
     world.now_ms += 60_000;
@@ -108,14 +108,14 @@ fn labels_are_checked_daily_on_labelled_nodes() {
     world.now_ms += DAY_MS;
     let relabel = due(&world).unwrap();
     assert_eq!(relabel.nodes, [world::name(&world.node(&WORKER.into()).label())]);
-    world.done(RecordKept { cluster: "c1".into(), nodes: relabel.nodes, set_again: String::new() });
+    world.done(RecordDriftCheck { cluster: "c1".into(), nodes: relabel.nodes, set_again: String::new() });
     assert_eq!(due(&world), None);
 }
 
 #[test]
 fn failed_machine_check_backs_off_and_correction_emits_event() {
     let mut world = formed();
-    let keep = || KeepMachine { node: WORKER.into() };
+    let keep = || ReconcileMachine { node: WORKER.into() };
     runs(&mut world, WORKER, "v1.37.0");
     world.now_ms += 1;
     let first = world.done(keep());
@@ -125,7 +125,7 @@ fn failed_machine_check_backs_off_and_correction_emits_event() {
     let second = world.done(keep());
     assert_eq!(world.job(second).failures, 1);
     end(&mut world, second, "a patch");
-    let event = world.state.events.iter().rfind(|event| event.reason == Reason::SetAgain).unwrap();
+    let event = world.state.events.iter().rfind(|event| event.reason == Reason::DriftCorrected).unwrap();
     assert!(
         event.message.to_string().ends_with("Agent reported: a patch") && event.node == Some(WORKER.into()),
         "{event:?}"

@@ -3,7 +3,7 @@
 
 use muster_state::{
     Likeness, NodeId, Refusal,
-    command::{ApproveNode, Enrol, ObserveNodes, RecordDetached, RecordHello, RecordLink, RemoveNode, Sweep},
+    command::{ApproveNode, Enrol, ObserveNodes, RecordApiAccess, RecordDisconnection, RecordHello, RemoveNode, Sweep},
     facts::Facts,
     limits,
     record::{ApiNode, Attachment, LinkCondition, StreamEnd},
@@ -22,7 +22,7 @@ fn enrol_with_facts(world: &mut World, keys: u8, facts: Facts) -> NodeId {
 }
 
 fn likeness(world: &World, machine: &NodeId) -> Option<Likeness> {
-    world.state.hardware_match_of(world.node(machine)).map(|twin| twin.likeness)
+    world.state.hardware_match_of(world.node(machine)).map(|duplicate| duplicate.likeness)
 }
 
 fn wait_for_probes(world: &mut World) {
@@ -44,7 +44,7 @@ fn disconnected_node_implies_same_machine_returned() {
     assert_eq!(likeness(&world, &machine), Some(Likeness::Probed));
     wait_for_probes(&mut world);
     assert_eq!(likeness(&world, &machine), Some(Likeness::Probed), "it may be its server that is silent");
-    world.done(RecordDetached { node, stream: STREAM, how: StreamEnd::Unseen });
+    world.done(RecordDisconnection { node, stream: STREAM, how: StreamEnd::Unseen });
     assert_eq!(likeness(&world, &machine), Some(Likeness::Same));
 }
 
@@ -54,14 +54,15 @@ fn probe_response_marks_duplicate_as_different_machine() {
     let node = world.worker(1);
     send_hello(&mut world, &node);
     let other = Facts { macs: facts(2).macs, ..facts(1) };
-    let twin = enrol_with_facts(&mut world, 2, other.clone());
+    let duplicate = enrol_with_facts(&mut world, 2, other.clone());
     send_hello(&mut world, &node);
     wait_for_probes(&mut world);
     assert!(world.node(&node).attached.is_some());
-    world.done(RecordDetached { node, stream: STREAM, how: StreamEnd::Unseen });
-    assert_eq!(likeness(&world, &twin), Some(Likeness::Another));
-    let (rebooted_twin, itself) = (enrol_with_facts(&mut world, 3, other), enrol_with_facts(&mut world, 4, facts(1)));
-    assert_eq!(likeness(&world, &rebooted_twin), Some(Likeness::Another));
+    world.done(RecordDisconnection { node, stream: STREAM, how: StreamEnd::Unseen });
+    assert_eq!(likeness(&world, &duplicate), Some(Likeness::Another));
+    let (rebooted_duplicate, itself) =
+        (enrol_with_facts(&mut world, 3, other), enrol_with_facts(&mut world, 4, facts(1)));
+    assert_eq!(likeness(&world, &rebooted_duplicate), Some(Likeness::Another));
     assert_eq!(likeness(&world, &itself), Some(Likeness::Same));
 }
 
@@ -71,7 +72,7 @@ fn hardware_id_shared_by_two_nodes_identifies_neither() {
     let first = world.worker(1);
     let second = enrol_with_facts(&mut world, 2, same_serial(2));
     assert_eq!(likeness(&world, &second), Some(Likeness::Unclear), "one identifier matches and two differ");
-    world.done(ApproveNode { beside: true, ..world.approval(&second) });
+    world.done(ApproveNode { alongside: true, ..world.approval(&second) });
     let third = enrol_with_facts(&mut world, 3, same_serial(3));
     assert_eq!(likeness(&world, &third), None);
     let again = enrol_with_facts(&mut world, 4, same_serial(2));
@@ -129,14 +130,14 @@ fn disconnected_worker_is_not_replaced_while_node_is_ready() {
         let (cluster, message) = (world.node(&node).placement().unwrap().cluster.clone(), String::new());
         let seen = ApiNode { uid: "u".into(), ready, message: String::new(), kubelet_version: "v1.36.2".into() };
         world.done(ObserveNodes { cluster: cluster.clone(), nodes: [(name("w1"), Some(seen))].into() });
-        world.done(RecordLink { cluster, condition, message, cluster_info_public: None });
+        world.done(RecordApiAccess { cluster, condition, message, cluster_info_public: None });
     };
     see(&mut world, LinkCondition::Connected, true);
     assert!(world.node(&node).has_joined() && world.node(&node).attached.is_none());
     world.now_ms += limits::NODE_DISCONNECTED_MS;
     let copy = world.done(Enrol { facts: facts(2), ..enrol(3, Some(token)) });
     assert!(!copy.admitted, "the node's own token took its place");
-    let returns = |world: &World| world.state.returns_as(world.node(&copy.node)).is_some();
+    let returns = |world: &World| world.state.previous_name(world.node(&copy.node)).is_some();
     assert!(!returns(&world));
     let refused = world.apply(ApproveNode { replace: true, ..world.approval(&copy.node) });
     assert!(matches!(refused, Err(Refusal::NeedsForce(_))), "{refused:?}");
@@ -150,10 +151,10 @@ fn disconnected_worker_is_not_replaced_while_node_is_ready() {
 #[test]
 fn pending_duplicate_stays_distinct_after_original_is_approved() {
     let mut world = World::new();
-    let (first, twin) = (world.pending(1), enrol_with_facts(&mut world, 2, facts(1)));
+    let (first, duplicate) = (world.pending(1), enrol_with_facts(&mut world, 2, facts(1)));
     assert_eq!(world.pending(1), first, "it answers the probe");
     world.done(ApproveNode { pool: Some("workers".into()), ..world.approval(&first) });
-    assert_eq!(likeness(&world, &twin), Some(Likeness::Another));
+    assert_eq!(likeness(&world, &duplicate), Some(Likeness::Another));
 
     let (before_reboot, itself) = (world.pending(3), enrol_with_facts(&mut world, 4, facts(3)));
     world.done(ApproveNode { pool: Some("workers".into()), ..world.approval(&before_reboot) });

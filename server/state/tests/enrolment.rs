@@ -52,7 +52,7 @@ fn removed_node_id_cannot_redeem_token_again() {
     assert_eq!(again, Refusal::Exists { kind: "node".into(), name: node.to_string() });
     let mut fresh = enrol(1, Some(token));
     fresh.candidate = "fresh".into();
-    assert!(!world.done(fresh).admitted, "the machine itself may come again, and waits for an operator");
+    assert!(!world.done(fresh).admitted, "the machine itself may come again, and waits for a user");
     assert_eq!(world.state.enrolment_tokens[&"t".into()].used_by, [node, "fresh".into()]);
 }
 
@@ -151,7 +151,7 @@ fn worker_token_cannot_enrol_control_plane() {
     let token = world.token("t", "workers", None, 1);
     let mut asks = enrol(1, Some(token.clone()));
     asks.facts.wanted_role = "control-plane".into();
-    assert_eq!(world.apply(asks).unwrap_err().reason_code(), "NotYourToken");
+    assert_eq!(world.apply(asks).unwrap_err().reason_code(), "TokenNodeMismatch");
     let node = world.enrol(1, Some(token)).unwrap().node;
     assert_eq!(world.node(&node).placement().unwrap().role, Role::Worker);
 }
@@ -173,10 +173,10 @@ fn bound_token_requires_matching_node_and_hardware() {
     let mut world = World::new();
     let token = world.token("t", "workers", Some("w-listed"), 1);
     let mut wrong_machine = enrol(1, Some(token.clone()));
-    assert_eq!(world.apply(wrong_machine.clone()).unwrap_err().reason_code(), "NotYourToken");
+    assert_eq!(world.apply(wrong_machine.clone()).unwrap_err().reason_code(), "TokenNodeMismatch");
     wrong_machine.facts.serial = "rack-7".into();
     wrong_machine.facts.wanted_node_name = "w-other".into();
-    assert_eq!(world.apply(wrong_machine.clone()).unwrap_err().reason_code(), "NotYourToken");
+    assert_eq!(world.apply(wrong_machine.clone()).unwrap_err().reason_code(), "TokenNodeMismatch");
     wrong_machine.facts.wanted_node_name = String::new();
     let node = world.done(wrong_machine).node;
     let place = world.node(&node).placement().unwrap();
@@ -256,7 +256,7 @@ fn token_selector_restricts_hardware() {
     let mut world = World::new();
     let selector = Selector { uuid: "uuid-2".into(), ..Selector::default() };
     world.done(muster_state::command::CreateEnrolmentToken { selector, ..world::token("t", "c1", "workers", None, 1) });
-    assert_eq!(world.enrol(1, Some(token_proof("t"))).unwrap_err().reason_code(), "NotYourToken");
+    assert_eq!(world.enrol(1, Some(token_proof("t"))).unwrap_err().reason_code(), "TokenNodeMismatch");
     assert!(world.enrol(2, Some(token_proof("t"))).unwrap().admitted);
 }
 
@@ -266,7 +266,7 @@ fn node_name_conflict_rejects_enrolment_and_keeps_token() {
     world.control_plane(1, "cp1");
     let token = world.token("second", "control", Some("cp1"), 1);
     assert_eq!(world.enrol(2, Some(token)).unwrap_err().reason_code(), "NameTaken");
-    assert_eq!(world.state.enrolment_tokens[&"second".into()].standing(world.now_ms), TokenStatus::Live);
+    assert_eq!(world.state.enrolment_tokens[&"second".into()].approval_status(world.now_ms), TokenStatus::Live);
 }
 
 #[test]
@@ -284,9 +284,9 @@ fn duplicate_uuid_requires_approval_despite_token() {
     let mut world = World::new();
     let first = world.worker(1);
     let token = world.token("t", "workers", None, 1);
-    let mut twin = enrol(2, Some(token));
-    twin.facts.uuid = facts(1).uuid.to_uppercase();
-    let enrolled = world.done(twin);
+    let mut duplicate = enrol(2, Some(token));
+    duplicate.facts.uuid = facts(1).uuid.to_uppercase();
+    let enrolled = world.done(duplicate);
     assert!(!enrolled.admitted && enrolled.message.to_string().contains("UUID"), "{}", enrolled.message);
     assert!(world.node(&first).placement().is_some(), "the first node is unaffected");
     assert!(world.state.events.iter().any(|event| event.reason == Reason::DuplicateHardware && event.warning));
@@ -319,7 +319,7 @@ fn known_key_gets_same_certificate_until_expiry() {
             .state
             .events
             .iter()
-            .any(|event| event.reason == Reason::IdentityProved && event.node.as_ref() == Some(&node))
+            .any(|event| event.reason == Reason::IdentityVerified && event.node.as_ref() == Some(&node))
     );
     assert_eq!(world.enrol(1, Some(token)).unwrap().certificate, Some(fresh));
 }
@@ -334,7 +334,7 @@ fn denied_machine_is_rejected_and_token_stays_spent() {
     world.done(DenyNode { node: node.clone(), reason: "not ours".into() });
     assert_eq!(world.enrol(1, Some(token.clone())), Err(Refusal::Denied(coded("user_reason", &["not ours"]))));
     assert_eq!(world.enrol(2, Some(token)), Err(Refusal::TokenSpent("t".into())));
-    assert!(matches!(world.node(&node).standing, ApprovalStatus::Denied(_)));
+    assert!(matches!(world.node(&node).approval_status, ApprovalStatus::Denied(_)));
     world.now_ms += limits::DENIED_KEPT_MS;
     world.done(muster_state::command::Sweep {});
     assert!(!world.state.nodes.contains_key(&node), "a denial is not remembered for ever");

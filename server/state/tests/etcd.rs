@@ -1,11 +1,11 @@
 //! Tests of etcd membership: observations, the rules for removing members, and the etcd join
-//! permit.
+//! lock.
 
 use muster_state::{
     ClusterId, NodeId, Phase, Refusal,
-    command::{DropEtcdLearner, EndEtcdRemoval, EtcdSeen, GrantPermit, ObserveEtcd, RemoveEtcdMember, RemoveNode},
+    command::{DropEtcdLearner, EndEtcdRemoval, EtcdObserved, GrantLock, ObserveEtcd, RemoveEtcdMember, RemoveNode},
     etcd::{check_removal, is_peer_url_of, quorum},
-    record::{EtcdMember, EtcdView, JobKind, Permit, PermitKind, WatchedMember},
+    record::{ClusterLock, EtcdMember, EtcdView, JobKind, LockKind, WatchedMember},
 };
 use proptest::prelude::*;
 
@@ -34,8 +34,8 @@ fn unstarted(id: &str, machine: u8) -> WatchedMember {
     watched(id, machine, false, true, false)
 }
 
-fn permit(world: &World) -> Permit {
-    world.state.clusters[&c1()].permit(PermitKind::EtcdJoin)
+fn lock(world: &World) -> ClusterLock {
+    world.state.clusters[&c1()].lock(LockKind::EtcdJoin)
 }
 
 fn view(world: &World) -> EtcdView {
@@ -43,7 +43,7 @@ fn view(world: &World) -> EtcdView {
 }
 
 fn observe_after(world: &mut World, after: u64, members: &[WatchedMember]) {
-    let seen = EtcdSeen::Members(members.to_vec());
+    let seen = EtcdObserved::Members(members.to_vec());
     world.done(ObserveEtcd { cluster: c1(), after, seen });
 }
 
@@ -60,8 +60,8 @@ fn remove(id: &str) -> RemoveEtcdMember {
     RemoveEtcdMember { cluster: c1(), member: id.into(), reason: String::new() }
 }
 
-fn grant(node: &NodeId) -> GrantPermit {
-    GrantPermit { cluster: c1(), kind: PermitKind::EtcdJoin, node: node.clone() }
+fn grant(node: &NodeId) -> GrantLock {
+    GrantLock { cluster: c1(), kind: LockKind::EtcdJoin, node: node.clone() }
 }
 
 fn refusal_code(refused: Result<(), Refusal>) -> &'static str {
@@ -80,7 +80,7 @@ fn machine(world: &mut World, number: u8) -> NodeId {
     id
 }
 
-/// Returns a cluster with one control plane, and a second one that holds the permit at its etcd
+/// Returns a cluster with one control plane, and a second one that holds the lock at its etcd
 /// join step.
 fn one_at_etcd() -> (World, NodeId) {
     let mut world = World::with_approval();
@@ -100,7 +100,7 @@ fn failed(clean: bool) -> (World, NodeId) {
 }
 
 #[test]
-fn external_etcd_releases_permit_without_observation() {
+fn external_etcd_releases_lock_without_observation() {
     let external = |world: &mut World| {
         let spec = &mut world.state.clusters.get_mut(&c1()).unwrap().spec;
         spec.kubeadm.cluster =
@@ -109,15 +109,15 @@ fn external_etcd_releases_permit_without_observation() {
     let (mut world, holder) = one_at_etcd();
     external(&mut world);
     world.report(&holder, done(None));
-    assert_eq!((permit(&world).holder, permit(&world).evidence_wanted), (None, false));
+    assert_eq!((lock(&world).holder, lock(&world).etcd_check_requested), (None, false));
     let (mut world, holder) = one_at_etcd();
     external(&mut world);
     world.report(&holder, failure("Timeout", true));
-    assert_eq!((permit(&world).holder, permit(&world).evidence_wanted), (None, false));
+    assert_eq!((lock(&world).holder, lock(&world).etcd_check_requested), (None, false));
     let (mut world, holder) = one_at_etcd();
     external(&mut world);
     world.done(RemoveNode { node: holder, reason: String::new(), force: false });
-    assert_eq!(permit(&world).holder, None);
+    assert_eq!(lock(&world).holder, None);
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn repeated_observation_changes_nothing() {
     let ids: Vec<String> = view(&world).members.into_iter().map(|watched| watched.member.id).collect();
     assert_eq!(ids, ["a", "b"], "in one order");
     let before = world.state.clone();
-    let again = |members| ObserveEtcd { cluster: c1(), after: u64::MAX, seen: EtcdSeen::Members(members) };
+    let again = |members| ObserveEtcd { cluster: c1(), after: u64::MAX, seen: EtcdObserved::Members(members) };
     assert!(!again(vec![voter("a", 1), voter("b", 2)]).changes_state(&world.state));
     world.now_ms += 60_000;
     observe(&mut world, &[voter("a", 1), voter("b", 2)]);
@@ -230,7 +230,7 @@ fn member_list_is_kept_while_etcd_is_unreachable() {
     observe(&mut world, &[voter("a", 1)]);
     let since_ms = view(&world).since_ms;
     world.now_ms += 60_000;
-    let nothing = |why: &str| ObserveEtcd { cluster: c1(), after: 0, seen: EtcdSeen::Nothing(why.into()) };
+    let nothing = |why: &str| ObserveEtcd { cluster: c1(), after: 0, seen: EtcdObserved::Nothing(why.into()) };
     world.done(nothing("refused"));
     let events = world.state.last_event;
     world.done(nothing("refused again"));
@@ -240,37 +240,37 @@ fn member_list_is_kept_while_etcd_is_unreachable() {
     assert_eq!(seen.problem.map(|problem| problem.message).as_deref(), Some("refused"));
     assert_eq!(refusal_code(world.apply(remove("a"))), "Etcd");
     observe(&mut world, &[voter("a", 1)]);
-    assert!(view(&world).is_current() && has_event(&world, "EtcdSeen"));
+    assert!(view(&world).is_current() && has_event(&world, "EtcdObserved"));
     assert_eq!(view(&world).since_ms, since_ms, "the members are unchanged");
 }
 
 #[test]
-fn permit_is_released_when_later_observation_shows_no_learner() {
+fn lock_is_released_when_later_observation_shows_no_learner() {
     let (mut world, holder) = one_at_etcd();
     let early = world.state.last_event;
     world.report(&holder, failure("Timeout", true));
     observe_after(&mut world, early, &[voter("a", 1)]);
-    assert_eq!(permit(&world).holder.as_ref(), Some(&holder), "it began before the join had ended");
+    assert_eq!(lock(&world).holder.as_ref(), Some(&holder), "it began before the join had ended");
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
-    assert_eq!(permit(&world).holder.as_ref(), Some(&holder), "a learner is left");
+    assert_eq!(lock(&world).holder.as_ref(), Some(&holder), "a learner is left");
     observe(&mut world, &[voter("a", 1), watched("e", 9, true, true, true)]);
-    assert_eq!(permit(&world).holder.as_ref(), Some(&holder), "another's learner");
+    assert_eq!(lock(&world).holder.as_ref(), Some(&holder), "another's learner");
     observe(&mut world, &[voter("a", 1)]);
-    assert_eq!(permit(&world).holder, None);
+    assert_eq!(lock(&world).holder, None);
 }
 
 #[test]
-fn joining_node_keeps_permit_regardless_of_observations() {
+fn joining_node_keeps_lock_regardless_of_observations() {
     let (mut world, holder) = one_at_etcd();
     observe(&mut world, &[voter("a", 1)]);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     observe(&mut world, &[voter("a", 1), voter("f", 2)]);
-    assert_eq!(permit(&world).holder, Some(holder));
+    assert_eq!(lock(&world).holder, Some(holder));
     assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd");
 }
 
 #[test]
-fn failed_join_learner_is_removed_before_permit_release() {
+fn failed_join_learner_is_removed_before_lock_release() {
     let (mut world, holder) = failed(true);
     let left = [voter("a", 1), unstarted("f", 2)];
     assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd", "it has not been seen");
@@ -281,9 +281,9 @@ fn failed_join_learner_is_removed_before_permit_release() {
     assert_eq!((view(&world).removals.len(), world.state.last_event), (1, events), "the command is idempotent");
     observe(&mut world, &left);
     assert_eq!(view(&world).removals.len(), 1, "it is not gone yet");
-    assert_eq!(permit(&world).holder, Some(holder));
+    assert_eq!(lock(&world).holder, Some(holder));
     observe(&mut world, &[voter("a", 1)]);
-    assert!(view(&world).removals.is_empty() && permit(&world).holder.is_none());
+    assert!(view(&world).removals.is_empty() && lock(&world).holder.is_none());
     assert!(has_event(&world, "EtcdMemberRemoved"));
 }
 
@@ -317,7 +317,7 @@ fn only_abandoned_unstarted_learner_is_removed_automatically() {
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     assert_eq!(refusal_code(world.apply(drop_learner("a", 1))), "Etcd", "another id");
     assert_eq!(refusal_code(world.apply(drop_learner("f", 3))), "Etcd", "another URL than was seen");
-    world.done(ObserveEtcd { cluster: c1(), after: 0, seen: EtcdSeen::Nothing("refused".into()) });
+    world.done(ObserveEtcd { cluster: c1(), after: 0, seen: EtcdObserved::Nothing("refused".into()) });
     assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd", "the member list is stale");
 }
 
@@ -330,7 +330,7 @@ fn declared_address_overrides_reported_address() {
     let named = muster_state::record::NamedNode { address: "192.0.2.77,2001:db8::77".into(), ..new };
     cluster.spec.pools[0].nodes.push(named);
     world.advance_to(&holder, JobKind::JoinEtcd);
-    assert_eq!(permit(&world).addresses, ["192.0.2.77", "2001:db8::77"]);
+    assert_eq!(lock(&world).addresses, ["192.0.2.77", "2001:db8::77"]);
     world.report(&holder, failure("Timeout", true));
     observe(&mut world, &[voter("a", 1), unstarted("e", 2), unstarted("f", 77)]);
     assert_eq!(refusal_code(world.apply(drop_learner("e", 2))), "Etcd");
@@ -343,7 +343,7 @@ fn pending_removal_is_cancelled_when_members_change() {
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     world.done(drop_learner("f", 2));
     observe(&mut world, &[voter("a", 1), watched("f", 2, true, true, true)]);
-    assert!(view(&world).removals.is_empty() && has_event(&world, "EtcdMemberKept"));
+    assert!(view(&world).removals.is_empty() && has_event(&world, "EtcdMemberRemovalAborted"));
 
     let three = |c_healthy| [voter("a", 1), voter("b", 2), watched("c", 3, true, false, c_healthy)];
     observe(&mut world, &three(true));
@@ -373,7 +373,7 @@ fn stale_voter_blocks_only_its_own_machine_until_removed() {
     for node in [&old, &new] {
         while world.node(node).current_step().is_none_or(|step| step.kind != JobKind::JoinEtcd) {
             for command in crate::world::driver::next(&world.state) {
-                if !matches!(&command, muster_state::Command::GrantPermit(_)) {
+                if !matches!(&command, muster_state::Command::GrantLock(_)) {
                     let _ = world.command(muster_state::CommandEnvelope { request: None, command });
                 }
             }
@@ -381,7 +381,7 @@ fn stale_voter_blocks_only_its_own_machine_until_removed() {
         }
     }
     let seen = world.node(&old);
-    assert_eq!(seen.phase, Phase::WaitingForEtcdPermit);
+    assert_eq!(seen.phase, Phase::WaitingForEtcdLock);
     assert!(seen.message.to_string().contains("`muster etcd remove c1 c`"), "{}", seen.message);
     assert_eq!(refusal_code(world.apply(grant(&old))), "WrongPhase");
     world.done(remove("c"));
@@ -397,6 +397,6 @@ fn unstarted_learner_does_not_block_its_own_machine() {
     let (mut world, holder) = failed(true);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     world.advance_to(&holder, JobKind::JoinEtcd);
-    assert_eq!(permit(&world).holder, Some(holder));
-    assert!(!permit(&world).abandoned && !permit(&world).evidence_wanted);
+    assert_eq!(lock(&world).holder, Some(holder));
+    assert!(!lock(&world).abandoned && !lock(&world).etcd_check_requested);
 }

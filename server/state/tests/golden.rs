@@ -99,14 +99,14 @@ fn snapshot_encoding_matches_golden_file() {
 
 #[test]
 fn etcd_record_encodings_match_golden_files() {
-    let (view, permit) = samples::linking::etcd();
+    let (view, lock) = samples::linking::etcd();
     assert_golden("record/EtcdView", &view);
-    assert_golden("record/Permit-that-waits-for-evidence", &permit);
+    assert_golden("record/Lock-that-waits-for-evidence", &lock);
 }
 
 #[test]
 fn held_csr_encoding_matches_golden_file() {
-    assert_golden("record/JudgedRequest-held", &samples::linking::held());
+    assert_golden("record/CsrRecord-held", &samples::linking::held());
 }
 
 #[test]

@@ -70,7 +70,7 @@ mod field {
         let (node, _) = enrol_with_token(&mut world, 1, with_shared_mac(1));
         attach(&mut world, &node);
         let copy = RecordHello { key: Some(digest(1)), instance: 2, ..hello(&node, with_shared_mac(2)) };
-        assert_eq!(world.apply(copy).unwrap_err().reason_code(), "KeyOfAnother");
+        assert_eq!(world.apply(copy).unwrap_err().reason_code(), "KeyInUse");
     }
 
     #[test]
@@ -79,7 +79,10 @@ mod field {
         let board = |adapter| Facts { uuid: String::new(), macs: facts(adapter).macs, ..facts(1) };
         let (node, _) = enrol_with_token(&mut world, 1, board(1));
         let (again, is_in) = enrol_with_token(&mut world, 2, board(2));
-        assert!(!is_in && world.state.hardware_match_of(world.node(&again)).is_some_and(|twin| twin.node.id == node));
+        assert!(
+            !is_in
+                && world.state.hardware_match_of(world.node(&again)).is_some_and(|duplicate| duplicate.node.id == node)
+        );
     }
 
     #[test]
@@ -109,8 +112,9 @@ mod field {
             attach(&mut world, &node);
             let (machine, is_in) = enrol_with_token(&mut world, 2, other.clone());
             if !is_in {
-                let likeness =
-                    |world: &World| world.state.hardware_match_of(world.node(&machine)).map(|twin| twin.likeness);
+                let likeness = |world: &World| {
+                    world.state.hardware_match_of(world.node(&machine)).map(|duplicate| duplicate.likeness)
+                };
                 assert_eq!(likeness(&world), Some(Likeness::Probed), "{other:?}");
                 attach(&mut world, &node);
                 assert_eq!(likeness(&world), Some(Likeness::Another), "{other:?}");

@@ -3,11 +3,12 @@
 use muster_state::{
     ClusterId, Command, JobId, NodeId, State,
     command::{
-        BeginSnapshot, CancelJob, CertificatesStep, FreePermit, JobOutcome, LockNode, MoveCertificates, MoveTokens,
-        OrderJob, RecordDetached, RecordHealth, RecordHello, RecordLabels, Report, Sweep, TokenStep, UpdateCluster,
+        AdvanceCertsSecret, AdvanceTokens, BeginSnapshot, CancelJob, CertificatesStep, JobOutcome, LockNode,
+        RecordDisconnection, RecordHealth, RecordHello, RecordLabels, ReleaseLock, Report, SubmitJob, Sweep, TokenStep,
+        UpdateCluster,
     },
     limits,
-    record::{Attachment, JobKind, JobState, Labelling, PermitKind, Relabel, StreamEnd},
+    record::{Attachment, JobKind, JobState, Labelling, LockKind, Relabel, StreamEnd},
 };
 
 use crate::world::driver::{done, failed};
@@ -20,8 +21,8 @@ use crate::{
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 
-pub(crate) fn inspect(node: &NodeId) -> OrderJob {
-    OrderJob {
+pub(crate) fn inspect(node: &NodeId) -> SubmitJob {
+    SubmitJob {
         node: node.clone(),
         kind: JobKind::Inspect,
         argument: String::new(),
@@ -45,9 +46,9 @@ pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: b
         return match c % 10 {
             0 | 1 => {
                 let to = [TokenStep::Offered, TokenStep::Present, TokenStep::Deleted][usize::from(a % 3)];
-                MoveTokens { cluster, tokens, to }.into()
+                AdvanceTokens { cluster, tokens, to }.into()
             }
-            2 => MoveCertificates { cluster, to: CertificatesStep::Uploaded }.into(),
+            2 => AdvanceCertsSecret { cluster, to: CertificatesStep::Uploaded }.into(),
             3 => {
                 let members = vec![driver::member("old", false), driver::member("x", b % 2 == 0)];
                 driver::observe_etcd(state, &cluster, members).into()
@@ -55,7 +56,7 @@ pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: b
             4 | 5 => inspect(&id).into(),
             6 => BeginSnapshot { cluster, node: id, ..snapshots::begin(state.last_job) }.into(),
             7 => RecordHealth { cluster, ..conditions::random(a, b) }.into(),
-            _ => OrderJob { after: Some(job), ..inspect(&of) }.into(),
+            _ => SubmitJob { after: Some(job), ..inspect(&of) }.into(),
         };
     }
     let outcome = match c % 6 {
@@ -93,8 +94,8 @@ fn cancel(number: u64) -> CancelJob {
     CancelJob { job: JobId::numbered(number), by_administrator: true }
 }
 
-fn after(number: u64, node: &NodeId) -> OrderJob {
-    OrderJob { after: Some(JobId::numbered(number)), ..inspect(node) }
+fn after(number: u64, node: &NodeId) -> SubmitJob {
+    SubmitJob { after: Some(JobId::numbered(number)), ..inspect(node) }
 }
 
 #[test]
@@ -102,7 +103,7 @@ fn failed_job_leaves_node_unchanged() {
     let (mut world, worker) = formed();
     let before = world.node(&worker).clone();
     let number = world.done(inspect(&worker));
-    assert_eq!(world.state.audit.latest.back().map(|record| record.action.as_str()), Some("OrderJob"));
+    assert_eq!(world.state.audit.latest.back().map(|record| record.action.as_str()), Some("SubmitJob"));
     world.done(Report::new("05node".into(), JobId::numbered(number), done(None)));
     assert_eq!(world.job(number).state, JobState::Waiting, "no machine reports for another");
     report(&mut world, number, failed("no kubelet"));
@@ -119,13 +120,13 @@ fn failed_job_leaves_node_unchanged() {
 #[test]
 fn ordering_job_validates_phase_kind_and_role() {
     let (mut world, worker) = formed();
-    let by_approver = |node: &str| OrderJob { by_administrator: false, ..inspect(&node.into()) };
+    let by_approver = |node: &str| SubmitJob { by_administrator: false, ..inspect(&node.into()) };
     for (word, order) in [
         ("WrongPhase", inspect(&"06node".into())),
-        ("Invalid", OrderJob { kind: JobKind::Reset, ..inspect(&worker) }),
-        ("Invalid", OrderJob { kind: JobKind::TakeSnapshot, ..inspect(&"01node".into()) }),
-        ("Invalid", OrderJob { argument: "x".into(), ..inspect(&worker) }),
-        ("Invalid", OrderJob { after: Some("join".into()), ..inspect(&worker) }),
+        ("Invalid", SubmitJob { kind: JobKind::Reset, ..inspect(&worker) }),
+        ("Invalid", SubmitJob { kind: JobKind::TakeSnapshot, ..inspect(&"01node".into()) }),
+        ("Invalid", SubmitJob { argument: "x".into(), ..inspect(&worker) }),
+        ("Invalid", SubmitJob { after: Some("join".into()), ..inspect(&worker) }),
         ("NeedsAdministrator", by_approver("01node")),
     ] {
         assert_eq!(world.apply(order.clone()).unwrap_err().reason_code(), word, "{order:?}");
@@ -173,7 +174,7 @@ fn running_job_is_cancellable_only_while_node_is_disconnected() {
     let number = world.done(inspect(&worker));
     report(&mut world, number, running());
     assert_eq!(world.apply(cancel(number)).unwrap_err().reason_code(), "WrongPhase");
-    world.done(RecordDetached { node: worker.clone(), stream: STREAM, how: StreamEnd::Unseen });
+    world.done(RecordDisconnection { node: worker.clone(), stream: STREAM, how: StreamEnd::Unseen });
     world.done(cancel(number));
     report(&mut world, number, running());
     assert_eq!(world.job(number).state, JobState::Cancelled);
@@ -192,7 +193,7 @@ fn disconnected_node_times_out_waiting_job_but_not_running_one() {
     report(&mut world, begun, running());
     let mut sweep_after = |ms, detaches| {
         if detaches {
-            world.done(RecordDetached { node: worker.clone(), stream: STREAM, how: StreamEnd::Unseen });
+            world.done(RecordDisconnection { node: worker.clone(), stream: STREAM, how: StreamEnd::Unseen });
         }
         world.now_ms += ms;
         world.done(Sweep {});
@@ -220,16 +221,16 @@ fn unsupported_job_kind_or_locked_node_cancels_job() {
 }
 
 #[test]
-fn permit_cannot_be_freed_while_holder_is_connected() {
+fn lock_cannot_be_freed_while_holder_is_connected() {
     let (mut world, holder) = (World::busy(), NodeId::from("01node"));
     world.advance_to(&holder, JobKind::Init);
     attach(&mut world, &holder);
     let free =
-        FreePermit { cluster: "c1".into(), kind: PermitKind::Init, holder: holder.clone(), reason: String::new() };
+        ReleaseLock { cluster: "c1".into(), kind: LockKind::Init, holder: holder.clone(), reason: String::new() };
     assert!(world.apply(free.clone()).unwrap_err().to_string().contains("is connected"));
-    world.done(RecordDetached { node: holder, stream: STREAM, how: StreamEnd::Unseen });
+    world.done(RecordDisconnection { node: holder, stream: STREAM, how: StreamEnd::Unseen });
     world.done(free);
-    assert_eq!(world.state.audit.latest.back().map(|record| record.action.as_str()), Some("FreePermit"));
+    assert_eq!(world.state.audit.latest.back().map(|record| record.action.as_str()), Some("ReleaseLock"));
 }
 
 #[test]

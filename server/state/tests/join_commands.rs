@@ -93,7 +93,7 @@ fn second_csr_is_denied_and_revokes_token() {
     let token = &world.state.bootstrap_tokens[&TokenId::from("line")];
     assert_eq!(token.state, BootstrapTokenState::Ending);
     assert!(token.requests.len() <= 4, "an attacker can grow the record without bound");
-    assert_eq!(events(&world, "JoinLineStolen"), 1);
+    assert_eq!(events(&world, "JoinCommandMisused"), 1);
     assert!(events(&world, "CsrDenied") <= 4, "an attacker can flood the events");
     assert!(is_denied(&decide_csr(&mut world, "u1", &valid_csr())), "the first CSR is now denied too");
 }
@@ -121,7 +121,7 @@ fn unexpected_csr_with_join_command_token_is_denied() {
         assert!(is_denied(&decide_csr(&mut world, "thief", &attack)), "{what}");
         assert_eq!(events(&world, "CsrDenied"), 1, "{what}");
         assert!(is_denied(&decide_csr(&mut world, "own", &valid_csr())), "{what}: the token was used twice");
-        assert_eq!(events(&world, "JoinLineStolen"), 1, "{what}");
+        assert_eq!(events(&world, "JoinCommandMisused"), 1, "{what}");
     }
 }
 

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use muster_state::{
     Phase, State, TokenId,
     command::{
-        CertificatesStep, Instruct, MintBootstrapToken, MoveCertificates, MoveTokens, ObserveNodes, RecordLink,
-        ReplaceCertificateKey, TokenStep, UpdateCluster,
+        AdvanceCertsSecret, AdvanceTokens, CertificatesStep, Instruct, MintBootstrapToken, ObserveNodes,
+        RecordApiAccess, ReplaceCertificateKey, TokenStep, UpdateCluster,
     },
     record::{ApiNode, Certificates, CsrApproval, Discovery, JobKind, LinkCondition, Purpose, Role},
 };
@@ -22,8 +22,8 @@ fn uploaded_ms(state: &State) -> u64 {
     state.clusters[&"c1".into()].certificates_uploaded_ms
 }
 
-fn moved(to: CertificatesStep) -> MoveCertificates {
-    MoveCertificates { cluster: "c1".into(), to }
+fn moved(to: CertificatesStep) -> AdvanceCertsSecret {
+    AdvanceCertsSecret { cluster: "c1".into(), to }
 }
 
 fn replace() -> ReplaceCertificateKey {
@@ -91,7 +91,7 @@ fn control_plane_join_command_keeps_window_open_until_expiry() {
     world.now_ms += HOUR_MS;
     assert!(is_open(&world), "the token's lifetime has not started");
     for to in [TokenStep::Offered, TokenStep::Present] {
-        world.done(MoveTokens { cluster: "c1".into(), tokens: vec![id.clone()], to });
+        world.done(AdvanceTokens { cluster: "c1".into(), tokens: vec![id.clone()], to });
     }
     assert!(is_open(&world) && world.apply(replace()).is_err());
     world.now_ms += HOUR_MS;
@@ -148,7 +148,7 @@ fn closed_cluster_info_rejects_token_discovery() {
     assert!(world.apply(UpdateCluster::new("c1".into(), revision + 1, open)).is_err());
     let told = |world: &mut World, public| {
         let (condition, message) = (LinkCondition::Connected, String::new());
-        world.done(RecordLink { cluster: "c1".into(), condition, message, cluster_info_public: public });
+        world.done(RecordApiAccess { cluster: "c1".into(), condition, message, cluster_info_public: public });
         world.state.clusters[&"c1".into()].link.as_ref().unwrap().cluster_info_public
     };
     assert_eq!([told(&mut world, Some(true)), told(&mut world, None)], [Some(true); 2]);

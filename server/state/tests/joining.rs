@@ -1,16 +1,16 @@
-//! Tests of node joins: permits, etcd observations, step reports and bootstrap tokens.
+//! Tests of node joins: locks, etcd observations, step reports and bootstrap tokens.
 
 mod resuming;
 
 use muster_state::{
     ClusterId, NodeId, Phase, Reason, Refusal,
     command::{
-        FreePermit, GrantPermit, Instruct, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, MoveTokens,
+        AdvanceTokens, EvaluatePreflight, GrantLock, Instruct, JobOutcome, LockNode, MintBootstrapToken, ReleaseLock,
         RemoveNode, Report, RetryNode, RevokeToken, TokenStep,
     },
     failure::Rule,
     limits,
-    record::{BootstrapTokenState, EtcdMember, JobKind, JobState, Permit, PermitKind, Purpose},
+    record::{BootstrapTokenState, ClusterLock, EtcdMember, JobKind, JobState, LockKind, Purpose},
 };
 
 use crate::world::driver::done;
@@ -24,23 +24,23 @@ fn c1() -> ClusterId {
     "c1".into()
 }
 
-fn permit(world: &World, kind: PermitKind) -> Permit {
-    world.state.clusters[&c1()].permit(kind)
+fn lock(world: &World, kind: LockKind) -> ClusterLock {
+    world.state.clusters[&c1()].lock(kind)
 }
 
-fn grant(kind: PermitKind, node: &NodeId) -> GrantPermit {
-    GrantPermit { cluster: c1(), kind, node: node.clone() }
+fn grant(kind: LockKind, node: &NodeId) -> GrantLock {
+    GrantLock { cluster: c1(), kind, node: node.clone() }
 }
 
 /// Returns a cluster with one control plane and 2 more at their etcd join step. The first of these
-/// holds the permit.
+/// holds the lock.
 fn two_at_etcd() -> (World, NodeId, NodeId) {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
     let (holder, waiting) = (world.control_plane(2, "cp2"), world.control_plane(3, "cp3"));
     world.advance_to(&holder, JobKind::JoinEtcd);
-    while world.node(&waiting).phase != Phase::WaitingForEtcdPermit {
+    while world.node(&waiting).phase != Phase::WaitingForEtcdLock {
         for command in crate::world::driver::next(&world.state) {
             if !matches!(&command, muster_state::Command::Report(report) if report.node == holder) {
                 let _ = world.command(muster_state::CommandEnvelope { request: None, command });
@@ -55,31 +55,27 @@ fn list(world: &mut World, members: Vec<EtcdMember>) {
 }
 
 #[test]
-fn held_permit_is_not_granted_again() {
+fn held_lock_is_not_granted_again() {
     let (mut world, holder, waiting) = two_at_etcd();
-    let refused = world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err();
-    assert_eq!(refused, Refusal::PermitHeld { kind: "etcd-join".into(), holder: holder.to_string() });
-    assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &holder)).unwrap_err().reason_code(), "PermitHeld");
-    assert_eq!(
-        world.apply(grant(PermitKind::Init, &waiting)).unwrap_err().reason_code(),
-        "PermitHeld",
-        "init never moves"
-    );
+    let refused = world.apply(grant(LockKind::EtcdJoin, &waiting)).unwrap_err();
+    assert_eq!(refused, Refusal::LockHeld { kind: "etcd-join".into(), holder: holder.to_string() });
+    assert_eq!(world.apply(grant(LockKind::EtcdJoin, &holder)).unwrap_err().reason_code(), "LockHeld");
+    assert_eq!(world.apply(grant(LockKind::Init, &waiting)).unwrap_err().reason_code(), "LockHeld", "init never moves");
     assert!(world.node(&waiting).message.to_string().contains("cp2"), "{}", world.node(&waiting).message);
 }
 
 #[test]
-fn join_as_etcd_voter_releases_permit_immediately() {
+fn join_as_etcd_voter_releases_lock_immediately() {
     let (mut world, holder, waiting) = two_at_etcd();
     let members = Some(vec![member("cp1", false), member("cp2", false)]);
     world.report(&holder, done(members));
-    assert_eq!(permit(&world, PermitKind::EtcdJoin).holder, None);
-    world.done(grant(PermitKind::EtcdJoin, &waiting));
+    assert_eq!(lock(&world, LockKind::EtcdJoin).holder, None);
+    world.done(grant(LockKind::EtcdJoin, &waiting));
     assert_eq!(world.node(&waiting).phase, Phase::JoiningEtcd);
 }
 
 #[test]
-fn unconfirmed_etcd_join_keeps_permit_until_no_learner_is_seen() {
+fn unconfirmed_etcd_join_keeps_lock_until_no_learner_is_seen() {
     for outcome in [
         done(None),
         done(Some(vec![member("cp2", true)])),
@@ -88,80 +84,76 @@ fn unconfirmed_etcd_join_keeps_permit_until_no_learner_is_seen() {
     ] {
         let (mut world, holder, waiting) = two_at_etcd();
         world.report(&holder, outcome);
-        assert!(permit(&world, PermitKind::EtcdJoin).evidence_wanted);
-        assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "PermitHeld");
+        assert!(lock(&world, LockKind::EtcdJoin).etcd_check_requested);
+        assert_eq!(world.apply(grant(LockKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "LockHeld");
         list(&mut world, vec![member("cp1", false), member("", true)]);
         assert!(world.apply(observe_etcd(&world.state, &c1(), Vec::new())).is_err());
-        assert_eq!(
-            permit(&world, PermitKind::EtcdJoin).holder.as_ref(),
-            Some(&holder),
-            "a learner is left, or no list"
-        );
+        assert_eq!(lock(&world, LockKind::EtcdJoin).holder.as_ref(), Some(&holder), "a learner is left, or no list");
         list(&mut world, vec![member("cp1", false)]);
-        world.done(grant(PermitKind::EtcdJoin, &waiting));
+        world.done(grant(LockKind::EtcdJoin, &waiting));
     }
 }
 
 #[test]
-fn removed_holders_permit_waits_for_etcd_observation() {
+fn removed_holders_lock_waits_for_etcd_observation() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.done(RemoveNode { node: holder.clone(), reason: String::new(), force: false });
     assert!(world.node(&waiting).message.to_string().contains(holder.as_str()));
-    assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "PermitHeld");
+    assert_eq!(world.apply(grant(LockKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "LockHeld");
     list(&mut world, vec![member("cp1", false)]);
-    world.done(grant(PermitKind::EtcdJoin, &waiting));
+    world.done(grant(LockKind::EtcdJoin, &waiting));
     world.settle();
     assert_eq!(world.node(&waiting).phase, Phase::Ready);
 }
 
 #[test]
-fn member_list_from_before_join_end_does_not_release_permit() {
+fn member_list_from_before_join_end_does_not_release_lock() {
     let (mut world, holder, _) = two_at_etcd();
     let early = observe_etcd(&world.state, &c1(), vec![member("cp1", false)]);
     world.report(&holder, failure("Timeout", false));
     world.done(early);
-    assert_eq!(permit(&world, PermitKind::EtcdJoin).holder, Some(holder));
+    assert_eq!(lock(&world, LockKind::EtcdJoin).holder, Some(holder));
 }
 
 #[test]
-fn permit_never_expires_but_can_be_freed() {
+fn lock_never_expires_but_can_be_freed() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.now_ms += 1_000 * HOUR_MS;
-    assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "PermitHeld");
-    let free = FreePermit { cluster: c1(), kind: PermitKind::EtcdJoin, holder: waiting.clone(), reason: String::new() };
-    assert_eq!(world.apply(free.clone()).unwrap_err().reason_code(), "SeenDiffers");
-    world.done(FreePermit { holder, ..free.clone() });
-    world.done(grant(PermitKind::EtcdJoin, &waiting));
-    let init = FreePermit { kind: PermitKind::Init, holder: "01node".into(), ..free };
+    assert_eq!(world.apply(grant(LockKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "LockHeld");
+    let free = ReleaseLock { cluster: c1(), kind: LockKind::EtcdJoin, holder: waiting.clone(), reason: String::new() };
+    assert_eq!(world.apply(free.clone()).unwrap_err().reason_code(), "FactsChanged");
+    world.done(ReleaseLock { holder, ..free.clone() });
+    world.done(grant(LockKind::EtcdJoin, &waiting));
+    let init = ReleaseLock { kind: LockKind::Init, holder: "01node".into(), ..free };
     assert_eq!(world.apply(init).unwrap_err().reason_code(), "NoEvidence", "init has succeeded and never moves");
 }
 
 #[test]
-fn former_permit_holder_can_still_report_its_step() {
+fn former_lock_holder_can_still_report_its_step() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.report(&holder, JobOutcome::Running { phase: "etcd-join".into(), observation: None });
     let reason = "it looked dead".into();
-    world.done(FreePermit { cluster: c1(), kind: PermitKind::EtcdJoin, holder: holder.clone(), reason });
-    world.done(grant(PermitKind::EtcdJoin, &waiting));
+    world.done(ReleaseLock { cluster: c1(), kind: LockKind::EtcdJoin, holder: holder.clone(), reason });
+    world.done(grant(LockKind::EtcdJoin, &waiting));
     world.report(&holder, failure("Timeout", true));
-    assert_eq!(permit(&world, PermitKind::EtcdJoin).holder, Some(waiting), "another's permit is not touched");
+    assert_eq!(lock(&world, LockKind::EtcdJoin).holder, Some(waiting), "another's lock is not touched");
 }
 
 #[test]
-fn init_permit_is_released_only_after_reported_reset() {
+fn init_lock_is_released_only_after_reported_reset() {
     let mut world = World::new();
     let (one, two) = (world.control_plane(1, "cp1"), world.control_plane(2, "cp2"));
     world.advance_to(&one, JobKind::Init);
     world.done(hello(&two, crate::world::facts(2)));
-    world.done(JudgePreflight { node: two.clone(), revision: 1, problem: String::new() });
-    assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().reason_code(), "PermitHeld");
+    world.done(EvaluatePreflight { node: two.clone(), revision: 1, problem: String::new() });
+    assert_eq!(world.apply(grant(LockKind::Init, &two)).unwrap_err().reason_code(), "LockHeld");
     world.report(&one, failure("Timeout", false));
     assert_eq!(world.node(&one).failure.as_ref().unwrap().rule, Rule::RetryAsIs);
-    assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().reason_code(), "PermitHeld");
+    assert_eq!(world.apply(grant(LockKind::Init, &two)).unwrap_err().reason_code(), "LockHeld");
     world.done(RetryNode { node: one.clone(), automatic: false });
     assert_eq!(world.node(&one).attempt, 2);
     world.report(&one, failure("Timeout", true));
-    world.done(grant(PermitKind::Init, &two));
+    world.done(grant(LockKind::Init, &two));
 }
 
 #[test]
@@ -174,7 +166,7 @@ fn report_on_inactive_step_is_rejected() {
         outcome: done(None),
         elapsed_ms: 0,
     };
-    assert_eq!(world.apply(early.clone()).unwrap_err().reason_code(), "WrongPhase", "it holds no permit");
+    assert_eq!(world.apply(early.clone()).unwrap_err().reason_code(), "WrongPhase", "it holds no lock");
     let skips =
         Report { node: holder.clone(), attempt: world.node(&holder).attempt, job: "finish".into(), ..early.clone() };
     assert_eq!(world.apply(skips.clone()).unwrap_err().reason_code(), "WrongPhase", "etcd comes first");
@@ -220,7 +212,7 @@ fn failure_after_join_keeps_completed_steps() {
     assert_eq!(world.node(&node).phase, Phase::Failed);
     assert_eq!(world.node(&node).steps[0].state, JobState::Done);
     assert_eq!(world.state.joined_control_planes(&c1()).count(), 1);
-    assert!(permit(&world, PermitKind::Init).holder.is_some(), "init never moves once it has succeeded");
+    assert!(lock(&world, LockKind::Init).holder.is_some(), "init never moves once it has succeeded");
     world.now_ms = noted.retry_at_ms;
     world.done(RetryNode { node: node.clone(), automatic: true });
     assert_eq!((world.node(&node).attempt, world.node(&node).current_step().unwrap().kind), (2, kind));
@@ -285,7 +277,7 @@ fn token_revoked_during_creation_is_deleted_afterwards() {
     world.settle();
     let purpose = Purpose::JoinCommand(muster_state::record::Role::Worker);
     world.done(MintBootstrapToken { id: "b".into(), cluster: c1(), purpose, secret: secret(1), ttl_ms: HOUR_MS });
-    let step = |to| MoveTokens { cluster: c1(), tokens: vec!["b".into()], to };
+    let step = |to| AdvanceTokens { cluster: c1(), tokens: vec!["b".into()], to };
     world.done(step(TokenStep::Offered));
     world.done(RevokeToken { id: "b".into() });
     world.done(step(TokenStep::Present));
@@ -320,15 +312,15 @@ fn worker_progress_does_not_change_other_workers() {
 fn preflight_verdict_requires_current_report_and_is_idempotent() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
-    let verdict = JudgePreflight { node: node.clone(), revision: 1, problem: "kubelet v1.40 is too new".into() };
-    assert_eq!(world.apply(verdict.clone()).unwrap_err().reason_code(), "SeenDiffers", "there is no report yet");
+    let verdict = EvaluatePreflight { node: node.clone(), revision: 1, problem: "kubelet v1.40 is too new".into() };
+    assert_eq!(world.apply(verdict.clone()).unwrap_err().reason_code(), "FactsChanged", "there is no report yet");
     world.done(hello(&node, crate::world::facts(1)));
     world.done(verdict.clone());
     assert!(world.node(&node).message.to_string().contains("too new"));
-    assert_eq!(world.apply(grant(PermitKind::Init, &node)).unwrap_err().reason_code(), "WrongPhase");
+    assert_eq!(world.apply(grant(LockKind::Init, &node)).unwrap_err().reason_code(), "WrongPhase");
     let again = world.command(muster_state::CommandEnvelope { request: None, command: verdict.into() });
     assert_eq!(again.changes, vec![]);
-    world.done(JudgePreflight { node: node.clone(), revision: 1, problem: String::new() });
+    world.done(EvaluatePreflight { node: node.clone(), revision: 1, problem: String::new() });
     assert!(world.node(&node).preflight_passed);
 }
 

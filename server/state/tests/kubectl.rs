@@ -2,8 +2,8 @@
 
 use muster_state::{
     ClusterId, Reason, Refusal,
-    command::{AddOperator, Applied, RecordApplied, ReleaseClusterCertificate, RevokeOperator, SetManifests},
-    record::{Cluster, ManifestsOutcome, OperatorRole, SealedSecret},
+    command::{AddUser, Applied, RecordApplied, ReleaseClusterCertificate, RevokeUser, SetManifests},
+    record::{Cluster, ManifestsOutcome, SealedSecret, UserRole},
 };
 
 use crate::world::{self, World, digest};
@@ -13,17 +13,17 @@ pub(crate) fn manifests(revision: u64) -> SetManifests {
     SetManifests { cluster: "c1".into(), files: vec!["cni.yaml".into()], objects: 3, secret }
 }
 
-pub(crate) fn ann() -> AddOperator {
-    AddOperator { name: "ann".into(), key: digest(71), role: OperatorRole::Look, server: None }
+pub(crate) fn ann() -> AddUser {
+    AddUser { name: "ann".into(), key: digest(71), role: UserRole::Viewer, server: None }
 }
 
 pub(crate) fn certificate(not_after_ms: u64) -> ReleaseClusterCertificate {
     ReleaseClusterCertificate {
         cluster: "c1".into(),
-        caller: "spiffe://fleet/operator/ann".into(),
-        operator: "ann".into(),
-        operator_key: digest(71),
-        role: OperatorRole::Look,
+        caller: "spiffe://fleet/user/ann".into(),
+        user: "ann".into(),
+        user_key: digest(71),
+        role: UserRole::Viewer,
         key: digest(72),
         not_after_ms,
         binds: false,
@@ -86,17 +86,20 @@ fn client_certificate_requires_users_current_key_and_role() {
     world.done(ann());
     world.done(world::create("c2"));
     for wrong in [
-        ReleaseClusterCertificate { role: OperatorRole::Administer, ..certificate(end_ms) },
-        ReleaseClusterCertificate { operator_key: digest(73), ..certificate(end_ms) },
+        ReleaseClusterCertificate { role: UserRole::Admin, ..certificate(end_ms) },
+        ReleaseClusterCertificate { user_key: digest(73), ..certificate(end_ms) },
         ReleaseClusterCertificate { cluster: "c2".into(), ..certificate(end_ms) },
     ] {
         assert!(world.apply(wrong.clone()).is_err(), "{wrong:?}");
     }
     world.done(certificate(end_ms));
     let record = world.state.audit.latest.back().unwrap();
-    assert!(record.by.to_string().ends_with("/ann") && record.what.to_string().contains("(Look, 60 s)"), "{record:?}");
+    assert!(
+        record.by.to_string().ends_with("/ann") && record.what.to_string().contains("(Viewer, 60 s)"),
+        "{record:?}"
+    );
     world.done(certificate(end_ms - 30_000));
-    world.done(RevokeOperator { name: "ann".into(), with_all_but: None });
+    world.done(RevokeUser { name: "ann".into(), with_all_but: None });
     assert!(world.apply(certificate(end_ms)).is_err());
     assert_eq!(world.state.live_certificates("ann", world.now_ms), [("ann", &"c1".into(), end_ms)]);
     assert!(world.state.live_certificates("ann", end_ms).is_empty());
@@ -105,11 +108,11 @@ fn client_certificate_requires_users_current_key_and_role() {
 #[test]
 fn rbac_and_user_bindings_are_recorded_separately() {
     let mut world = formed();
-    let flags = |world: &World| (cluster(world).rbac_installed, cluster(world).operators_bound);
+    let flags = |world: &World| (cluster(world).rbac_installed, cluster(world).users_bound);
     assert_eq!(flags(&world), (false, false));
     world.done(applied(Applied::Rbac));
     assert_eq!(flags(&world), (true, false));
-    world.done(applied(Applied::OperatorBindings));
+    world.done(applied(Applied::UserBindings));
     assert_eq!(flags(&world), (true, true));
     world.done(applied(Applied::Rbac));
     let events = world.state.events.iter().filter(|event| event.reason == Reason::RbacInstalled);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_state::{
     NodeId, Phase, Reason, TokenId,
     command::{
-        DecideCsr, Instruct, LockNode, MoveTokens, ObserveNodes, RecordLink, RemoveNode, RevokeToken, TokenStep,
+        AdvanceTokens, DecideCsr, Instruct, LockNode, ObserveNodes, RecordApiAccess, RemoveNode, RevokeToken, TokenStep,
     },
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent, CsrDecision, SERVING_SIGNER},
     limits,
@@ -272,7 +272,12 @@ fn csr_events_without_node_token_are_rate_limited() {
 fn link_event_is_emitted_only_on_condition_change() {
     let mut world = World::with_approval();
     let mut record = |condition, message: &str| {
-        world.done(RecordLink { cluster: "c1".into(), condition, message: message.into(), cluster_info_public: None });
+        world.done(RecordApiAccess {
+            cluster: "c1".into(),
+            condition,
+            message: message.into(),
+            cluster_info_public: None,
+        });
         world.state.last_event
     };
     let first = record(LinkCondition::Unreachable, "refused");
@@ -317,7 +322,7 @@ fn token_lifetime_starts_when_secret_creation_starts() {
     let state = |world: &World| world.state.bootstrap_tokens[&token].state;
     world.state.bootstrap_tokens.get_mut(&token).unwrap().state = BootstrapTokenState::Minted;
     let go = |world: &mut World, to| {
-        world.done(MoveTokens { cluster: "c1".into(), tokens: vec![token.clone(), "none".into()], to })
+        world.done(AdvanceTokens { cluster: "c1".into(), tokens: vec![token.clone(), "none".into()], to })
     };
     world.now_ms += 1_000_000;
     go(&mut world, TokenStep::Offered);

@@ -13,13 +13,13 @@ use muster_cluster::{
 use muster_state::{
     NodeId, Phase, Reason, Refusal,
     command::{
-        AdvanceMaintenance, GrantPermit, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction, RecordDetached,
-        RecordDrain, RecordHealth, RecordHello, RecordSurvey, Report, RetryNode, SteerMaintenance, UpdateCluster,
+        AdvanceMaintenance, ControlMaintenance, GrantLock, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction,
+        RecordDisconnection, RecordDrain, RecordHealth, RecordHello, RecordSurvey, Report, RetryNode, UpdateCluster,
         UpgradeCluster,
     },
     maintenance::Wait,
     record::{
-        Attachment, Cluster, ClusterSpec, Job, JobInput, JobKind, PermitKind, StreamEnd,
+        Attachment, Cluster, ClusterSpec, Job, JobInput, JobKind, LockKind, StreamEnd,
         maintenance::{Stage, Step},
     },
 };
@@ -38,8 +38,8 @@ pub(crate) fn upgrade(versions: &[&str]) -> UpgradeCluster {
     UpgradeCluster { cluster: "c1".into(), from: OLD.into(), releases, any_hour: false, no_snapshot: true }
 }
 
-pub(crate) fn steer(steering: MaintenanceAction) -> SteerMaintenance {
-    SteerMaintenance { cluster: "c1".into(), steering }
+pub(crate) fn steer(action: MaintenanceAction) -> ControlMaintenance {
+    ControlMaintenance { cluster: "c1".into(), action }
 }
 
 pub(crate) fn ask(action: NodeAction, node: &NodeId) -> MaintainNodes {
@@ -94,7 +94,7 @@ impl Fleet {
     }
 
     fn disconnect(&mut self, node: &NodeId) {
-        self.world.done(RecordDetached { node: node.clone(), stream: STREAM, how: StreamEnd::Silent });
+        self.world.done(RecordDisconnection { node: node.clone(), stream: STREAM, how: StreamEnd::Silent });
     }
 
     fn cluster(&self) -> &Cluster {
@@ -241,14 +241,14 @@ fn two_minor_upgrades_run_in_order_with_one_apply_each() {
     order.dedup();
     let of = |version: &str| {
         let plane = "upgrade-control-plane";
-        [("fetch-programs", false), (plane, true), (plane, false), ("upgrade-kubelet", false)]
+        [("fetch-binaries", false), (plane, true), (plane, false), ("upgrade-kubelet", false)]
             .map(|(kind, first)| (version.to_owned(), kind.to_owned(), first))
     };
     assert_eq!(order, [of(NEW), of("v1.38.1")].concat());
 }
 
 #[test]
-fn control_plane_upgrade_waits_for_etcd_3_5_26_on_all_members() {
+fn control_plane_upgrade_blocked_for_etcd_3_5_26_on_all_members() {
     let mut fleet = Fleet::new();
     fleet.etcd = ["3.5.24", "3.5.30", "3.5.9"];
     fleet.world.done(upgrade(&[NEW]));
@@ -293,7 +293,7 @@ fn preinstalled_packages_do_not_count_as_upgrade() {
     (1..=5).for_each(|machine| fleet.send_hello(&id(machine), NEW, |_| {}));
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
-    assert_eq!(fleet.jobs(JobKind::FetchPrograms), [1, 2, 3, 4].map(id), "only the last has joined with it");
+    assert_eq!(fleet.jobs(JobKind::FetchBinaries), [1, 2, 3, 4].map(id), "only the last has joined with it");
     assert_eq!(fleet.jobs(JobKind::UpgradeKubelet).len(), 4);
 }
 
@@ -307,7 +307,7 @@ fn control_plane_upgrade_excludes_joins_renewals_and_drift_checks() {
     fleet.run();
     assert!(fleet.waits().contains(&Wait::Hindered(0)), "{:?}", fleet.waits());
     fleet.world.report(&fourth, done(None));
-    fleet.world.done(GrantPermit { cluster: "c1".into(), kind: PermitKind::EtcdJoin, node: fourth.clone() });
+    fleet.world.done(GrantLock { cluster: "c1".into(), kind: LockKind::EtcdJoin, node: fourth.clone() });
     fleet.world.settle();
     fleet.send_hello(&fourth, OLD, |_| {});
     let job = fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
@@ -332,7 +332,7 @@ fn etcd_version_is_rechecked_after_member_joins() {
     fleet.world.settle();
     fleet.send_hello(&fourth, OLD, |hello| hello.facts.ephemeral_state = true);
     fleet.etcd[2] = "3.5.24";
-    let job = fleet.run_until(|job| job.kind.permit().is_some()).unwrap();
+    let job = fleet.run_until(|job| job.kind.lock().is_some()).unwrap();
     assert_eq!(job.kind, JobKind::UpgradeEtcd);
     fleet.etcd[2] = "3.5.26";
     fleet.run_to(&fourth, JobKind::UpgradeKubelet);

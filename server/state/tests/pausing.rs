@@ -2,8 +2,8 @@
 
 use muster_state::{
     NodeId, PauseReason, Refusal,
-    command::{AdoptNode, GrantPermit, MaintenanceAction, RecordClock, RecordHello, RecordLostEntries, UpdateCluster},
-    record::{Cluster, JobKind, PermitKind},
+    command::{AdoptNode, GrantLock, MaintenanceAction, RecordClock, RecordHello, RecordLostEntries, UpdateCluster},
+    record::{Cluster, JobKind, LockKind},
 };
 
 use crate::{
@@ -87,7 +87,7 @@ fn backward_clock_jump_pauses_until_caught_up_or_resumed() {
 }
 
 #[test]
-fn clock_mismatch_pauses_only_with_control_plane_majority() {
+fn clock_mismatch_pauses_only_with_control_plane_quorum() {
     let mut world = with_work_due();
     [1, 4, 5].into_iter().for_each(|machine| report(&mut world, machine, -3_600_000));
     assert_eq!(cluster(&world).safety_pause(), None);
@@ -114,7 +114,7 @@ fn already_joined_machine_blocks_init_despite_resume() {
     let mut hello: RecordHello = world::hello(&second, world::facts(2));
     hello.preflight.joined = true;
     world.done(hello);
-    let init = GrantPermit { cluster: "c1".into(), kind: PermitKind::Init, node: "01node".into() };
+    let init = GrantLock { cluster: "c1".into(), kind: LockKind::Init, node: "01node".into() };
     assert!(
         matches!(world.apply(init), Err(Refusal::WrongPhase { problem, .. }) if problem.to_string().contains("already exist"))
     );

@@ -4,12 +4,12 @@
 use muster_state::{
     Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, Stamp, State, TokenId,
     command::{
-        ApproveNode, ApproveServer, DenyNode, EndEpoch, FreePermit, GrantPermit, Instruct, IssueCertificate,
-        IssueServerCertificate, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, PromoteServer, RecordHello,
-        RecordTokenMisuse, Release, RemoveNode, RemoveServer, RenewEnrolmentToken, RenewIdentity,
+        ApproveNode, ApproveServer, DenyNode, EndEpoch, EvaluatePreflight, GrantLock, Instruct, IssueCertificate,
+        IssueServerCertificate, JobOutcome, LockNode, MintBootstrapToken, PromoteServer, RecordHello,
+        RecordTokenMisuse, Release, ReleaseLock, RemoveNode, RemoveServer, RenewEnrolmentToken, RenewIdentity,
         ReplaceCertificateKey, ReplaceDataKeyCopies, Request, RetryNode, RevokeToken, Sweep, UnlockNode, UpdateCluster,
     },
-    record::{Admission, Certificate, JobKind, JobState, Node, PermitKind, Purpose, Role, ServerStanding},
+    record::{Admission, Certificate, JobKind, JobState, LockKind, Node, Purpose, Role, ServerStatus},
 };
 use proptest::{collection::vec, prelude::*, test_runner::Config};
 
@@ -63,7 +63,7 @@ fn cluster(state: &State, by: u8) -> ClusterId {
 fn envelope(state: &State, choice: Choice) -> CommandEnvelope {
     let command = command(state, choice.what % 58, choice.picks);
     let request = choice.request.map(|id| Request {
-        caller: format!("spiffe://fleet/operator/{}", id % 2),
+        caller: format!("spiffe://fleet/user/{}", id % 2),
         id: format!("request-{id}"),
         digest: world::digest(choice.picks[2] % 2),
     });
@@ -162,7 +162,7 @@ fn machine_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
         29 => {
             let generation = known.map_or(1, |node| node.identity.generation) + u64::from(c % 8 == 0);
             let new_key = if c % 4 == 1 { pick(keys(state), b).unwrap_or(key) } else { world::digest(100 + b % 20) };
-            RenewIdentity { node: id, key, generation, new_key, csr: Bytes(vec![b]), lasting_key: None }.into()
+            RenewIdentity { node: id, key, generation, new_key, csr: Bytes(vec![b]), device_key: None }.into()
         }
         30 => RecordTokenMisuse {
             token: pick(state.enrolment_tokens.keys().chain(state.server_tokens.keys()).cloned(), b)
@@ -222,7 +222,7 @@ fn user_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
                 pool: Some(pools[usize::from(c) % 3].into()),
                 name: (b % 5 == 0).then(|| world::name("cp1")),
                 replace: c % 2 == 0,
-                beside: false,
+                alongside: false,
                 undo: false,
                 force: false,
                 workers_only: false,
@@ -265,9 +265,9 @@ fn controller_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let id = node(state, a);
     let cluster = cluster(state, b);
     let known = state.nodes.get(&id);
-    let kind = if c % 2 == 0 { PermitKind::Init } else { PermitKind::EtcdJoin };
+    let kind = if c % 2 == 0 { LockKind::Init } else { LockKind::EtcdJoin };
     match what {
-        40 => GrantPermit { cluster, kind, node: id }.into(),
+        40 => GrantLock { cluster, kind, node: id }.into(),
         41 => {
             let steps = match c % 3 {
                 0 => vec![JobKind::Init, JobKind::WaitReady],
@@ -291,13 +291,15 @@ fn controller_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
         46 => match c % 4 {
             3 => world::random_import_command(state, cluster, b),
             0 => ReplaceCertificateKey { cluster, certificate_key: world::secret(c) }.into(),
-            1 => {
-                JudgePreflight { node: id, revision: known.map_or(1, |n| n.preflight_revision), problem: "skew".into() }
-                    .into()
+            1 => EvaluatePreflight {
+                node: id,
+                revision: known.map_or(1, |n| n.preflight_revision),
+                problem: "skew".into(),
             }
+            .into(),
             _ => {
-                let holder = state.clusters.get(&cluster).and_then(|record| record.permit(kind).holder);
-                FreePermit { cluster, kind, holder: holder.unwrap_or(id), reason: String::new() }.into()
+                let holder = state.clusters.get(&cluster).and_then(|record| record.lock(kind).holder);
+                ReleaseLock { cluster, kind, holder: holder.unwrap_or(id), reason: String::new() }.into()
             }
         },
         _ => {
@@ -376,7 +378,7 @@ proptest! {
         }
         // The leader's server management work has also finished.
         prop_assert!(!world.state.is_epoch_due());
-        for server in world.state.servers_with_standing(ServerStanding::Voter) {
+        for server in world.state.servers_with_approval_status(ServerStatus::Voter) {
             prop_assert!(world.state.holds_data_keys(server.id), "server {} is a voter but has no data keys", server.id);
         }
         invariants::check(&world.state);

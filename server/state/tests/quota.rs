@@ -54,7 +54,7 @@ impl Replicas {
 fn full_state_rejects_additions_but_allows_deletions() {
     let mut fleet = Replicas::new();
     let (_, refused) = fleet.until_refused(|machine| enrol(machine, None));
-    assert_eq!(refused.reason_code(), "NoRoom", "{refused}");
+    assert_eq!(refused.reason_code(), "NoCapacity", "{refused}");
     let with_strangers = fleet.bytes();
     assert!(with_strangers < SIZE_LIMIT / 4 + SIZE_LIMIT / 16, "{with_strangers}");
 

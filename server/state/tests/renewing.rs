@@ -2,7 +2,7 @@
 
 use muster_state::{
     NodeId, TokenId,
-    command::{MoveTokens, RevokeToken, TokenStep},
+    command::{AdvanceTokens, RevokeToken, TokenStep},
     limits,
     record::{BootstrapToken, BootstrapTokenState, JobKind},
 };
@@ -31,7 +31,7 @@ fn record<'a>(world: &'a World, token: &TokenId) -> &'a BootstrapToken {
 }
 
 fn move_token(world: &mut World, token: &TokenId, to: TokenStep) {
-    world.done(MoveTokens { cluster: "c1".into(), tokens: vec![token.clone()], to });
+    world.done(AdvanceTokens { cluster: "c1".into(), tokens: vec![token.clone()], to });
 }
 
 #[test]

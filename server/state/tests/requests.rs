@@ -9,7 +9,7 @@ use muster_state::{
 use crate::world::{self, DAY_MS, World, digest};
 
 fn request(id: &str, body: u8) -> Request {
-    Request { caller: "spiffe://fleet/operator/anna".into(), id: id.into(), digest: digest(body) }
+    Request { caller: "spiffe://fleet/user/anna".into(), id: id.into(), digest: digest(body) }
 }
 
 fn create(id: &str, body: u8, cluster: &str) -> CommandEnvelope {
@@ -38,7 +38,7 @@ fn request_id_reuse_with_different_content_is_rejected() {
     let other = CommandEnvelope { request: Some(request("r1", 1)), command: Sweep {}.into() };
     assert_eq!(world.command(other).reply, Err(Refusal::RequestReused("r1".into())));
     let mut elsewhere = create("r1", 2, "c3");
-    elsewhere.request.as_mut().unwrap().caller = "spiffe://fleet/operator/bert".into();
+    elsewhere.request.as_mut().unwrap().caller = "spiffe://fleet/user/bert".into();
     assert!(world.command(elsewhere).reply.is_ok(), "request IDs are scoped to the caller");
 }
 

@@ -106,7 +106,7 @@ fn restore_keeps_root_ca_and_replaces_intermediates() {
 #[test]
 fn restore_fails_on_missing_fleet_used_epoch_or_reseal_error() {
     let reseal = |_: &SecretName, secret: &SealedSecret| Ok::<_, ()>(secret.clone());
-    assert!(matches!(State::default().restore_as_new(mk_new_fleet(), reseal), Err(RestoreError::NotFounded)));
+    assert!(matches!(State::default().restore_as_new(mk_new_fleet(), reseal), Err(RestoreError::NotInitialised)));
     let same = NewFleet { epoch: 1, ..mk_new_fleet() };
     assert!(matches!(samples::rich().restore_as_new(same, reseal), Err(RestoreError::EpochTaken(1))));
     let failing = |name: &SecretName, _: &SealedSecret| match name {
@@ -126,8 +126,8 @@ fn restore_revokes_live_tokens_and_keeps_spent_ones_spent() {
     restore(&mut world);
     assert_eq!(world.enrol(2, Some(spent)).unwrap_err(), Refusal::TokenSpent("t-spent".into()));
     assert_eq!(world.enrol(3, Some(live)).unwrap_err(), Refusal::TokenRevoked("t-live".into()));
-    let standing = |id: &str| world.state.enrolment_tokens[&id.into()].standing(world.now_ms);
-    assert_eq!((standing("t-spent"), standing("t-live")), (TokenStatus::Spent, TokenStatus::Revoked));
+    let approval_status = |id: &str| world.state.enrolment_tokens[&id.into()].approval_status(world.now_ms);
+    assert_eq!((approval_status("t-spent"), approval_status("t-live")), (TokenStatus::Spent, TokenStatus::Revoked));
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn restore_invalidates_all_node_keys() {
         assert!(world.apply(world.confirmation(&node, key)).is_err());
     }
     let issue = IssueCertificate { node: node.clone(), key: digest(4), certificate };
-    assert_eq!(world.apply(issue).unwrap_err().reason_code(), "SeenDiffers");
+    assert_eq!(world.apply(issue).unwrap_err().reason_code(), "FactsChanged");
     let enrolled = world.enrol_as(4, "04again", 4, None);
     assert!(!enrolled.admitted && enrolled.certificate.is_none(), "an old key alone admits nobody");
     assert_ne!(enrolled.node, node);
@@ -290,7 +290,7 @@ fn pool_token_after_restore_suggests_previous_name() {
     restore(&mut world);
     world.token("t-new", "workers", None, 1);
     let back = world.enrol_as(4, "04again", 104, Some("t-new")).node;
-    let ApprovalStatus::Pending { suggested: Some(to), .. } = &world.node(&back).standing else {
+    let ApprovalStatus::Pending { suggested: Some(to), .. } = &world.node(&back).approval_status else {
         panic!("it was let in")
     };
     assert_eq!(to.name.as_ref(), Some(&before.name));
@@ -339,11 +339,9 @@ fn restored_time_is_later_of_backup_and_clock() {
 #[test]
 fn backup_release_emits_warning_event() {
     let mut world = World::new();
-    let release = || ReleaseBackup { key: digest(4), caller: "spiffe://f/operator/a".into(), server: "s".into() };
+    let release = || ReleaseBackup { key: digest(4), caller: "spiffe://f/user/a".into(), server: "s".into() };
     world.done(release());
     let event = world.state.events.back().expect("an event");
-    assert!(
-        event.reason == Reason::BackupReleased && event.warning && event.message.to_string().contains("operator/a")
-    );
+    assert!(event.reason == Reason::BackupExported && event.warning && event.message.to_string().contains("user/a"));
     assert_eq!(State::default().apply_command(1, release()).unwrap_err().reason_code(), "Fleet");
 }

@@ -4,9 +4,9 @@
 
 use muster_state::{
     Command, CommandEnvelope, NodeId, Refusal,
-    command::{ApproveNode, Enrol, LockNode, RecordDetached, RecordHello, RemoveNode, RevokeToken, Sweep},
+    command::{ApproveNode, Enrol, LockNode, RecordDisconnection, RecordHello, RemoveNode, RevokeToken, Sweep},
     limits,
-    record::{Attachment, EtcdMember, JobKind, Node, PermitKind, StreamEnd},
+    record::{Attachment, EtcdMember, JobKind, LockKind, Node, StreamEnd},
 };
 
 use crate::world::{
@@ -27,8 +27,8 @@ fn replacing(world: &World, machine: &NodeId) -> ApproveNode {
     ApproveNode { replace: true, ..world.approval(machine) }
 }
 
-fn returns_as(world: &World, id: &NodeId) -> Option<String> {
-    world.state.returns_as(world.node(id)).map(Node::label)
+fn previous_name(world: &World, id: &NodeId) -> Option<String> {
+    world.state.previous_name(world.node(id)).map(Node::label)
 }
 
 #[test]
@@ -37,12 +37,12 @@ fn worker_with_new_keys_is_matched_to_previous_node() {
     world.settle();
     let was = world.node(&"04node".into()).placement().expect("a worker").clone();
     let machine = world.done(back(4, 20, None)).node;
-    assert_eq!(returns_as(&world, &machine), Some(was.name.to_string()));
+    assert_eq!(previous_name(&world, &machine), Some(was.name.to_string()));
     world.done(replacing(&world, &machine));
     let is = world.node(&machine).placement().expect("it was let in");
     assert_eq!((&is.name, &is.pool), (&was.name, &was.pool));
     assert!(!world.state.nodes.contains_key(&"04node".into()), "its record from before is gone");
-    assert_eq!(returns_as(&world, &machine), None, "it waits no more");
+    assert_eq!(previous_name(&world, &machine), None, "it waits no more");
 }
 
 #[test]
@@ -50,21 +50,21 @@ fn control_plane_connected_or_locked_node_is_not_matched() {
     let mut world = World::busy();
     world.settle();
     let control_plane = world.done(back(2, 20, None)).node;
-    assert_eq!(returns_as(&world, &control_plane), None);
+    assert_eq!(previous_name(&world, &control_plane), None);
 
     let worker = world.done(back(4, 21, None)).node;
     let facts = world.node(&"04node".into()).facts.clone();
     world.done(RecordHello { stream: Some(STREAM), ..hello(&"04node".into(), facts) });
-    assert_eq!(returns_as(&world, &worker), None, "its agent is attached");
+    assert_eq!(previous_name(&world, &worker), None, "its agent is attached");
 
     let other = world.done(back(5, 22, None)).node;
-    assert!(returns_as(&world, &other).is_some());
+    assert!(previous_name(&world, &other).is_some());
     let rival = world.done(back(5, 23, None)).node;
-    assert_eq!(returns_as(&world, &other), returns_as(&world, &rival), "both are shown, as rivals for one name");
+    assert_eq!(previous_name(&world, &other), previous_name(&world, &rival), "both are shown, as rivals for one name");
     world.done(muster_state::command::RemoveNode { node: rival, reason: String::new(), force: false });
-    assert!(returns_as(&world, &other).is_some());
+    assert!(previous_name(&world, &other).is_some());
     world.done(LockNode { node: "05node".into(), reason: "looked at".into() });
-    assert_eq!(returns_as(&world, &other), None, "somebody has locked it");
+    assert_eq!(previous_name(&world, &other), None, "somebody has locked it");
 }
 
 #[test]
@@ -81,8 +81,8 @@ fn node_token_readmits_machine_after_each_reboot() {
     let thief = world.apply(enrol(3, Some(token.clone())));
     assert!(matches!(thief, Err(Refusal::NameTaken { .. })), "other hardware: {thief:?}");
     world.done(RecordHello { stream: Some(STREAM), ..hello(&again.node, world::facts(9)) });
-    let twin = world.done(back(9, 4, Some(token.clone())));
-    assert!(!twin.admitted, "approval is required while the node is connected");
+    let duplicate = world.done(back(9, 4, Some(token.clone())));
+    assert!(!duplicate.admitted, "approval is required while the node is connected");
     assert_eq!(world.apply(back(9, 5, Some(token))), Err(Refusal::TokenSpent("t-diskless".into())));
 }
 
@@ -121,7 +121,7 @@ fn early_returner_is_admitted_after_disconnect_timeout() {
 fn pending_clone_does_not_replace_reconnecting_node() {
     let (mut world, node, machine) = mk_back_early();
     world.now_ms += limits::NODE_DISCONNECTED_MS;
-    world.done(RecordDetached { node: node.clone(), stream: STREAM, how: StreamEnd::Unseen });
+    world.done(RecordDisconnection { node: node.clone(), stream: STREAM, how: StreamEnd::Unseen });
     world.now_ms += limits::NODE_DISCONNECTED_MS / 2;
     attach(&mut world, &node);
     world.now_ms += limits::NODE_DISCONNECTED_MS;
@@ -135,7 +135,7 @@ fn clone_enrolling_during_reconnect_stays_pending() {
     let token = world.token("t-diskless", "workers", Some("w-9"), 3);
     let node = world.done(back(9, 1, Some(token.clone()))).node;
     attach(&mut world, &node);
-    world.done(RecordDetached { node: node.clone(), stream: STREAM, how: StreamEnd::Unseen });
+    world.done(RecordDisconnection { node: node.clone(), stream: STREAM, how: StreamEnd::Unseen });
     let copy = world.done(back(9, 2, Some(token)));
     assert!(!copy.admitted, "its node was there a moment ago");
     attach(&mut world, &node);
@@ -148,7 +148,7 @@ fn clone_enrolling_during_reconnect_stays_pending() {
 fn pending_machine_with_revoked_token_is_not_admitted() {
     let (mut world, node, _) = mk_back_early();
     world.done(RevokeToken { id: "t-diskless".into() });
-    world.done(RecordDetached { node, stream: STREAM, how: StreamEnd::Unseen });
+    world.done(RecordDisconnection { node, stream: STREAM, how: StreamEnd::Unseen });
     world.now_ms += limits::NODE_DISCONNECTED_MS;
     assert!(!Sweep::is_due(&world.state, world.now_ms));
 }
@@ -208,7 +208,7 @@ fn control_plane_rebooted_during_etcd_join_reuses_its_learner() {
 
         let learner = EtcdMember { peer_urls: vec![format!("https://{address}:2380")], ..member(name, true) };
         world.done(driver::observe_etcd(&world.state, &"c1".into(), vec![member("cp1", false), learner]));
-        let permit = world.state.clusters[&"c1".into()].permit(PermitKind::EtcdJoin);
-        assert_eq!(permit.holder.is_none(), is_free, "{name:?} at {address}");
+        let lock = world.state.clusters[&"c1".into()].lock(LockKind::EtcdJoin);
+        assert_eq!(lock.holder.is_none(), is_free, "{name:?} at {address}");
     }
 }

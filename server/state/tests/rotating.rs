@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use muster_state::{
     Bytes, Digest, NodeId, Sealed, SecretName, State,
     command::{
-        EndEpoch, FinishRotation, IssueCertificate, MintBootstrapToken, ReplaceCertificateKey, ReplaceDataKeyCopies,
+        EndEpoch, FinishCaRotation, IssueCertificate, MintBootstrapToken, ReplaceCertificateKey, ReplaceDataKeyCopies,
         ResealSecrets, Resealed, StartEpoch,
     },
     limits,
@@ -141,10 +141,10 @@ fn finishing_ca_rotation_drops_certificates_of_old_ca() {
     assert!(stale.to_string().contains("changed concurrently"), "{stale}");
     world.done(rotate(2));
     issue(&mut world, &ahead, 12);
-    assert!(world.apply(rotate(3)).unwrap_err().to_string().contains("muster authority finish"));
+    assert!(world.apply(rotate(3)).unwrap_err().to_string().contains("muster ca finish"));
     assert_eq!(world.state.nodes_on_previous_ca().map(|node| &node.id).collect::<Vec<_>>(), [&behind]);
     for _ in 0..2 {
-        world.done(FinishRotation {});
+        world.done(FinishCaRotation {});
     }
     let has = |node: &NodeId| world.node(node).identity.certificate.is_some();
     assert_eq!((has(&ahead), has(&behind)), (true, false));

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use muster_state::{
     Bytes, NodeId, Reason, Refusal, State,
     command::{
-        ApproveServer, CreateServerToken, HandDataKeys, IssueServerCertificate, PromoteServer, RecordDetached,
-        RecordHello, RecordServer, RecordTokenMisuse, RemoveServer, RequestServer, RevokeToken, StartEpoch, Sweep,
+        ApproveServer, CreateServerToken, DistributeDataKeys, IssueServerCertificate, PromoteServer,
+        RecordDisconnection, RecordHello, RecordServer, RecordTokenMisuse, RemoveServer, RequestServer, RevokeToken,
+        StartEpoch, Sweep,
     },
     limits,
-    record::{Attachment, Certificate, ServerStanding, StreamEnd},
+    record::{Attachment, Certificate, ServerStatus, StreamEnd},
 };
 
 use crate::world::{
@@ -37,7 +38,7 @@ fn only_founder_registers_itself_as_voter() {
     assert_eq!(world.apply(record_server(2)), Err(Refusal::not_found("server", 2)));
     world.done(record_server(1));
     let founder = &world.state.servers[&1];
-    assert_eq!((founder.standing, founder.generation, founder.knew_epoch), (ServerStanding::Voter, 1, 1));
+    assert_eq!((founder.approval_status, founder.generation, founder.knew_epoch), (ServerStatus::Voter, 1, 1));
     assert!(world.state.holds_data_keys(1));
     let events = world.state.last_event;
     world.done(record_server(1));
@@ -68,7 +69,7 @@ fn pending_server_can_change_address_but_not_sealing_key() {
     world.done(RequestServer { address: "10.9.9.9:9446".into(), ..request_server(2, None) });
     assert_eq!(world.state.servers[&2].address, "10.9.9.9:9446");
     let other = RequestServer { sealing_key: Bytes(vec![7; 32]), ..request_server(2, None) };
-    assert_eq!(world.apply(other).unwrap_err().reason_code(), "ServerStanding");
+    assert_eq!(world.apply(other).unwrap_err().reason_code(), "ServerStatus");
     world.done(approve(2));
     world.done(request_server(2, None));
     assert_eq!(world.state.servers[&2].address, "10.9.9.9:9446", "a member's address changes only at startup");
@@ -79,7 +80,7 @@ fn server_approval_requires_matching_fingerprint() {
     let mut world = founded();
     world.applicant(2);
     let wrong = ApproveServer { server: 2, fingerprint: digest(103) };
-    assert_eq!(world.apply(wrong), Err(Refusal::FingerprintDiffers { server: 2 }));
+    assert_eq!(world.apply(wrong), Err(Refusal::FingerprintMismatch { server: 2 }));
     let certificate = Certificate { chain: vec![Bytes(vec![1])], not_after_ms: world.now_ms + DAY_MS };
     let issue = |chain| IssueServerCertificate {
         server: 2,
@@ -103,16 +104,16 @@ fn only_voters_get_data_keys_and_always_all_epochs() {
     let mut world = founded();
     world.learner(2);
     let keys = hand_over(&world.state, 2);
-    assert_eq!(world.apply(keys).unwrap_err().reason_code(), "ServerStanding", "a learner gets none");
+    assert_eq!(world.apply(keys).unwrap_err().reason_code(), "ServerStatus", "a learner gets none");
     world.done(PromoteServer { server: 2 });
     world.done(PromoteServer { server: 2 });
-    let none = HandDataKeys { server: 2, keys: BTreeMap::new() };
+    let none = DistributeDataKeys { server: 2, keys: BTreeMap::new() };
     assert_eq!(world.apply(none).unwrap_err().reason_code(), "Epoch");
     let keys = hand_over(&world.state, 2);
     world.done(keys.clone());
     assert!(world.state.holds_data_keys(2));
     let events = world.state.last_event;
-    let other = HandDataKeys { server: 2, keys: BTreeMap::from([(1, Bytes(vec![2, 99]))]) };
+    let other = DistributeDataKeys { server: 2, keys: BTreeMap::from([(1, Bytes(vec![2, 99]))]) };
     world.done(other);
     assert_eq!(world.state.last_event, events);
     assert_eq!(
@@ -129,7 +130,7 @@ fn server_removal_is_permanent_and_id_is_not_reused() {
     world.done(remove(2));
     world.done(remove(2));
     let record = &world.state.servers[&2];
-    assert_eq!((record.standing, record.knew_epoch), (ServerStanding::Removed { forced: false }, 1));
+    assert_eq!((record.approval_status, record.knew_epoch), (ServerStatus::Removed { forced: false }, 1));
     assert!(!world.state.holds_data_keys(2));
     assert_eq!(world.apply(request_server(2, None)), Err(Refusal::ServerRemoved(2)));
     assert_eq!(world.apply(approve(2)), Err(Refusal::ServerRemoved(2)));
@@ -139,9 +140,13 @@ fn server_removal_is_permanent_and_id_is_not_reused() {
     assert_eq!(world.apply(keys), Err(Refusal::ServerRemoved(2)));
     world.applicant(3);
     world.done(RemoveServer { force: true, ..remove(2) });
-    assert_eq!(world.state.servers[&2].standing, ServerStanding::Removed { forced: true });
+    assert_eq!(world.state.servers[&2].approval_status, ServerStatus::Removed { forced: true });
     world.done(remove(2));
-    assert_eq!(world.state.servers[&2].standing, ServerStanding::Removed { forced: true }, "force is not taken back");
+    assert_eq!(
+        world.state.servers[&2].approval_status,
+        ServerStatus::Removed { forced: true },
+        "force is not taken back"
+    );
 }
 
 #[test]
@@ -149,7 +154,7 @@ fn last_voter_with_data_keys_cannot_be_removed() {
     let mut world = founded();
     world.learner(2);
     let refused = world.apply(RemoveServer { force: true, ..remove(1) }).unwrap_err();
-    assert_eq!(refused.reason_code(), "ServerStanding");
+    assert_eq!(refused.reason_code(), "ServerStatus");
     assert!(refused.to_string().contains("promote another"), "{refused}");
     world.done(PromoteServer { server: 2 });
     let refused = world.apply(RemoveServer { force: true, ..remove(1) }).unwrap_err();
@@ -206,7 +211,7 @@ fn rolled_back_data_directory_is_rejected() {
     let mut world = founded();
     world.done(RecordServer { generation: 5, ..record_server(1) });
     let back = world.apply(RecordServer { generation: 4, ..record_server(1) });
-    assert_eq!(back, Err(Refusal::ServerWentBack { server: 1, given: 4, current: 5 }));
+    assert_eq!(back, Err(Refusal::ServerRolledBack { server: 1, given: 4, current: 5 }));
     world.done(RecordServer { generation: 5, address: "10.7.7.7:9446".into(), ..record_server(1) });
     assert_eq!(world.state.servers[&1].address, "10.7.7.7:9446");
 }
@@ -216,10 +221,10 @@ fn server_cannot_record_unapproved_keys() {
     let mut world = founded();
     world.learner(2);
     let other_key = RecordServer { key: digest(7), ..record_server(2) };
-    assert_eq!(world.apply(other_key), Err(Refusal::FingerprintDiffers { server: 2 }));
+    assert_eq!(world.apply(other_key), Err(Refusal::FingerprintMismatch { server: 2 }));
     for server in [1, 2] {
         let other = RecordServer { sealing_key: Bytes(vec![9; 32]), ..record_server(server) };
-        assert_eq!(world.apply(other), Err(Refusal::FingerprintDiffers { server: server.into() }));
+        assert_eq!(world.apply(other), Err(Refusal::FingerprintMismatch { server: server.into() }));
     }
     world.done(RecordServer { key: digest(7), ..record_server(1) });
     world.applicant(3);
@@ -234,7 +239,7 @@ fn server_addresses_urls_and_keys_are_validated() {
     let mut many = good();
     many.urls.nodes = vec!["https://x:1".into(); limits::SERVER_URLS_MAX + 1];
     let mut control = good();
-    control.urls.operators = vec!["https://x\n".into()];
+    control.urls.users = vec!["https://x\n".into()];
     for place in ["a;b:9443", "${x}:9443", "a,b:9443", "a:0", "a:+1", "a", "a:1/b", "[a]:1", "[fe80::1%2]:1", "u@a:1"] {
         let mut start = record_server(1);
         start.urls.enrolment = vec![format!("https://{place}")];
@@ -294,7 +299,7 @@ fn oldest_server_tombstones_are_pruned_without_id_reuse() {
         assert_eq!(server, round + 2);
         state.apply_command(now_ms, remove(server)).unwrap();
     }
-    let removed = state.servers.values().filter(|server| server.standing.is_removed()).count();
+    let removed = state.servers.values().filter(|server| server.approval_status.is_removed()).count();
     assert_eq!(removed, limits::REMOVED_SERVERS_KEPT);
     assert!(!state.servers.contains_key(&2) && state.servers.contains_key(&(rounds + 1)));
     assert_eq!(state.last_server, rounds + 1);
@@ -361,9 +366,9 @@ fn server_restart_or_removal_detaches_its_agents() {
     attach(&mut world, &second, 2, at(1, 2, 1));
     world.done(RecordServer { generation: 2, ..record_server(1) });
     assert_eq!((world.node(&first).attached, world.node(&second).attached), (None, Some(at(1, 2, 1))));
-    world.done(RecordDetached { node: second.clone(), stream: at(1, 2, 9), how: StreamEnd::Unseen });
+    world.done(RecordDisconnection { node: second.clone(), stream: at(1, 2, 9), how: StreamEnd::Unseen });
     assert_eq!(world.node(&second).attached, Some(at(1, 2, 1)), "another stream's end");
-    world.done(RecordDetached { node: second.clone(), stream: at(1, 2, 1), how: StreamEnd::Unseen });
+    world.done(RecordDisconnection { node: second.clone(), stream: at(1, 2, 1), how: StreamEnd::Unseen });
     assert_eq!(world.node(&second).attached, None);
 
     world.learner(2);

@@ -22,7 +22,7 @@ pub(crate) fn begin(number: u64) -> BeginSnapshot {
 /// Returns the command that records a 100-byte etcd snapshot.
 pub(crate) fn record(number: u64, ceiling_bytes: u64) -> RecordSnapshot {
     let content =
-        SnapshotContent { bytes: 100, sha256: digest(5), revision: 77, rehearsed: true, stale_pki: Vec::new() };
+        SnapshotContent { bytes: 100, sha256: digest(5), revision: 77, simulated: true, stale_pki: Vec::new() };
     RecordSnapshot { node: "01node".into(), id: id(number), content, server: 1, ceiling_bytes }
 }
 
@@ -147,7 +147,7 @@ fn only_control_plane_that_has_not_started_joining_is_adopted() {
 fn real_control_plane_takes_snapshots_instead_of_simulated_ones() {
     let mut world = formed();
     for node in world.state.nodes.values_mut() {
-        node.rehearsed = node.id.as_str() != "03node";
+        node.simulated = node.id.as_str() != "03node";
     }
     assert_eq!(world.state.snapshot_taker(cluster(&world)).unwrap().id.as_str(), "03node");
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use muster_state::{
     NodeId, Reason, TokenId,
     command::{
-        JobOutcome, LockNode, MintBootstrapToken, MoveTokens, RemoveNode, Report, RevokeToken, Sweep, TokenStep,
+        AdvanceTokens, JobOutcome, LockNode, MintBootstrapToken, RemoveNode, Report, RevokeToken, Sweep, TokenStep,
         UpdateCluster,
     },
     csr::{CsrClaim, CsrContent, CsrDecision, NextAction},
@@ -59,7 +59,7 @@ fn delete(world: &mut World) {
     let ending = |state: &BootstrapTokenState| *state == BootstrapTokenState::Ending;
     let tokens = world.state.bootstrap_tokens.values().filter(|token| ending(&token.state));
     let tokens = tokens.map(|token| token.id.clone()).collect();
-    world.done(MoveTokens { cluster: "c1".into(), tokens, to: TokenStep::Deleted });
+    world.done(AdvanceTokens { cluster: "c1".into(), tokens, to: TokenStep::Deleted });
 }
 
 fn state_of(world: &World, token: &TokenId) -> BootstrapTokenState {
@@ -239,12 +239,12 @@ fn join_failure_after_csr_approval_emits_warning() {
     let (mut world, id, _, claim) = mk_almost();
     world.now_ms += TOKEN_CACHE_TTL_MS;
     assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
-    assert!(!has_event(&world, "CertificateDoubted"));
+    assert!(!has_event(&world, "CertificateSuspicious"));
     fails(&mut world, &id);
-    assert!(has_event(&world, "CertificateDoubted") && world.node(&id).locked.is_none());
+    assert!(has_event(&world, "CertificateSuspicious") && world.node(&id).locked.is_none());
     let (mut world, id, ..) = mk_almost();
     fails(&mut world, &id);
-    assert!(!has_event(&world, "CertificateDoubted"), "no certificate was issued");
+    assert!(!has_event(&world, "CertificateSuspicious"), "no certificate was issued");
 }
 
 fn with(world: &World, csr_approval: CsrApproval) -> UpdateCluster {
@@ -282,7 +282,7 @@ fn mk_line() -> (World, CsrClaim) {
     let (id, cluster) = ("line".into(), "c1".into());
     world.done(MintBootstrapToken { id, cluster, purpose, secret: secret(9), ttl_ms: HOUR_MS });
     for to in [TokenStep::Offered, TokenStep::Present] {
-        world.done(MoveTokens { cluster: "c1".into(), tokens: vec!["line".into()], to });
+        world.done(AdvanceTokens { cluster: "c1".into(), tokens: vec!["line".into()], to });
     }
     let claim = valid_csr("w9", &"line".into());
     (world, claim)
@@ -316,7 +316,7 @@ fn two_csrs_of_one_join_command_are_both_denied() {
     for uid in ["u2", "u3", "u1", "u2"] {
         assert!(is_denied(&decide_csr(&mut world, uid, &claim)));
     }
-    let stolen: Vec<_> = world.state.events.iter().filter(|event| event.reason == Reason::JoinLineStolen).collect();
+    let stolen: Vec<_> = world.state.events.iter().filter(|event| event.reason == Reason::JoinCommandMisused).collect();
     assert!(stolen.len() == 1 && stolen[0].message.to_string().contains("no certificate was issued"), "{stolen:?}");
     delete(&mut world);
     world.now_ms += TOKEN_CACHE_TTL_MS;

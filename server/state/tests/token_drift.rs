@@ -2,7 +2,7 @@
 
 use muster_state::{
     CommandEnvelope, NodeId, TokenId,
-    command::{CompareTokens, MintBootstrapToken, MoveTokens, RevokeToken, Sweep, TokenStep},
+    command::{AdvanceTokens, CompareTokens, MintBootstrapToken, RevokeToken, Sweep, TokenStep},
     record::{BootstrapTokenState, JobKind, Purpose, Role, TokenDifference},
 };
 
@@ -53,17 +53,17 @@ fn missing_token_is_replaced_unless_join_has_started() {
         let (mut world, id, token) = mk_waiting();
         report_drift(&mut world, &token, Some(word));
         assert_eq!(state(&world, &token), BootstrapTokenState::Deleted);
-        assert_eq!(events(&world, "TokenDiffers"), 1);
+        assert_eq!(events(&world, "TokenDrifted"), 1);
         world.advance_to(&id, JobKind::JoinWorker);
         let second = world.node(&id).bootstrap_token.clone().unwrap();
         assert_ne!(second, token);
         report_drift(&mut world, &second, Some(word));
-        assert_eq!((state(&world, &second), events(&world, "TokenDiffers")), (BootstrapTokenState::Present, 2));
+        assert_eq!((state(&world, &second), events(&world, "TokenDrifted")), (BootstrapTokenState::Present, 2));
         assert_eq!(world.state.bootstrap_tokens[&second].differs, Some(word));
         report_drift(&mut world, &second, Some(word));
-        assert_eq!(events(&world, "TokenDiffers"), 2, "a repeated report emits no event");
+        assert_eq!(events(&world, "TokenDrifted"), 2, "a repeated report emits no event");
         report_drift(&mut world, &second, None);
-        assert_eq!((world.state.bootstrap_tokens[&second].differs, events(&world, "TokenAgrees")), (None, 1));
+        assert_eq!((world.state.bootstrap_tokens[&second].differs, events(&world, "TokenInSync")), (None, 1));
     }
 }
 
@@ -79,7 +79,7 @@ fn stale_token_drift_reports_are_ignored() {
     report_drift(&mut world, &token, Some(TokenDifference::Missing));
     report_drift(&mut world, &"none".into(), Some(TokenDifference::Missing));
     assert_eq!(state(&world, &token), BootstrapTokenState::Ending);
-    assert_eq!(events(&world, "TokenDiffers"), 0);
+    assert_eq!(events(&world, "TokenDrifted"), 0);
 }
 
 #[test]
@@ -97,11 +97,11 @@ fn leftover_token_secret_emits_event_each_time() {
     let (mut world, _, _) = mk_waiting();
     let line = mint_join_command_token(&mut world);
     world.done(RevokeToken { id: line.clone() });
-    world.done(MoveTokens { cluster: "c1".into(), tokens: vec![line.clone()], to: TokenStep::Deleted });
+    world.done(AdvanceTokens { cluster: "c1".into(), tokens: vec![line.clone()], to: TokenStep::Deleted });
     assert_eq!(world.state.bootstrap_tokens[&line].deleted_ms, world.now_ms);
     report_drift(&mut world, &line, Some(TokenDifference::LeftOver));
     report_drift(&mut world, &line, Some(TokenDifference::LeftOver));
-    assert_eq!((world.state.bootstrap_tokens[&line].differs, events(&world, "TokenDiffers")), (None, 2));
+    assert_eq!((world.state.bootstrap_tokens[&line].differs, events(&world, "TokenDrifted")), (None, 2));
 }
 
 #[test]

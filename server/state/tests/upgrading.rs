@@ -3,7 +3,7 @@
 
 use muster_state::{
     Refusal, State,
-    command::{FinishUpgrade, RecordServer, RemoveServer},
+    command::{FinishServerUpgrade, RecordServer, RemoveServer},
     version::{Upgrade, Version, newest},
 };
 
@@ -33,21 +33,21 @@ fn starts(world: &mut World, server: u8, knows: Version) {
 fn version_activation_requires_all_servers_and_allows_earlier_rollback() {
     let mut world = fleet();
     assert_eq!((world.state.version, world.state.upgrade()), (newest(), Upgrade::None));
-    assert_eq!(world.done(FinishUpgrade {}), newest(), "there is nothing to finish");
+    assert_eq!(world.done(FinishServerUpgrade {}), newest(), "there is nothing to finish");
     starts(&mut world, 1, next());
     starts(&mut world, 2, next());
     assert_eq!(world.state.upgrade(), Upgrade::Waits([3].into()));
-    assert_eq!(world.apply(FinishUpgrade {}), Err(Refusal::UpgradeWaits([3].into())));
+    assert_eq!(world.apply(FinishServerUpgrade {}), Err(Refusal::UpgradeBlocked([3].into())));
     starts(&mut world, 3, next());
     assert_eq!(world.state.upgrade(), Upgrade::Ready(next()));
     // Roll back one server, as if the new release were faulty.
     starts(&mut world, 1, newest());
-    assert_eq!(world.apply(FinishUpgrade {}), Err(Refusal::UpgradeWaits([1].into())));
+    assert_eq!(world.apply(FinishServerUpgrade {}), Err(Refusal::UpgradeBlocked([1].into())));
     assert_eq!(world.state.version, newest());
     starts(&mut world, 1, next());
-    assert_eq!(world.done(FinishUpgrade {}), next());
+    assert_eq!(world.done(FinishServerUpgrade {}), next());
     assert_eq!((world.state.version, world.state.upgrade()), (next(), Upgrade::None));
-    assert_eq!(world.done(FinishUpgrade {}), next(), "the command is idempotent");
+    assert_eq!(world.done(FinishServerUpgrade {}), next(), "the command is idempotent");
 }
 
 #[test]
@@ -56,15 +56,15 @@ fn removed_server_does_not_block_version_activation() {
     starts(&mut world, 1, next());
     starts(&mut world, 2, next());
     world.done(RemoveServer { server: 3, force: false, reason: String::new() });
-    assert_eq!(world.done(FinishUpgrade {}), next());
+    assert_eq!(world.done(FinishServerUpgrade {}), next());
 }
 
 #[test]
 fn old_binary_is_rejected_after_version_activation() {
     let mut world = fleet();
     (1..=3).for_each(|server| starts(&mut world, server, next()));
-    world.done(FinishUpgrade {});
-    let too_old = Refusal::ProgramTooOld { knows: newest(), in_force: next() };
+    world.done(FinishServerUpgrade {});
+    let too_old = Refusal::VersionTooOld { knows: newest(), in_force: next() };
     let back = RecordServer { generation: 9, ..record_server(2) };
     assert_eq!(world.apply(back), Err(too_old.clone()));
     world.done(server_token("s4"));

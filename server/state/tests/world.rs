@@ -11,7 +11,7 @@ use muster_state::{
     Applied, Bytes, ClusterId, Command, CommandEnvelope, Digest, Message, NodeId, NodeName, NodeTokens, Refusal,
     Sealed, Stamp, State, TokenId, TypedCommand,
     command::{
-        ApproveNode, CreateCluster, CreateEnrolmentToken, DeleteCluster, Enrol, Enrolled, FoundFleet, RecordHello,
+        ApproveNode, CreateCluster, CreateEnrolmentToken, CreateFleet, DeleteCluster, Enrol, Enrolled, RecordHello,
         SetCredentials,
     },
     facts::{Facts, Preflight, Selector},
@@ -138,7 +138,7 @@ impl World {
             pool: None,
             name: None,
             replace: false,
-            beside: false,
+            alongside: false,
             undo: false,
             force: false,
             workers_only: false,
@@ -169,8 +169,8 @@ pub(crate) fn token_proof(id: &str) -> (TokenId, Digest) {
     (id.into(), digest(sum))
 }
 
-pub(crate) fn found() -> FoundFleet {
-    FoundFleet {
+pub(crate) fn found() -> CreateFleet {
+    CreateFleet {
         id: "fleet".into(),
         version: version::newest(),
         root: Bytes(vec![1]),
@@ -309,7 +309,7 @@ pub(crate) fn enrol(machine: u8, token: Option<(TokenId, Digest)>) -> Enrol {
         sealing_key: Bytes(vec![machine, machine]),
         facts: facts(machine),
         from: "192.0.2.7".into(),
-        lasting_key: None,
+        device_key: None,
     }
 }
 
@@ -326,7 +326,7 @@ pub(crate) fn hello(node: &NodeId, facts: Facts) -> RecordHello {
         facts,
         preflight: Preflight { kubeadm_version: "v1.36.2".into(), ..Preflight::default() },
         stream: None,
-        rehearsed: true,
+        simulated: true,
         job_kinds: JobKinds::EVERY,
         key: None,
         instance: 0,

@@ -57,7 +57,7 @@ pub(crate) async fn enrol(fleet: &Arc<Fleet>, count: usize) -> Result<Vec<Identi
     for number in 0..count {
         let (fleet, semaphore, token) = (fleet.clone(), semaphore.clone(), token.clone());
         tasks.spawn(async move {
-            let _permit = semaphore.acquire().await?;
+            let _lock = semaphore.acquire().await?;
             let machine = Applicant::new(&format!("bench-{number}"))?;
             let issued = match machine.enrol(&fleet.servers[0], &token).await? {
                 EnrolmentOutcome::Issued(issued) => issued,
@@ -149,7 +149,7 @@ fn hello(machine: &Applicant, generation: u64) -> Result<Hello> {
         kubeadm_version: version(),
         kubelet_version: version(),
         kubectl_version: version(),
-        container_runtime: "rehearsal 1.0.0".to_owned(),
+        container_runtime: "simulator 1.0.0".to_owned(),
         agent_unix_ms: u64::try_from(now.as_millis())?,
         ..Preflight::default()
     };
@@ -159,7 +159,7 @@ fn hello(machine: &Applicant, generation: u64) -> Result<Hello> {
         facts: Some(machine.facts.clone().into()),
         preflight: Some(preflight.into()),
         generation,
-        rehearsed: true,
+        simulated: true,
         instance: u64::try_from(now.as_nanos())?,
         ..Hello::default()
     })

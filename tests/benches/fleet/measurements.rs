@@ -203,7 +203,7 @@ pub(crate) async fn attach<W: Watcher>(
     for (number, watcher) in prepared.into_iter().enumerate() {
         let semaphore = semaphore.clone();
         tasks.spawn(async move {
-            let _permit = semaphore.acquire().await?;
+            let _lock = semaphore.acquire().await?;
             anyhow::Ok((number, watcher.await.with_context(|| format!("watcher {number}"))?))
         });
     }

@@ -32,7 +32,7 @@ pub(crate) struct Muster {
     fleet: Fleet,
     /// Server addresses, with the leader first.
     addresses: Vec<Ipv4Addr>,
-    operator: Arc<ClientConfig>,
+    user: Arc<ClientConfig>,
     machines: Vec<Identity>,
     nodes: Arc<[String]>,
     /// Counter shared by all writers and measurements, to keep request IDs unique.
@@ -47,7 +47,7 @@ impl Muster {
         let founder = &fleet.servers[0];
         ClusterFile::new("bench").pool("worker", "worker", "token", &[]).apply(founder)?;
         let pin = founder.endpoint()?.pin.parse()?;
-        let operator = Arc::new(client_config(Anchor::Pin(pin), None, Some(raw::operator(founder)?))?);
+        let user = Arc::new(client_config(Anchor::Pin(pin), None, Some(raw::user(founder)?))?);
         let machines = enrol(&fleet, machines).await?;
         let mut fleet = Arc::into_inner(fleet).context("somebody still enrols")?;
         restart(&mut fleet)?;
@@ -55,7 +55,7 @@ impl Muster {
         let mut addresses: Vec<Ipv4Addr> = fleet.servers.iter().map(Server::address).collect();
         addresses.swap(0, leader);
         let nodes = machines.iter().map(|machine| machine.node_id().to_owned()).collect();
-        Ok(Self { fleet, addresses, operator, machines, nodes, next: Arc::default() })
+        Ok(Self { fleet, addresses, user, machines, nodes, next: Arc::default() })
     }
 
     /// Returns the server that initialized the fleet.
@@ -103,16 +103,16 @@ fn restart(fleet: &mut Fleet) -> Result<()> {
 }
 
 impl System for Muster {
-    type Writer = Operator;
+    type Writer = User;
     type Watcher = Agent;
 
-    async fn writer(&self, number: usize) -> Result<Operator> {
+    async fn writer(&self, number: usize) -> Result<User> {
         // Connect like the CLI rather than like an agent: the CLI and etcd's client both compress
         // headers.
-        let address = self.url(number, Listener::Operators);
-        let channel = Box::pin(connect(&address, "muster".try_into()?, self.operator.clone())).await?;
+        let address = self.url(number, Listener::Users);
+        let channel = Box::pin(connect(&address, "muster".try_into()?, self.user.clone())).await?;
         let client = AdminServiceClient::new(channel);
-        Ok(Operator { client, next: self.next.clone(), nodes: self.nodes.clone() })
+        Ok(User { client, next: self.next.clone(), nodes: self.nodes.clone() })
     }
 
     fn attach(&self, number: usize) -> Result<impl Future<Output = Result<Agent>> + Send + 'static> {
@@ -129,13 +129,13 @@ impl System for Muster {
 
 /// A user's connection to the admin API.
 #[derive(Clone)]
-pub(crate) struct Operator {
+pub(crate) struct User {
     client: AdminServiceClient<Channel>,
     next: Arc<AtomicU64>,
     nodes: Arc<[String]>,
 }
 
-impl Operator {
+impl User {
     fn request_id(&self) -> (u64, String) {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         (number, format!("00000000-0000-4000-8000-{number:012}"))
@@ -147,7 +147,7 @@ impl Operator {
     }
 }
 
-impl Writer for Operator {
+impl Writer for User {
     async fn command(&self) -> Result<()> {
         let (number, request_id) = self.request_id();
         let mut request = CreateTokenRequest {

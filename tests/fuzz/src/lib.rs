@@ -130,8 +130,8 @@ fn kernel(text: &str) -> bool {
 
 /// Fuzzes DMI parsing, using the input both as a single field and as the whole SMBIOS table.
 fn dmi(bytes: &[u8]) -> bool {
-    let folder = tempfile::tempdir().unwrap();
-    let (path, file) = (folder.path(), folder.path().join("product_uuid"));
+    let directory = tempfile::tempdir().unwrap();
+    let (path, file) = (directory.path(), directory.path().join("product_uuid"));
     fs::write(&file, bytes).unwrap();
     let facts = facts::read(&Sources {
         device_tree: path.into(),
@@ -181,9 +181,9 @@ fn segment(body: &[u8]) -> bool {
     let Some(sequence) = body.get(..8) else { return false };
     let (header, crc) = ([b"MUSTSEGM", sequence].concat(), |bytes: &[u8]| crc32fast::hash(bytes).to_be_bytes());
     let bytes = [&header[..], &crc(&header), &(body.len() as u32).to_be_bytes(), &crc(body), body, body].concat();
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("00000001.segment"), bytes).unwrap();
-    let Some(segments) = accepted(Segments::open(folder.path())) else { return false };
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("00000001.segment"), bytes).unwrap();
+    let Some(segments) = accepted(Segments::open(directory.path())) else { return false };
     let mut has_pairs = false;
     accepted(segments.scan(&[][..]..&[u8::MAX][..], &mut |key, _| {
         has_pairs = true;

@@ -17,12 +17,12 @@ async def newest_build(gateway, package):
     return max(builds, key=lambda record: record.build_number)
 
 
-async def main(folder, packages):
+async def main(directory, packages):
     gateway, client = Gateway(), Client.default_client()
-    with open(folder / "digests", "w") as digests:
+    with open(directory / "digests", "w") as digests:
         for package in packages:
             record = await newest_build(gateway, package)
-            digest, _ = await download_and_extract(client, record.url, folder / record.file_name, record.sha256)
+            digest, _ = await download_and_extract(client, record.url, directory / record.file_name, record.sha256)
             print(digest.hex(), "", record.file_name, file=digests)
 
 

@@ -27,7 +27,7 @@ const WITHIN: Duration = Duration::from_secs(30);
 
 /// A state machine that records the serials written so far.
 #[derive(Clone, Default, Serialize, Deserialize)]
-struct Ledger {
+struct StateStore {
     serials: BTreeSet<u64>,
     now_ms: u64,
 }
@@ -38,7 +38,7 @@ struct Write {
     padding: String,
 }
 
-impl Machine for Ledger {
+impl Machine for StateStore {
     type Command = Write;
     type Reply = bool;
     type Change = u64;
@@ -66,21 +66,21 @@ async fn main() -> Result<()> {
     let directory = std::env::args().nth(1).context("usage: storage_load DIRECTORY")?;
     let mut options = Options::new(directory, 1);
     options.snapshot_every = SNAPSHOT_EVERY;
-    let ledger = Consensus::<Ledger>::open(options, Arc::new(NoPeers)).await?;
-    ledger.initialize(Peer { address: "127.0.0.1:9446".to_owned() }).await?;
-    ledger.wait_ready(WITHIN).await?;
-    let stored = ledger.read(|ledger| ledger.serials.clone());
+    let store = Consensus::<StateStore>::open(options, Arc::new(NoPeers)).await?;
+    store.initialize(Peer { address: "127.0.0.1:9446".to_owned() }).await?;
+    store.wait_ready(WITHIN).await?;
+    let stored = store.read(|store| store.serials.clone());
     stored.iter().for_each(|serial| print_line(&format!("have {serial}")));
     print_line("ready");
     let next = Arc::new(AtomicU64::new(stored.last().map_or(1, |last| last + 1)));
     for _ in 0..WORKERS {
-        tokio::spawn(work(ledger.clone(), next.clone()));
+        tokio::spawn(work(store.clone(), next.clone()));
     }
     tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new())).await??;
     Ok(())
 }
 
-async fn work(ledger: Consensus<Ledger>, next: Arc<AtomicU64>) {
+async fn work(store: Consensus<StateStore>, next: Arc<AtomicU64>) {
     loop {
         let serial = next.fetch_add(1, Ordering::Relaxed);
         // Vary the size: most proposals fit in one storage value, some span several, and a few fill
@@ -91,7 +91,7 @@ async fn work(ledger: Consensus<Ledger>, next: Arc<AtomicU64>) {
             small => small * 10,
         };
         let padding = "x".repeat(usize::try_from(padding).unwrap_or_default());
-        match ledger.propose(Write { serial, padding }, WITHIN).await {
+        match store.propose(Write { serial, padding }, WITHIN).await {
             Ok(true) => print_line(&format!("ack {serial}")),
             Ok(false) => print_line(&format!("twice {serial}")),
             Err(error) => print_line(&format!("failed {error}")),

@@ -58,15 +58,15 @@ pub(super) fn prepared_image() -> Result<PathBuf> {
 
 /// Returns the output directory of `tests/network-boot/prepare.sh`.
 fn prepared() -> PathBuf {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/network-boot");
-    std::env::var_os("MUSTER_NETWORK_BOOT").map_or(folder, PathBuf::from)
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/network-boot");
+    std::env::var_os("MUSTER_NETWORK_BOOT").map_or(directory, PathBuf::from)
 }
 
 /// Builds boot files from the agent under test. That agent is dynamically linked and larger than a
 /// release build. It runs because the image has the same C library as a Debian 12 host.
 fn release_of_tests() -> Result<TempDir> {
-    let folder = tempfile::Builder::new().prefix("muster-boot-files-").tempdir()?;
-    let (agent, release) = (folder.path().join("muster-agent"), folder.path().join("release"));
+    let directory = tempfile::Builder::new().prefix("muster-boot-files-").tempdir()?;
+    let (agent, release) = (directory.path().join("muster-agent"), directory.path().join("release"));
     let build = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/boot/build.sh");
     let mut strip = Command::new("strip");
     strip.arg("-o").arg(&agent).arg(&binaries()?.agent);
@@ -75,7 +75,7 @@ fn release_of_tests() -> Result<TempDir> {
     for mut command in [strip, make] {
         ensure!(command.status()?.success(), "{command:?} failed");
     }
-    Ok(folder)
+    Ok(directory)
 }
 
 /// The firmware with which a machine boots.

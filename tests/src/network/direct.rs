@@ -37,11 +37,11 @@ impl SmallImage {
     /// Fails if a prerequisite of [`super::boot_files`] is missing or the build fails.
     pub fn new() -> Result<Self> {
         let image = prepared_image()?;
-        let folder = tempfile::Builder::new().prefix("muster-small-image-").tempdir()?;
+        let directory = tempfile::Builder::new().prefix("muster-small-image-").tempdir()?;
         let mut make = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("network-boot/small.sh"));
-        make.arg(folder.path()).arg(image).arg(&binaries()?.agent);
+        make.arg(directory.path()).arg(image).arg(&binaries()?.agent);
         ensure!(make.status()?.success(), "{make:?} failed");
-        Ok(Self(folder))
+        Ok(Self(directory))
     }
 
     /// Starts a machine in the network namespace of `host`. `name` identifies its console file.

@@ -114,7 +114,7 @@ impl Applicant {
             sealing_public_key: self.sealing.public().as_bytes().to_vec(),
             facts: Some(self.facts.clone().into()),
             certificate: Vec::new(),
-            lasting_key: None,
+            device_key: None,
         }
         .encode_to_vec();
         let signature = statement::sign(self.key.serialized_der(), &statement)?;

@@ -35,7 +35,7 @@ impl Attached {
             kubeadm_version: version(),
             kubelet_version: version(),
             kubectl_version: version(),
-            container_runtime: "rehearsal 1.0.0".to_owned(),
+            container_runtime: "simulator 1.0.0".to_owned(),
             agent_unix_ms: u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?,
             ..Preflight::default()
         };
@@ -47,7 +47,7 @@ impl Attached {
             facts: Some(machine.facts.clone().into()),
             preflight: Some(preflight.into()),
             generation: node.generation,
-            rehearsed: true,
+            simulated: true,
             instance,
             ..Hello::default()
         };

@@ -65,7 +65,7 @@ impl Certified {
     /// See [`Certified::renew`].
     pub async fn renew_with(&self, server: &Server, csr_der: Vec<u8>) -> Result<Result<RenewResponse, tonic::Status>> {
         let channel = connect(server, Listener::Nodes, Some(self.tls())).await?;
-        let request = RenewRequest { csr_der, generation: self.generation, lasting_key: None };
+        let request = RenewRequest { csr_der, generation: self.generation, device_key: None };
         let mut client = JoinServiceClient::new(channel);
         let answer = with_timeout("a renewal", client.renew(request)).await?;
         Ok(answer.map(tonic::Response::into_inner))
@@ -76,9 +76,9 @@ impl Certified {
 ///
 /// # Errors
 /// Fails if the certificate or key cannot be read.
-pub fn operator(server: &Server) -> Result<TlsIdentity> {
-    let config = server.operator_config();
-    let folder = config.parent().context("a context file has a parent directory")?;
-    let chain = CertificateDer::pem_file_iter(folder.join("local.crt"))?.collect::<Result<Vec<_>, _>>()?;
-    Ok(TlsIdentity { chain, key: PrivateKeyDer::from_pem_file(folder.join("local.key"))? })
+pub fn user(server: &Server) -> Result<TlsIdentity> {
+    let config = server.user_config();
+    let directory = config.parent().context("a context file has a parent directory")?;
+    let chain = CertificateDer::pem_file_iter(directory.join("local.crt"))?.collect::<Result<Vec<_>, _>>()?;
+    Ok(TlsIdentity { chain, key: PrivateKeyDer::from_pem_file(directory.join("local.key"))? })
 }

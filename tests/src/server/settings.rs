@@ -112,18 +112,18 @@ impl Server {
     /// Switches to the CLI credentials in this server's own directory, which every voter writes on
     /// startup.
     pub fn use_own_credentials(&mut self) {
-        self.operator = self.home.join("operator");
+        self.user = self.home.join("user");
     }
 
     /// Switches to the CLI credentials of `founder`, the server that initialized the fleet.
     pub(crate) fn use_credentials_of(&mut self, founder: &Self) {
-        self.operator.clone_from(&founder.operator);
+        self.user.clone_from(&founder.user);
     }
 
     /// Switches to the CLI credentials of another fleet, given the path of their configuration
     /// file.
     pub fn use_credentials(&mut self, config: &Path) {
-        self.operator = config.parent().unwrap_or(config).to_owned();
+        self.user = config.parent().unwrap_or(config).to_owned();
     }
 
     /// Starts the `muster` CLI in the background, with its output written to `log`.
@@ -132,7 +132,7 @@ impl Server {
     /// Fails if the CLI cannot be started.
     pub fn begin(&self, args: &[&str], log: &Path) -> Result<Background> {
         let mut muster = self.command()?;
-        muster.args(args).env("MUSTER_CONFIG", self.operator_config());
+        muster.args(args).env("MUSTER_CONFIG", self.user_config());
         Ok(Background { process: Process::start(muster, "", log)? })
     }
 
@@ -163,8 +163,8 @@ impl Server {
     /// Fails if [`Server::prepared`] or the copy fails.
     pub fn copied(&self) -> Result<Self> {
         let copy = Self::prepared("info,openraft=warn")?;
-        for folder in ["data", "data-seal"] {
-            copy_tree(&self.home.join(folder), &copy.home.join(folder))?;
+        for directory in ["data", "data-seal"] {
+            copy_tree(&self.home.join(directory), &copy.home.join(directory))?;
         }
         Ok(copy)
     }

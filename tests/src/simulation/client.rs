@@ -197,7 +197,7 @@ impl Client {
     fn next_request(&mut self) -> Request {
         self.requests += 1;
         Request {
-            caller: format!("spiffe://fleet/operator/{}", self.number),
+            caller: format!("spiffe://fleet/user/{}", self.number),
             id: format!("{}-{}", self.number, self.requests),
             digest: Digest([0; 32]),
         }

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use muster_state::command::{
-    CreateCluster, CreateEnrolmentToken, Enrol, FoundFleet, FreePermit, GrantPermit, JudgePreflight, RecordHello,
-    RecordTokenMisuse, RevokeToken, UpdateCluster,
+    CreateCluster, CreateEnrolmentToken, CreateFleet, Enrol, EvaluatePreflight, GrantLock, RecordHello,
+    RecordTokenMisuse, ReleaseLock, RevokeToken, UpdateCluster,
 };
 use muster_state::facts::{Facts, Preflight, Selector};
-use muster_state::record::{Admission, ClusterSpec, Kubernetes, Origin, PermitKind, Pool, Role, SealedSecret};
+use muster_state::record::{Admission, ClusterSpec, Kubernetes, LockKind, Origin, Pool, Role, SealedSecret};
 use muster_state::{
     Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, NodeName, NodeTokens, Reason, Refusal, Reply, Request,
     Sealed, State, TokenId, version,
@@ -16,14 +16,14 @@ use muster_state::{
 
 use super::objects::{Answer, Object, Op, Value};
 
-/// Number of machines that compete for each token, and of nodes that compete for each permit.
+/// Number of machines that compete for each token, and of nodes that compete for each lock.
 pub const CONTENDERS: u32 = 3;
 
 /// The number of objects of each kind.
 #[derive(Clone, Copy, Debug)]
 pub struct Counts {
-    /// Number of permits.
-    pub permits: u32,
+    /// Number of locks.
+    pub locks: u32,
     /// Number of registers.
     pub registers: u32,
     /// Number of counters.
@@ -36,8 +36,8 @@ const DAY_MS: u64 = 24 * 3600 * 1000;
 /// Name of the cluster that all simulated enrolment tokens belong to.
 const TOKENS_CLUSTER: &str = "tokens";
 
-fn permit_cluster(number: u32) -> String {
-    format!("permit-{number}")
+fn lock_cluster(number: u32) -> String {
+    format!("lock-{number}")
 }
 
 fn register_cluster(number: u32) -> String {
@@ -57,8 +57,8 @@ fn machine_id(token: u32, machine: u32) -> NodeId {
     NodeId::from(format!("machine-{token}-{machine}"))
 }
 
-fn candidate_id(permit: u32, node: u32) -> NodeId {
-    NodeId::from(format!("candidate-{permit}-{node}"))
+fn candidate_id(lock: u32, node: u32) -> NodeId {
+    NodeId::from(format!("candidate-{lock}-{node}"))
 }
 
 /// Parses the numeric suffix of a node ID.
@@ -99,13 +99,13 @@ pub fn command(object: Object, ask: Op, request: Option<Request>) -> Option<Comm
             let token = (token_id(number), digest("token", number, 0));
             enrol(machine_id(number, machine), digest("machine", number, machine), token).into()
         }
-        (Object::Permit(number), Op::Grant { node }) => {
-            let cluster = ClusterId(permit_cluster(number));
-            GrantPermit { cluster, kind: PermitKind::Init, node: candidate_id(number, node) }.into()
+        (Object::Lock(number), Op::Grant { node }) => {
+            let cluster = ClusterId(lock_cluster(number));
+            GrantLock { cluster, kind: LockKind::Init, node: candidate_id(number, node) }.into()
         }
-        (Object::Permit(number), Op::Free { node }) => {
-            let (cluster, holder) = (ClusterId(permit_cluster(number)), candidate_id(number, node));
-            FreePermit { cluster, kind: PermitKind::Init, holder, reason: String::new() }.into()
+        (Object::Lock(number), Op::Free { node }) => {
+            let (cluster, holder) = (ClusterId(lock_cluster(number)), candidate_id(number, node));
+            ReleaseLock { cluster, kind: LockKind::Init, holder, reason: String::new() }.into()
         }
         (Object::Register(number), Op::Replace { seen, value }) => {
             let name = register_cluster(number);
@@ -134,8 +134,8 @@ pub fn answer(reply: &Result<Reply, Refusal>) -> Option<Answer> {
         Err(Refusal::Exists { .. }) => Answer::Exists,
         Err(Refusal::TokenUnknown) => Answer::Missing,
         Err(Refusal::TokenSpent(_)) => Answer::Spent,
-        Err(Refusal::PermitHeld { holder, .. }) => Answer::Held(last_number(&NodeId::from(holder.clone()))?),
-        Err(Refusal::SeenDiffers { .. }) => Answer::NotHolder,
+        Err(Refusal::LockHeld { holder, .. }) => Answer::Held(last_number(&NodeId::from(holder.clone()))?),
+        Err(Refusal::FactsChanged { .. }) => Answer::NotHolder,
         Err(Refusal::Changed { now, .. }) => Answer::Changed(*now),
         Err(_) => return None,
     })
@@ -149,10 +149,10 @@ pub fn read_object(state: &State, object: Object) -> Value {
             None => Value::NoToken,
             Some(token) => Value::Token(token.used_by.first().and_then(last_number)),
         },
-        Object::Permit(number) => {
-            let cluster = state.clusters.get(&ClusterId(permit_cluster(number)));
-            let holder = cluster.and_then(|cluster| cluster.permit(PermitKind::Init).holder);
-            Value::Permit(holder.as_ref().and_then(last_number))
+        Object::Lock(number) => {
+            let cluster = state.clusters.get(&ClusterId(lock_cluster(number)));
+            let holder = cluster.and_then(|cluster| cluster.lock(LockKind::Init).holder);
+            Value::Lock(holder.as_ref().and_then(last_number))
         }
         Object::Register(number) => {
             let cluster = state.clusters.get(&ClusterId(register_cluster(number)));
@@ -194,7 +194,7 @@ pub fn additions(state: &State, serial: u32) -> usize {
 /// Returns the commands that create the initial objects, in order.
 #[must_use]
 pub fn setup(counts: Counts) -> Vec<Command> {
-    let found = FoundFleet {
+    let found = CreateFleet {
         id: "fleet".into(),
         version: version::newest(),
         root: Bytes(vec![1]),
@@ -203,19 +203,19 @@ pub fn setup(counts: Counts) -> Vec<Command> {
         wrapped: BTreeMap::new(),
     };
     let registers = (0..counts.registers).map(|number| cluster(&register_cluster(number)));
-    let permits = (0..counts.permits).flat_map(permit);
+    let locks = (0..counts.locks).flat_map(lock);
     let counters = (0..counts.counters).flat_map(|number| {
         let token = mint(dead_token_id(number), TOKENS_CLUSTER, "workers", None, digest("dead", number, 0));
         [token.into(), RevokeToken { id: dead_token_id(number) }.into()]
     });
     let first: [Command; 2] = [found.into(), cluster(TOKENS_CLUSTER)];
-    first.into_iter().chain(registers).chain(permits).chain(counters).collect()
+    first.into_iter().chain(registers).chain(locks).chain(counters).collect()
 }
 
 /// Returns the commands that create an uninitialized cluster and the nodes that compete to be its
 /// first control plane.
-fn permit(number: u32) -> Vec<Command> {
-    let name = permit_cluster(number);
+fn lock(number: u32) -> Vec<Command> {
+    let name = lock_cluster(number);
     let mut commands = vec![cluster(&name)];
     for node in 0..CONTENDERS {
         let (id, token) = (candidate_id(number, node), TokenId(format!("bound-{number}-{node}")));
@@ -229,14 +229,14 @@ fn permit(number: u32) -> Vec<Command> {
             agent_version: "0.1.0".into(),
             facts: facts(&id),
             preflight: Preflight::default(),
-            rehearsed: true,
+            simulated: true,
             job_kinds: muster_state::record::JobKinds::EVERY,
             stream: None,
             key: None,
             instance: 0,
         };
         commands.push(hello.into());
-        commands.push(JudgePreflight { node: id, revision: 1, problem: String::new() }.into());
+        commands.push(EvaluatePreflight { node: id, revision: 1, problem: String::new() }.into());
     }
     commands
 }
@@ -248,7 +248,7 @@ fn facts(id: &NodeId) -> Facts {
 fn enrol(candidate: NodeId, key: Digest, token: (TokenId, Digest)) -> Enrol {
     let facts = facts(&candidate);
     let (csr, sealing_key) = (Bytes(vec![1]), Bytes(vec![2]));
-    Enrol { candidate, token: Some(token), key, csr, sealing_key, facts, from: "192.0.2.7".into(), lasting_key: None }
+    Enrol { candidate, token: Some(token), key, csr, sealing_key, facts, from: "192.0.2.7".into(), device_key: None }
 }
 
 fn mint(

@@ -10,8 +10,8 @@ use super::linearizability::Model;
 pub enum Object {
     /// A single-use enrolment token.
     Token(u32),
-    /// A cluster's `init` permit, for which 3 nodes compete.
-    Permit(u32),
+    /// A cluster's `init` lock, for which 3 nodes compete.
+    Lock(u32),
     /// A cluster spec, used as a register with compare-and-set on its revision.
     Register(u32),
     /// The misuse count of a revoked token. It is correct only if commands are applied exactly
@@ -29,12 +29,12 @@ pub enum Op {
         /// Index of the machine among those that hold the token.
         machine: u32,
     },
-    /// Grants the permit to a node.
+    /// Grants the lock to a node.
     Grant {
         /// Index of the competing node.
         node: u32,
     },
-    /// Releases the permit held by a node.
+    /// Releases the lock held by a node.
     Free {
         /// Index of the competing node.
         node: u32,
@@ -66,9 +66,9 @@ pub enum Answer {
     Missing,
     /// Another machine has used the token.
     Spent,
-    /// This node already holds the permit.
+    /// This node already holds the lock.
     Held(u32),
-    /// The given node does not hold the permit.
+    /// The given node does not hold the lock.
     NotHolder,
     /// The register was written and now has this revision.
     Revision(u64),
@@ -85,8 +85,8 @@ pub enum Value {
     NoToken,
     /// A token, with the machine that used it, if any.
     Token(Option<u32>),
-    /// A permit, with its holder, if any.
-    Permit(Option<u32>),
+    /// A lock, with its holder, if any.
+    Lock(Option<u32>),
     /// A register's revision and last written value (initially 0).
     Register(u64, u32),
     /// A counter's value.
@@ -99,7 +99,7 @@ impl Object {
     pub fn initial(self) -> Value {
         match self {
             Self::Token(_) => Value::NoToken,
-            Self::Permit(_) => Value::Permit(None),
+            Self::Lock(_) => Value::Lock(None),
             Self::Register(_) => Value::Register(1, 0),
             Self::Counter(_) => Value::Counter(0),
         }
@@ -126,10 +126,10 @@ impl Model for SingleCopy {
             // Enrolling the same machine again is idempotent.
             (Value::Token(Some(user)), Op::Redeem { machine }) if user == machine => (*value, Answer::Done),
             (Value::Token(Some(_)), Op::Redeem { .. }) => (*value, Answer::Spent),
-            (Value::Permit(None), Op::Grant { node }) => (Value::Permit(Some(node)), Answer::Done),
-            (Value::Permit(Some(holder)), Op::Grant { .. }) => (*value, Answer::Held(holder)),
-            (Value::Permit(holder), Op::Free { node }) if holder == Some(node) => (Value::Permit(None), Answer::Done),
-            (Value::Permit(_), Op::Free { .. }) => (*value, Answer::NotHolder),
+            (Value::Lock(None), Op::Grant { node }) => (Value::Lock(Some(node)), Answer::Done),
+            (Value::Lock(Some(holder)), Op::Grant { .. }) => (*value, Answer::Held(holder)),
+            (Value::Lock(holder), Op::Free { node }) if holder == Some(node) => (Value::Lock(None), Answer::Done),
+            (Value::Lock(_), Op::Free { .. }) => (*value, Answer::NotHolder),
             (Value::Register(revision, _), Op::Replace { seen, value }) if revision == seen => {
                 (Value::Register(revision + 1, value), Answer::Revision(revision + 1))
             }

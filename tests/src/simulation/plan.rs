@@ -15,7 +15,7 @@ pub const FAULT_PHASE_MS: u64 = 20_000;
 
 /// Number of objects in every run. There are 8 counters so that none produces more events than the
 /// state retains.
-pub const COUNTS: Counts = Counts { permits: 2, registers: 2, counters: 8 };
+pub const COUNTS: Counts = Counts { locks: 2, registers: 2, counters: 8 };
 
 /// Number of tokens in every run.
 pub const TOKENS: u32 = 12;
@@ -118,7 +118,7 @@ fn operation(random: &mut fastrand::Rng, client: u32, serial: u32, at_ms: u64) -
         6..10 => {
             let node = random.u32(0..CONTENDERS);
             let ask = if random.bool() { Op::Grant { node } } else { Op::Free { node } };
-            (Object::Permit(random.u32(0..COUNTS.permits)), ask)
+            (Object::Lock(random.u32(0..COUNTS.locks)), ask)
         }
         10..13 => (Object::Register(random.u32(0..COUNTS.registers)), Op::Replace { seen: 0, value: serial }),
         13..15 => (Object::Counter(random.u32(0..COUNTS.counters)), Op::Add { serial }),
@@ -129,7 +129,7 @@ fn operation(random: &mut fastrand::Rng, client: u32, serial: u32, at_ms: u64) -
 fn any_object(random: &mut fastrand::Rng, token: u32) -> Object {
     match random.u32(0..4) {
         0 => Object::Token(token),
-        1 => Object::Permit(random.u32(0..COUNTS.permits)),
+        1 => Object::Lock(random.u32(0..COUNTS.locks)),
         2 => Object::Register(random.u32(0..COUNTS.registers)),
         _ => Object::Counter(random.u32(0..COUNTS.counters)),
     }

@@ -192,7 +192,7 @@ impl Run {
     /// Performs one write and reads every object on each server.
     async fn final_reads(&self, plan: &Plan) {
         let mut client = Client::new(self.group.clone(), self.history.clone(), u32::MAX);
-        let objects = (0..TOKENS).map(Object::Token).chain((0..COUNTS.permits).map(Object::Permit));
+        let objects = (0..TOKENS).map(Object::Token).chain((0..COUNTS.locks).map(Object::Lock));
         let registers = (0..COUNTS.registers).map(Object::Register);
         let objects: Vec<Object> = objects.chain(registers).chain((0..COUNTS.counters).map(Object::Counter)).collect();
         let serials = plan.clients.iter().map(Vec::len).sum::<usize>();

@@ -33,7 +33,7 @@ fn bytes_read_by_threads(process: u32) -> Result<(u64, u64)> {
 #[ignore = "long: scale"]
 async fn concurrent_downloads_are_intact_and_use_only_client_threads() -> Result<()> {
     let archive = Archive::new(BYTES)?;
-    let settings = ServerSettings { boot_files: Some(archive.folder().to_owned()), ..ServerSettings::default() };
+    let settings = ServerSettings { boot_files: Some(archive.directory().to_owned()), ..ServerSettings::default() };
     let mut server = Server::prepared_with(&settings)?;
     server.start()?;
     server.wait_ready()?;

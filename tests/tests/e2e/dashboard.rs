@@ -48,8 +48,8 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     // at the simulated fleet.
     let mut host = Server::prepared("info")?;
     let browser = Browser::start(host.home()).await?;
-    let log = host.home().join("rehearsal.log");
-    let _rehearsal = host.begin(&["demo", "--keep", "--nodes", MACHINES], &log)?;
+    let log = host.home().join("simulator.log");
+    let _simulator = host.begin(&["demo", "--keep", "--nodes", MACHINES], &log)?;
     let said = |what: &str| {
         eventually(what, 3 * LONG_TIMEOUT, || {
             let text = std::fs::read_to_string(&log).unwrap_or_default();
@@ -241,13 +241,13 @@ async fn cluster_page_tracks_conditions_and_hides_actions_from_viewers() -> Resu
     confirm_action(&browser, &format!("#do-uncordon-{worker}"), "The uncordon was requested.").await?;
     wait_for_text_in(&browser, &format!("#do-drain-{worker}"), &["Drain"]).await?;
     confirm_action(&browser, "#maintenance-actions", "Maintenance was paused.").await?;
-    wait_for_text_in(&browser, "#maintenance", &["Paused by an operator.", "Resume"]).await?;
+    wait_for_text_in(&browser, "#maintenance", &["Paused by a user.", "Resume"]).await?;
     ensure!(server.json(&["get", "clusters"])?["items"][0]["maintenance"]["paused"] == true);
     confirm_action(&browser, "#maintenance-actions", "Maintenance was resumed.").await?;
     wait_for_text_in(&browser, "#maintenance-actions", &["Pause"]).await?;
 
     let directory = server.home().join("ann").display().to_string();
-    server.done(&["operator", "add", "ann", "--role", "look", "--to", &directory])?;
+    server.done(&["user", "add", "ann", "--role", "viewer", "--to", &directory])?;
     let config = format!("--config={directory}/config.toml");
     let _as_viewer = open_dashboard_with(&server, &browser, "viewer.log", &[&config]).await?;
     wait_for_text_in(&browser, "#cluster-prod", &["Healthy"]).await?;

@@ -62,10 +62,7 @@ impl Fixture {
         wait_for_console_line(machine, " attached ")?;
         let after = self.wait_for_node_of(machine, |node| node["connected"] == true)?;
         let is_same = |field: &str| after[field] == before[field];
-        ensure!(
-            ["id", "name", "pool", "lastingKey"].into_iter().all(is_same) && !is_same("bootId"),
-            "{before} {after}"
-        );
+        ensure!(["id", "name", "pool", "deviceKey"].into_iter().all(is_same) && !is_same("bootId"), "{before} {after}");
         Ok(())
     }
 }
@@ -94,14 +91,14 @@ fn tpm_key_readmits_machine_but_not_lookalike_or_clone() -> Result<()> {
     let (mut own, mut other) = (Swtpm::new()?, Swtpm::new()?);
     let machine = fixture.power_on("first", Board::Tpm(&mut own))?;
     let before = fixture.approve(&machine)?;
-    ensure!(field_contains(&before, "lastingKey", "in its TPM"), "{before}");
+    ensure!(field_contains(&before, "deviceKey", "in its TPM"), "{before}");
     drop(machine);
 
     // A machine with the same hardware identifiers but another TPM enrols while the node is
     // disconnected.
     let impostor = fixture.power_on("double", Board::Tpm(&mut other))?;
     let waits = fixture.wait_for_node_of(&impostor, |node| node["phase"] == "PendingApproval")?;
-    ensure!(waits["comesBack"] != true && waits["lastingKey"] != before["lastingKey"], "{waits}");
+    ensure!(waits["rejoinsAutomatically"] != true && waits["deviceKey"] != before["deviceKey"], "{waits}");
     let mut copy = own.copy()?;
     let machine = fixture.power_on("again", Board::Tpm(&mut own))?;
     fixture.expect_readmitted(&machine, &before)?;
@@ -117,7 +114,7 @@ fn tpm_key_readmits_machine_but_not_lookalike_or_clone() -> Result<()> {
 fn firmware_key_readmits_machine_without_tpm_if_pool_allows() -> Result<()> {
     let fixture = Fixture::new()?;
     let variables = fixture.server.home().join("variables.fd");
-    let name: Vec<u8> = "MusterLastingKey".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let name: Vec<u8> = "MusterDeviceKey".encode_utf16().flat_map(u16::to_le_bytes).collect();
     let is_written = || fs::read(&variables).is_ok_and(|all| all.windows(name.len()).any(|part| part == name));
     let machine = fixture.power_on("first", Board::Uefi(&variables))?;
     fixture.approve(&machine)?;
@@ -125,14 +122,14 @@ fn firmware_key_readmits_machine_without_tpm_if_pool_allows() -> Result<()> {
     ensure!(!is_written(), "the pool does not allow it yet");
 
     pool().with_firmware_keys().apply(&fixture.server)?;
-    let is_bound = |node: &Value| field_contains(node, "lastingKey", "in its firmware") && node["generation"] == "2";
+    let is_bound = |node: &Value| field_contains(node, "deviceKey", "in its firmware") && node["generation"] == "2";
     let before = fixture.node(&machine, |node| is_bound(node) && node["connected"] == true)?;
     ensure!(is_written());
     drop(machine);
 
     let machine = fixture.power_on("again", Board::Uefi(&variables))?;
     fixture.expect_readmitted(&machine, &before)?;
-    let mode = wait_for_console_line(&machine, "MusterLastingKey")?;
+    let mode = wait_for_console_line(&machine, "MusterDeviceKey")?;
     ensure!(mode.starts_with("mode 600 "), "other accounts can read it: {mode}");
     Ok(())
 }

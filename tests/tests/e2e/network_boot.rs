@@ -17,7 +17,7 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(600);
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
 fn check_network_boot(firmware: Firmware) -> Result<()> {
-    let _permit = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let _lock = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let files = boot_files()?;
     let network = Network::new(1)?;
     let settings = ServerSettings {

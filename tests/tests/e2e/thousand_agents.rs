@@ -80,7 +80,7 @@ async fn enrol_agents(fleet: &Arc<Fleet>, count: usize) -> Result<Arc<Vec<Agent>
     for number in 0..count {
         let (fleet, token, semaphore) = (fleet.clone(), token.clone(), semaphore.clone());
         enrolling.spawn(async move {
-            let _permit = semaphore.acquire().await?;
+            let _lock = semaphore.acquire().await?;
             let machine = Applicant::new(&format!("agent-{number}"))?;
             let node = machine.admitted(&fleet.servers[number % fleet.servers.len()], &token).await?;
             anyhow::Ok(Agent { machine, node })
@@ -107,7 +107,7 @@ async fn attach_agents(fleet: &Arc<Fleet>, agents: &Arc<Vec<Agent>>, server: usi
     for number in 0..agents.len() {
         let (fleet, agents, semaphore) = (fleet.clone(), agents.clone(), semaphore.clone());
         attaching.spawn(async move {
-            let _permit = semaphore.acquire().await?;
+            let _lock = semaphore.acquire().await?;
             loop {
                 match attach_and_await_instruction(&fleet.servers[server], &agents[number]).await {
                     Ok(stream) => return anyhow::Ok((number, stream)),

@@ -65,7 +65,7 @@ async fn enrol_machines(server: Arc<Server>, token: Arc<str>, numbers: Range<usi
     for number in numbers {
         let (server, token, semaphore) = (server.clone(), token.clone(), semaphore.clone());
         coming.spawn(async move {
-            let _permit = semaphore.acquire().await?;
+            let _lock = semaphore.acquire().await?;
             let mut machine = Applicant::new(&format!("host-{number}"))?;
             let labels =
                 [("rack", format!("r{}", number % (INITIAL_MACHINES / RACK) + 1)), ("unit", (number % 47).to_string())];
@@ -111,7 +111,7 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
     touch(browser, &format!("document.querySelectorAll('.tiles a')[{}]", number * 331 % (INITIAL_MACHINES / 2)))
         .await?;
     let took = browser.run("window.answered.then(arguments[0])").await?;
-    if took == "beside" {
+    if took == "alongside" {
         return Ok(None);
     }
     Ok(Some(Duration::from_secs_f64(took.as_f64().context("the tap selected no machine")? / 1000.0)))
@@ -137,8 +137,8 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
         text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)
     })?;
     tokio::spawn(proxy(listener, url::Url::parse(&link)?.port().context("no port")?, wire.clone()));
-    let telephone = json!({"width": 390, "height": 844, "deviceScaleFactor": 2, "mobile": true});
-    browser.devtools("Emulation.setDeviceMetricsOverride", telephone).await?;
+    let mobile = json!({"width": 390, "height": 844, "deviceScaleFactor": 2, "mobile": true});
+    browser.devtools("Emulation.setDeviceMetricsOverride", mobile).await?;
     browser.devtools("Emulation.setTouchEmulationEnabled", json!({"enabled": true})).await?;
     browser.open(&link).await?;
     browser.press("button").await?;
@@ -152,13 +152,13 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
     let (started_at, light) =
         (Instant::now(), tokio::spawn(enrol_machines(server.clone(), token, INITIAL_MACHINES..total)));
     let host = server.clone();
-    let rehearsed =
+    let simulated =
         tokio::task::spawn_blocking(move || host.done(&["demo", "--on-fleet", "--nodes", SIMULATED_MACHINES]));
     let (mut taps, mut ticker) = (Vec::new(), tokio::time::interval(Duration::from_millis(400)));
     // Faster taps would be interpreted as a double tap.
     ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut tries = 0;
-    while !light.is_finished() || !rehearsed.is_finished() || taps.len() < TAPS_MIN {
+    while !light.is_finished() || !simulated.is_finished() || taps.len() < TAPS_MIN {
         ticker.tick().await;
         taps.extend(tap(&browser, tries).await?);
         tries += 1;
@@ -168,7 +168,7 @@ async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> 
             taps.len()
         );
     }
-    let (_attached, _) = (light.await??, rehearsed.await??);
+    let (_attached, _) = (light.await??, simulated.await??);
     wait_until_true(&browser, &format!("document.querySelectorAll('.tiles a').length == {total}")).await?;
     let (most, seconds) = (peak_bytes_per_second(&wire.lock().unwrap()), started_at.elapsed().as_secs());
 

@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
-use muster_tests::{Fleet, Operators};
+use muster_tests::{Fleet, Users};
 
 /// Number of commands. They run sequentially so that no two share a log entry.
 const COMMANDS: usize = 200;
@@ -28,12 +28,12 @@ struct Counts {
 #[ignore = "e2e: slow"]
 async fn command_costs_one_fsync_per_server_and_two_messages_per_follower() -> Result<()> {
     let fleet = Fleet::of(3)?;
-    let mut operators = Operators::of(&fleet)?;
+    let mut users = Users::of(&fleet)?;
     let leader = fleet.leader()?;
-    operators.create_one_token(&fleet.servers[leader]).await?;
+    users.create_one_token(&fleet.servers[leader]).await?;
     let (started_at, before) = (Instant::now(), counts(&fleet)?);
     for _ in 0..COMMANDS {
-        operators.create_one_token(&fleet.servers[leader]).await?;
+        users.create_one_token(&fleet.servers[leader]).await?;
     }
     let (after, each_took) = (counts(&fleet)?, started_at.elapsed().as_secs_f64() / COMMANDS as f64);
     for (number, (before, after)) in before.iter().zip(&after).enumerate() {

@@ -12,7 +12,7 @@ use muster_tests::{FailOverTest, Fleet, LoadProfile};
 /// Default number of leaders to kill. Override with `LEADERS_KILLED=100`.
 const KILLS: usize = 4;
 
-const LOAD_PROFILE: LoadProfile = LoadProfile { operators: 6, each: Duration::from_millis(20), per_token: 2 };
+const LOAD_PROFILE: LoadProfile = LoadProfile { users: 6, each: Duration::from_millis(20), per_token: 2 };
 
 #[test]
 fn leader_failover_under_load_keeps_acknowledged_writes() -> Result<()> {

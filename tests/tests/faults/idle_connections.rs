@@ -255,7 +255,7 @@ async fn machines_connect_despite_stalled_handshakes_from_same_address() -> Resu
 #[ignore = "e2e: slow"]
 async fn admin_api_responds_during_unauthenticated_connection_flood() -> Result<()> {
     let (server, _) = server_with_token()?;
-    let hostile = |from| IdleFlood::begin(from, &server, Listener::Operators, StallStage::Connected, CONNECTIONS);
+    let hostile = |from| IdleFlood::begin(from, &server, Listener::Users, StallStage::Connected, CONNECTIONS);
     let both = [hostile(Ipv4Addr::UNSPECIFIED)?, hostile(Ipv4Addr::new(127, 66, 1, 1))?];
     for flood in &both {
         flood.settle().await?;
@@ -263,7 +263,7 @@ async fn admin_api_responds_during_unauthenticated_connection_flood() -> Result<
     for _ in 0..3 {
         let started_at = Instant::now();
         tokio::task::block_in_place(|| server.json(&["status"]))?;
-        ensure!(started_at.elapsed() < EXTRA_LATENCY_MAX, "an operator waited for {:?}", started_at.elapsed());
+        ensure!(started_at.elapsed() < EXTRA_LATENCY_MAX, "a user waited for {:?}", started_at.elapsed());
     }
     Ok(())
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail, ensure};
 use muster_tests::network::{Faults, Network};
 use muster_tests::raw::{Applicant, EnrolmentOutcome};
-use muster_tests::{Fleet, MEDIUM_TIMEOUT, Operators, eventually, eventually_async};
+use muster_tests::{Fleet, MEDIUM_TIMEOUT, Users, eventually, eventually_async};
 
 const ALL: [usize; 3] = [0, 1, 2];
 
@@ -30,12 +30,12 @@ async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Re
     network.set(&Faults::default().cut_off(leader, &others(leader)))?;
     harness.expect_progress_on(&others(leader)).await?;
     // An isolated leader appends the command to its log, and the caller times out.
-    let (late, status) = harness.operators.expect_rejection(&harness.fleet.servers[leader]).await?;
+    let (late, status) = harness.users.expect_rejection(&harness.fleet.servers[leader]).await?;
     ensure!(status.message().starts_with("no Raft leader"), "{status:?}");
     network.heal()?;
     harness.end().await?;
     for server in &harness.fleet.servers {
-        ensure!(!harness.operators.lists(server, &late).await?, "{late} was rejected, but was committed later");
+        ensure!(!harness.users.lists(server, &late).await?, "{late} was rejected, but was committed later");
     }
 
     let follower = others(harness.leader()?)[0];
@@ -120,7 +120,7 @@ fn others(than: usize) -> [usize; 2] {
 /// A fleet under fault injection, with the state needed to check its invariants.
 struct FaultHarness {
     fleet: Fleet,
-    operators: Operators,
+    users: Users,
     /// Description of the current fault.
     what: String,
     race: Option<Race>,
@@ -128,8 +128,8 @@ struct FaultHarness {
 
 impl FaultHarness {
     fn new(fleet: Fleet) -> Result<Self> {
-        let operators = Operators::of(&fleet)?;
-        Ok(Self { fleet, operators, what: String::new(), race: None })
+        let users = Users::of(&fleet)?;
+        Ok(Self { fleet, users, what: String::new(), race: None })
     }
 
     fn leader(&self) -> Result<usize> {
@@ -139,11 +139,11 @@ impl FaultHarness {
     /// Checks that all servers serve requests, and prepares the enrolment race.
     async fn begin(&mut self, what: &str) -> Result<()> {
         what.clone_into(&mut self.what);
-        self.operators.check_no_lost_writes(&self.fleet, &ALL, &format!("before: {what}")).await?;
+        self.users.check_no_lost_writes(&self.fleet, &ALL, &format!("before: {what}")).await?;
         self.race = Some(Race::new(&self.fleet)?);
-        let mut work = self.operators.work(&self.fleet, &ALL).await?;
-        self.operators.count(&mut work, ACKS).await?;
-        self.operators.abort_clients(work).await;
+        let mut work = self.users.work(&self.fleet, &ALL).await?;
+        self.users.count(&mut work, ACKS).await?;
+        self.users.abort_clients(work).await;
         Ok(())
     }
 
@@ -153,12 +153,12 @@ impl FaultHarness {
         let (what, started_at) = (self.what.clone(), Instant::now());
         let race = self.race.as_mut().context("no fault was injected")?;
         let (came, worked) = tokio::join!(race.enrol_all(&self.fleet), async {
-            self.operators.check_no_lost_writes(&self.fleet, &serving[..1], &what).await?;
+            self.users.check_no_lost_writes(&self.fleet, &serving[..1], &what).await?;
             println!("{what}: the next acknowledgement after {:?}", started_at.elapsed());
-            self.operators.check_no_lost_writes(&self.fleet, &serving[1..], &what).await?;
-            let mut work = self.operators.work(&self.fleet, serving).await?;
-            self.operators.count(&mut work, ACKS).await?;
-            self.operators.abort_clients(work).await;
+            self.users.check_no_lost_writes(&self.fleet, &serving[1..], &what).await?;
+            let mut work = self.users.work(&self.fleet, serving).await?;
+            self.users.count(&mut work, ACKS).await?;
+            self.users.abort_clients(work).await;
             anyhow::Ok(())
         });
         came?;
@@ -169,7 +169,7 @@ impl FaultHarness {
     /// admitted.
     async fn end(&mut self) -> Result<()> {
         let started_at = Instant::now();
-        self.operators.check_no_lost_writes(&self.fleet, &ALL, &format!("after: {}", self.what)).await?;
+        self.users.check_no_lost_writes(&self.fleet, &ALL, &format!("after: {}", self.what)).await?;
         println!("{}: all serve again after {:?}", self.what, started_at.elapsed());
         let mut race = self.race.take().context("no fault was injected")?;
         let fleet = &self.fleet;

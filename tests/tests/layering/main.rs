@@ -21,9 +21,9 @@ use self::rust::{code, modules_used, names, test_modules, without_tests};
 /// storage at the bottom.
 const COMPONENTS: &[(&str, &str)] = &[
     // Top layer: entry points and the composition root.
-    ("main", "app cli foreground host joining offline rehearse"),
+    ("main", "app cli foreground host joining offline demo"),
     ("foreground", "app cli config logging operations"),
-    ("rehearse", "cli config logging web"),
+    ("demo", "cli config logging web"),
     // Joins a host to the fleet as a server, with CLI-style output. `consensus`: reads the log of
     // the fleet that the host leaves.
     ("joining", "cli clock config consensus identity logging pki seal storage"),
@@ -34,30 +34,30 @@ const COMPONENTS: &[(&str, &str)] = &[
     // `cli`: writes the first user's context in the CLI's format.
     (
         "app",
-        "consistency_check api boot cli clock controller config consensus dashboard discovery history identity joining kubernetes ledger membership \
+        "consistency_check api boot cli clock controller config consensus dashboard discovery history identity joining kubernetes store membership \
          operations peers pki releases seal sessions sign_in storage web",
     ),
     // The client, which must not depend on server logic. `pki`: validates an import before sending
     // it.
     ("cli", "audit backup kubeadm pki suggestion"),
     // Server logic. `kubernetes`: inspects a cluster before importing it.
-    ("api", "backup clock kubeadm kubernetes ledger operations peers pki releases sessions sign_in web"),
+    ("api", "backup clock kubeadm kubernetes store operations peers pki releases sessions sign_in web"),
     // Above `api`: makes in-process calls on behalf of the signed-in user. `cli`: shares the CLI's
     // pages.
     ("dashboard", "api cli operations sign_in web"),
     // Same layer as `api`: HTTP endpoints for unmodified kubeadm and for network boot.
     ("discovery", "kubeadm operations pki web"),
     ("boot", "config operations releases web"),
-    ("membership", "ledger operations"),
-    ("consistency_check", "ledger process"),
-    ("history", "ledger process"),
-    ("controller", "clock kubeadm ledger operations sessions"),
+    ("membership", "store operations"),
+    ("consistency_check", "store process"),
+    ("history", "store process"),
+    ("controller", "clock kubeadm store operations sessions"),
     // The Kubernetes and etcd client. Same layer as `controller`, and the only component that uses
     // `kube`. `peers` and `sessions`: claims an agent's tunnel from the server that holds it.
-    ("kubernetes", "clock kubeadm ledger operations peers pki sessions"),
-    ("operations", "audit backup clock history kubeadm ledger peers pki releases seal sessions sign_in"),
+    ("kubernetes", "clock kubeadm store operations peers pki sessions"),
+    ("operations", "audit backup clock history kubeadm store peers pki releases seal sessions sign_in"),
     // Infrastructure.
-    ("ledger", "consensus process web"),
+    ("store", "consensus process web"),
     ("peers", "consensus process sessions web"),
     ("consensus", "process storage"),
     ("identity", "config pki seal storage"),
@@ -104,7 +104,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("server/src/app/listeners.rs", "puts tonic's services on listeners"),
     ("server/cli/src/", "a client of admin/v1 that shows its messages"),
     ("server/src/joining", "a client of enrolment/v1"),
-    ("server/src/rehearse", "a client of admin/v1, like the command line"),
+    ("server/src/demo", "a client of admin/v1, like the command line"),
     ("server/src/operations/signing.rs", "a payload is encoded before it is sealed"),
     ("server/src/peers", "tonic's service and client; the one form of questions in peers/rpc.rs"),
     ("server/src/web/grpc.rs", "reads the names of RPCs from the descriptors"),
@@ -133,11 +133,11 @@ fn production_sources() -> Vec<SourceFile> {
     let all = rust();
     let mut for_tests: Vec<String> = Vec::new();
     for file in &all {
-        let folder = match file.path.strip_suffix("/lib.rs").or_else(|| file.path.strip_suffix("/main.rs")) {
-            Some(folder) => folder,
+        let directory = match file.path.strip_suffix("/lib.rs").or_else(|| file.path.strip_suffix("/main.rs")) {
+            Some(directory) => directory,
             None => file.path.trim_end_matches(".rs"),
         };
-        for_tests.extend(test_modules(&code(&file.text)).into_iter().map(|module| format!("{folder}/{module}")));
+        for_tests.extend(test_modules(&code(&file.text)).into_iter().map(|module| format!("{directory}/{module}")));
     }
     let is_for_tests = |path: &str| {
         let inside =

@@ -119,10 +119,10 @@ fn wait_for_next_step(before: Vec<usize>, machines: &[Machine]) -> Result<Vec<us
 
 fn check_no_step_repeated(fleet: &Fleet, machines: &[Machine]) -> Result<()> {
     for machine in machines {
-        let rehearsed = machine.simulated_steps();
-        let once: BTreeSet<&String> = rehearsed.iter().collect();
-        ensure!(once.len() == rehearsed.len(), "{} repeated a step: {rehearsed:?}", machine.name());
-        ensure!(!rehearsed.is_empty(), "{} did nothing", machine.name());
+        let simulated = machine.simulated_steps();
+        let once: BTreeSet<&String> = simulated.iter().collect();
+        ensure!(once.len() == simulated.len(), "{} repeated a step: {simulated:?}", machine.name());
+        ensure!(!simulated.is_empty(), "{} did nothing", machine.name());
     }
     let items = |what: &str| -> Result<Vec<Value>> {
         Ok(fleet.json(&["get", what])?["items"].as_array().cloned().unwrap_or_default())
@@ -133,7 +133,7 @@ fn check_no_step_repeated(fleet: &Fleet, machines: &[Machine]) -> Result<()> {
     let mut told = BTreeSet::new();
     for event in items("events")? {
         let [reason, node, message] = ["reason", "nodeId", "message"].map(|field| event[field].to_string());
-        if ["\"Instructed\"", "\"PermitGranted\"", "\"StepDone\""].contains(&reason.as_str()) {
+        if ["\"JoinStarted\"", "\"LockGranted\"", "\"StepDone\""].contains(&reason.as_str()) {
             ensure!(told.insert((reason, node, message)), "decided twice: {event}");
         }
     }

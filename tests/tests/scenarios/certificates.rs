@@ -42,7 +42,7 @@ fn control_plane_renewals_run_serially_and_report_blockers() -> Result<()> {
     wait_for_output(&server, &["status"], &["certificates of cp1 in prod are not renewed"])?;
 
     second.kill()?;
-    wait_for_output(&server, &["get", "clusters"], &["1 away"])?;
+    wait_for_output(&server, &["get", "clusters"], &["1 disconnected"])?;
     first.set_fault("")?;
     let short = file.text() + "  kubeadm: { cluster: { certificateValidityPeriod: 12s } }\n";
     let applied = server.muster_with(&["cluster", "apply", "-f", "-"], &short)?;

@@ -79,7 +79,7 @@ fn wrong_machine_clock_is_reported_until_corrected() -> Result<()> {
     machine.set_clock(&clock);
     machine.run(&server.endpoint()?, None, &[])?;
     let waits = |for_clock: bool| {
-        eventually("what the operator sees", MEDIUM_TIMEOUT, || match server.nodes() {
+        eventually("what the user sees", MEDIUM_TIMEOUT, || match server.nodes() {
             Ok(nodes) if nodes.iter().any(|node| node.to_string().contains("its clock shows 20") == for_clock) => {
                 Ok(())
             }

@@ -20,7 +20,7 @@ fn bash_completions(server: &Server, line: &str) -> Result<String> {
         echo -n "${COMPREPLY[*]}""#;
     let mut bash = Command::new("bash");
     bash.args(["-c", script, "bash", line]).env("MUSTER", &binaries()?.muster);
-    let output = bash.env("MUSTER_CONFIG", server.operator_config()).output()?;
+    let output = bash.env("MUSTER_CONFIG", server.user_config()).output()?;
     ensure!(output.stderr.is_empty(), "{output:?}");
     Ok(String::from_utf8(output.stdout)?)
 }
@@ -90,12 +90,12 @@ fn server_startup_failure_prints_cause_and_fix() -> Result<()> {
     let output = host.muster(&["serve", "--config", &settings.to_string_lossy()])?;
     ensure!(output.code == 1 && output.stderr.contains("cannot create /sys/muster-seal"), "{output:?}");
     ensure!(output.stderr.contains("Next: run it as root"), "{output:?}");
-    for command in [&["serve"][..], &["storage", "lead-alone"], &["status"]] {
+    for command in [&["serve"][..], &["storage", "force-new-cluster"], &["status"]] {
         let output = host.muster(&[command, &["--config", "/no/such.toml"]].concat())?;
         ensure!(output.code == 3 && output.stderr.contains("/no/such.toml"), "{command:?}: {output:?}");
     }
     ensure!(host.muster(&["serve", "--timeout", "1s"])?.code == 2);
-    let scoped = host.muster(&["operator", "add", "team", "--role=administer", "--to=team", "--cluster=dev"])?;
+    let scoped = host.muster(&["user", "add", "team", "--role=admin", "--to=team", "--cluster=dev"])?;
     ensure!(scoped.code == 2 && scoped.stderr.contains("--cluster"), "{scoped:?}");
     Ok(())
 }

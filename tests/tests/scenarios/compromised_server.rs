@@ -70,7 +70,7 @@ async fn compromised_learner_yields_no_secrets_or_admin_access() -> Result<()> {
         &["token", "create", "--cluster", "prod", "--pool", "worker"],
         &["join-command", "--cluster", "prod"],
         &["node", "remove", "cp-1", "--yes"],
-        &["operator", "list"],
+        &["user", "list"],
         &["seal", "status"],
     ];
     let learner = tokio::task::block_in_place(|| -> Result<_> {
@@ -79,7 +79,7 @@ async fn compromised_learner_yields_no_secrets_or_admin_access() -> Result<()> {
             ensure!(refused.code != 0, "{attempt:?}: {refused:?}");
         }
         fleet.servers[1].stop()?;
-        let alone = storage(&fleet.servers[1], &["lead-alone", "--yes"])?;
+        let alone = storage(&fleet.servers[1], &["force-new-cluster", "--yes"])?;
         ensure!(alone.code != 0, "a learner forced a new fleet: {alone:?}");
         fleet.servers[0].stop()?;
         Ok(fleet.servers[1].home().to_owned())
@@ -92,7 +92,7 @@ async fn compromised_learner_yields_no_secrets_or_admin_access() -> Result<()> {
         let key = fs::read(machine.state_dir().join("identity-1.key"))?;
         inventory.add_private_key(&format!("identity key of {}", machine.name()), &key)?;
     }
-    inventory.add_private_key("operator's key", &fs::read(voter.home().join("operator/local.key"))?)?;
+    inventory.add_private_key("user's key", &fs::read(voter.home().join("user/local.key"))?)?;
     ensure!(inventory.len() > 15, "{inventory:?}");
     assert_eq!(inventory.scan(&[&learner])?, [], "of {} secrets", inventory.len());
     Ok(())
@@ -132,19 +132,17 @@ fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     fleet.run_ok(&["server", "remove", "3", "--yes", "--reason", "it was broken into"])?;
     let refused = fleet.servers[2].muster(&["status", "--server", &url])?;
     ensure!(refused.code != 0 && refused.stderr.contains("it was revoked"), "{refused:?}");
-    fleet.run_ok(&["authority", "rotate"])?;
-    eventually("all clients follow the rotation", LONG_TIMEOUT, || {
-        match fleet.muster(&["authority", "finish", "--yes"]) {
-            Ok(done) if done.code == 0 => Ok(()),
-            other => Err(format!("{other:?}")),
-        }
+    fleet.run_ok(&["ca", "rotate"])?;
+    eventually("all clients follow the rotation", LONG_TIMEOUT, || match fleet.muster(&["ca", "finish", "--yes"]) {
+        Ok(done) if done.code == 0 => Ok(()),
+        other => Err(format!("{other:?}")),
     })?;
     let now = fleet.endpoint()?;
     ensure!(now.pin != before.pin);
 
     // The removed voter's disk predates the removal, and its seal key still unseals the old
     // secrets.
-    ensure!(storage(&fleet.servers[2], &["lead-alone", "--yes"])?.code == 0);
+    ensure!(storage(&fleet.servers[2], &["force-new-cluster", "--yes"])?.code == 0);
     fleet.servers[2].start()?;
     fleet.servers[2].wait_ready()?;
     let refused = fleet.servers[2].muster(&["status", "--server", &url])?;

@@ -27,8 +27,7 @@ mod field {
             fs::write(&script, format!("#!/bin/sh\nRESOLV_MULTI=on exec unshare -rm sh -c '{inner}' sh \"$@\"\n"))?;
             fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).map(|()| script)
         };
-        let (agent, muster) =
-            (with_hosts("agent", &binaries()?.agent)?, with_hosts("operator.sh", &binaries()?.muster)?);
+        let (agent, muster) = (with_hosts("agent", &binaries()?.agent)?, with_hosts("user.sh", &binaries()?.muster)?);
 
         let by_name = EnrolmentEndpoint { server: "boot.site.example:9443".into(), ..server.endpoint()? };
         let mut machine = server.machine("a")?;
@@ -38,9 +37,9 @@ mod field {
         machine.wait_log(MEDIUM_TIMEOUT, &[&format!("address={dead}:9443"), "connection timed out"])?;
         ensure!(!machine.log().contains("interrupted"), "{}", machine.log());
 
-        let mut operator = Command::new(muster);
-        operator.env("MUSTER_CONFIG", server.operator_config());
-        let listed = operator.args(["--server", "https://boot.site.example:9445", "get", "nodes"]).output()?;
+        let mut user = Command::new(muster);
+        user.env("MUSTER_CONFIG", server.user_config());
+        let listed = user.args(["--server", "https://boot.site.example:9445", "get", "nodes"]).output()?;
         ensure!(String::from_utf8_lossy(&listed.stdout).contains("PendingApproval"), "{listed:?}");
         Ok(())
     }
@@ -59,7 +58,7 @@ mod field {
         $MUSTER snippet ipxe
         (page '/boot/ipxe?kernel=http://%5B2001:db8::9%5D/vmlinuz&initrd=http://%5B2001:db8::9%5D/image')
         pin=$($MUSTER snippet kernel-args | grep -o 'sha256:[0-9a-f]*')
-        agent() { $AGENT run --rehearse --rehearse-as cp1 --state-dir agent --ca-hash $pin --server "$1"; }
+        agent() { $AGENT run --simulate --simulate-as cp1 --state-dir agent --ca-hash $pin --server "$1"; }
         agent 2001:db8::5:9443 2>&1 || true
         agent '[2001:db8::5]:9443' 2>agent.log &
         until $MUSTER get nodes | grep -q PendingApproval; do sleep 0.2; done
@@ -88,7 +87,7 @@ mod field {
             "-c",
             IPV6_ONLY_SCRIPT,
         ]);
-        site.current_dir(&home).env("HOME", home.path()).env("MUSTER_CONFIG", home.path().join("operator/config.toml"));
+        site.current_dir(&home).env("HOME", home.path()).env("MUSTER_CONFIG", home.path().join("user/config.toml"));
         let output = site.env("MUSTER", &programs.muster).env("AGENT", &programs.agent).output()?;
         let (stdout, log) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         ensure!(output.status.success(), "{stdout}\n{log}");

@@ -9,9 +9,9 @@ use muster_tests::{Fleet, Server};
 /// Copies the user's configuration directory, as if to another machine. Returns the path of the
 /// copied config file.
 fn copy_context(server: &Server) -> Result<String> {
-    let (from, to) = (server.operator_config(), server.home().join("laptop"));
+    let (from, to) = (server.user_config(), server.home().join("laptop"));
     fs::create_dir_all(&to)?;
-    for file in fs::read_dir(from.parent().context("a folder")?)? {
+    for file in fs::read_dir(from.parent().context("a directory")?)? {
         let file = file?;
         fs::copy(file.path(), to.join(file.file_name()))?;
     }
@@ -80,8 +80,8 @@ fn second_context_is_imported_and_must_be_selected_explicitly() -> Result<()> {
     let home = test.home().join(".config/muster").display().to_string();
     // `cp -r` would put the second fleet's directory here.
     let (config, second) = (format!("{home}/config.toml"), format!("{home}/ann"));
-    test.done(&["operator", "add", "ann", "--role", "look", "--to", &home])?;
-    prod.done(&["operator", "add", "ann", "--role", "look", "--to", &second])?;
+    test.done(&["user", "add", "ann", "--role", "viewer", "--to", &home])?;
+    prod.done(&["user", "add", "ann", "--role", "viewer", "--to", &second])?;
     fs::write(&config, format!("# mine\n{}", fs::read_to_string(&config)?))?;
     let ann = |command: &[&str]| test.muster(&[command, &["--config", &config]].concat());
     let reaches = |server: &Server, options: &[&str]| -> Result<bool> {
@@ -100,8 +100,8 @@ fn second_context_is_imported_and_must_be_selected_explicitly() -> Result<()> {
     assert_eq!((ann(&["context", "use", "nope"])?.code, ann(&["context", "use", "prod"])?.code), (4, 0));
     assert!(reaches(&prod, &[])? && reaches(&test, &["--context", "fleet"])?);
 
-    prod.done(&["operator", "revoke", "ann", "--yes"])?;
-    prod.done(&["operator", "add", "ann", "--role", "look", "--to", &second])?;
+    prod.done(&["user", "revoke", "ann", "--yes"])?;
+    prod.done(&["user", "add", "ann", "--role", "viewer", "--to", &second])?;
     assert_eq!(ann(&["context", "add", "prod", &second, "--replace"])?.code, 0);
     assert!(reaches(&prod, &[])? && fs::read_to_string(&config)?.contains("# mine\n"));
 

@@ -20,8 +20,8 @@ fn configure(server: &Server, lines: &str) -> Result<()> {
 
 /// Fetches the discovery file and returns the status code and body. Fails unless the server's
 /// certificate is valid for `name` and signed by the given CA.
-fn fetch(server: &Server, authority_pem: &str, name: &str) -> Result<(u16, String)> {
-    let reply = HttpsClient::new(server, PORT, name, authority_pem)?.get(FILE)?;
+fn fetch(server: &Server, ca_pem: &str, name: &str) -> Result<(u16, String)> {
+    let reply = HttpsClient::new(server, PORT, name, ca_pem)?.get(FILE)?;
     Ok((reply.code, reply.body))
 }
 
@@ -64,11 +64,11 @@ fn configured_web_certificate_is_required_at_start_and_served() -> Result<()> {
     server.forget_process();
     assert!(server.log().contains("web.crt: failed to read"), "{}", server.log());
 
-    let authority = WebCa::new()?;
-    authority.certify(WEB_NAME, &certificate, &key)?;
+    let ca = WebCa::new()?;
+    ca.certify(WEB_NAME, &certificate, &key)?;
     server.start()?;
     server.wait_ready()?;
-    let (code, body) = fetch(&server, &authority.pem()?, WEB_NAME)?;
+    let (code, body) = fetch(&server, &ca.pem()?, WEB_NAME)?;
     assert!(code == 404 && body.contains("unknown cluster"), "{code} {body}");
     let (_, figures) = server.http("/metrics")?;
     assert!(figures.contains("muster_certificate_expiry_timestamp_seconds{name=\"discovery\"} "), "{figures}");

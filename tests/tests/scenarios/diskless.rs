@@ -48,7 +48,8 @@ fn diskless_workers_are_readmitted_by_one_command_after_power_cut() -> Result<()
     rack.iter_mut().try_for_each(|machine| machine.run(&endpoint, None, &[]))?;
     eventually("all of them in the queue", LONG_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| error.to_string())?;
-        let back = nodes.iter().filter(|node| node["returnsAs"].as_str().is_some_and(|name| !name.is_empty())).count();
+        let back =
+            nodes.iter().filter(|node| node["previousName"].as_str().is_some_and(|name| !name.is_empty())).count();
         if back == WORKERS { Ok(()) } else { Err(format!("{back} are recognised")) }
     })?;
     server.done(&["node", "approve", "--returned", "--yes"])?;

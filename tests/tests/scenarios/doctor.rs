@@ -100,7 +100,7 @@ fn check_stopped_server_is_reported(fleet: &Fleet) -> Result<()> {
 /// Creates, unpacks and checks a support bundle. Returns its directory.
 fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
     let home = fleet.servers[0].home();
-    let (path, folder) = (home.join(format!("{name}.tar.gz")), home.join(name));
+    let (path, directory) = (home.join(format!("{name}.tar.gz")), home.join(name));
     let (file, log) = (path.display().to_string(), fleet.servers[0].log_file().display().to_string());
     let settings = fleet.servers[0].settings_file().display().to_string();
     let args = [&["support", &file, "--settings", &settings, "--log-file", &log][..], options].concat();
@@ -108,10 +108,10 @@ fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
     assert_eq!(fs::metadata(&path)?.permissions().mode() & 0o777, 0o600);
     let again = fleet.muster(&args)?;
     assert_eq!(again.code, 4, "the existing bundle was overwritten: {again:?}");
-    fs::create_dir(&folder)?;
-    let unpacked = Command::new("tar").arg("-xzf").arg(&path).arg("-C").arg(&folder).status()?;
+    fs::create_dir(&directory)?;
+    let unpacked = Command::new("tar").arg("-xzf").arg(&path).arg("-C").arg(&directory).status()?;
     ensure!(unpacked.success(), "{} can't be unpacked", path.display());
-    let inside = folder.join("muster-support");
+    let inside = directory.join("muster-support");
     let contents = fs::read_to_string(inside.join("CONTENTS.txt"))?;
     assert!(printed.contains(&contents), "the output differs from CONTENTS.txt: {printed}\n{contents}");
     assert!(contents.contains("nothing listens on the port"), "an unresponsive server must be listed: {contents}");
@@ -125,9 +125,9 @@ fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
 }
 
 /// Concatenates the names and contents of all files under a directory.
-fn texts(folder: &Path) -> Result<String> {
+fn texts(directory: &Path) -> Result<String> {
     let mut all = String::new();
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         all.push_str(&format!("\n{}\n", path.file_name().unwrap_or_default().to_string_lossy()));
         all.push_str(&if path.is_dir() { texts(&path)? } else { fs::read_to_string(&path)? });
@@ -145,7 +145,7 @@ async fn inventory(fixture: &Fixture) -> Result<Inventory> {
         let key = fs::read(machine.state_dir().join("identity-1.key"))?;
         inventory.add_private_key(machine.name(), &key)?;
     }
-    inventory.add_private_key("operator's key", &fs::read(server.home().join("operator/local.key"))?)?;
+    inventory.add_private_key("user's key", &fs::read(server.home().join("user/local.key"))?)?;
     Ok(inventory)
 }
 

@@ -15,10 +15,10 @@ fn documented(server: &Server) -> Result<BTreeSet<i32>> {
 /// Writes a context for `server` that uses a client certificate from the fleet of `other`, and
 /// returns its path.
 fn foreign_context(server: &Server, other: &Server) -> Result<String> {
-    let theirs = other.operator_config();
-    let folder = theirs.parent().context("a folder")?.display().to_string();
-    let text = fs::read_to_string(server.operator_config())?;
-    let text = text.replace("\"local.", &format!("\"{folder}/local."));
+    let theirs = other.user_config();
+    let directory = theirs.parent().context("a directory")?.display().to_string();
+    let text = fs::read_to_string(server.user_config())?;
+    let text = text.replace("\"local.", &format!("\"{directory}/local."));
     let path = server.home().join("stranger.toml");
     fs::write(&path, text)?;
     Ok(path.display().to_string())
@@ -56,8 +56,8 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
     server.kill()?;
     ends(&server, 5, &["status"], "--server https://HOST:9445")?;
 
-    let (key, away) = (server.seal_key(), server.home().join("key-elsewhere"));
-    fs::rename(&key, &away)?;
+    let (key, disconnected) = (server.seal_key(), server.home().join("key-elsewhere"));
+    fs::rename(&key, &disconnected)?;
     server.start()?;
     eventually("a sealed server", MEDIUM_TIMEOUT, || match server.http("/readyz") {
         Ok((503, body)) if body.contains(&*key.to_string_lossy()) => Ok(()),
@@ -67,7 +67,7 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
     ends(&server, 6, &["get", "nodes"], "Next: restore the server's seal key")?;
     assert!(left.is_empty(), "documented and not seen: {left:?}");
 
-    fs::rename(&away, &key)?;
+    fs::rename(&disconnected, &key)?;
     server.wait_ready()?;
     assert_eq!(server.muster(&["status"])?.code, 0, "the server unseals automatically");
     Ok(())

@@ -158,7 +158,7 @@ impl MonitoredFleet {
         for name in ["power", "cut"] {
             let (what, fix) = (format!("{name} is disconnected"), format!("muster node remove {name}"));
             self.reads([&what, "its power is off, its network is down", &fix], 9)?;
-            ensure!(self.node(name)?["away"]["how"] == "Silent");
+            ensure!(self.node(name)?["disconnected"]["how"] == "Silent");
         }
         Ok(())
     }
@@ -167,14 +167,16 @@ impl MonitoredFleet {
     fn check_failed_nodes_are_not_ready(&mut self) -> Result<()> {
         has_all(
             &self.fleet.run_ok(&["get", "nodes"])?,
-            &["MESSAGE", "power worker Away (was Ready)", "stopped responding"],
+            &["MESSAGE", "power worker Disconnected (was Ready)", "stopped responding"],
         )?;
-        has_all(&self.fleet.run_ok(&["get", "clusters"])?, &["0/1 (1 away)", "2/9 (4 away)"])?;
+        has_all(&self.fleet.run_ok(&["get", "clusters"])?, &["0/1 (1 disconnected)", "2/9 (4 disconnected)"])?;
         for (subject, condition) in [("node/power", "phase=Ready"), ("cluster/prod", "workers=3")] {
             let waited = self.fleet.muster(&["wait", subject, "--for", condition, "--timeout", "500ms"])?;
             ensure!(waited.code == 7, "{waited:?}");
         }
-        for (name, value) in [("muster_nodes_away", 5.0), ("muster_nodes_in_trouble{trouble=\"KubeletDown\"}", 1.0)] {
+        for (name, value) in
+            [("muster_nodes_disconnected", 5.0), ("muster_nodes_unhealthy{problem=\"KubeletDown\"}", 1.0)]
+        {
             ensure!(self.fleet.metric(0, &format!("{name} "))? == value, "{name} is not {value}");
         }
         Ok(())
@@ -182,7 +184,7 @@ impl MonitoredFleet {
 
     /// Injects 3 kinds of server failure: leader loss, quorum loss and loss of all servers.
     fn servers_die(&mut self) -> Result<()> {
-        let away = self.node("power")?["away"].clone();
+        let disconnected = self.node("power")?["disconnected"].clone();
         let leader = self.fleet.leader()?;
         let (id, killed) = (self.fleet.id(leader), Instant::now());
         self.fleet.servers[leader].kill()?;
@@ -191,12 +193,15 @@ impl MonitoredFleet {
         let sentence = self.reads(["does not answer", "the fleet stops if its voters lose quorum", &fix], 9)?;
         // 8 machines plus the server. The healthy machines have moved to another server.
         ensure!(sentence.starts_with("9 problems"), "{sentence}");
-        ensure!(self.node("power")?["away"] == away, "the new leader reports a disconnect time other than {away}");
+        ensure!(
+            self.node("power")?["disconnected"] == disconnected,
+            "the new leader reports a disconnect time other than {disconnected}"
+        );
 
         let killed = Instant::now();
         self.fleet.servers[(leader + 1) % 3].kill()?;
         self.expect_on_page_within("no quorum: changes are refused", killed, CLOSED_DETECTION_LIMIT)?;
-        self.reads(["the servers have no quorum", "nothing can be changed", "muster storage lead-alone"], 5)?;
+        self.reads(["the servers have no quorum", "nothing can be changed", "muster storage force-new-cluster"], 5)?;
 
         let killed = Instant::now();
         self.fleet.servers[(leader + 2) % 3].kill()?;
@@ -205,7 +210,11 @@ impl MonitoredFleet {
 
         self.fleet.servers.iter_mut().try_for_each(|server| server.start())?;
         let after = until("the servers are back", LONG_TIMEOUT, || self.node("power"))?;
-        ensure!(after["away"] == away, "after a restart it is {}, not {away}", after["away"]);
+        ensure!(
+            after["disconnected"] == disconnected,
+            "after a restart it is {}, not {disconnected}",
+            after["disconnected"]
+        );
         Ok(())
     }
 
@@ -242,7 +251,7 @@ fn failures_show_cause_and_fix_in_dashboards_status_and_doctor() -> Result<()> {
     // This server is never started. It acts as the user's workstation, outside the servers' network
     // namespaces.
     let workstation = Server::prepared("info")?;
-    let config = fleet.operator_config().display().to_string();
+    let config = fleet.user_config().display().to_string();
     let log = workstation.home().join("dashboard.log");
     let _dashboard = workstation.begin(&["dashboard", "--web", "--config", &config], &log)?;
     let link = until("a link", LONG_TIMEOUT, || {

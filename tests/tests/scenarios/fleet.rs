@@ -46,9 +46,9 @@ fn printed_join_commands_bring_six_node_cluster_to_ready() -> Result<()> {
         assert!(machine.log().contains("is Ready, and the server has recorded it"), "{}", machine.log());
     }
     let table = server.done(&["get", "nodes"])?;
-    assert_eq!(table.matches("Ready (rehearsed)").count(), 6, "{table}");
+    assert_eq!(table.matches("Ready (simulated)").count(), 6, "{table}");
     for node in server.nodes()? {
-        assert_eq!((node["phase"].as_str(), node["rehearsed"].as_bool()), (Some("Ready"), Some(true)), "{node}");
+        assert_eq!((node["phase"].as_str(), node["simulated"].as_bool()), (Some("Ready"), Some(true)), "{node}");
         assert_eq!(node["assurance"], "Bound", "{node}");
     }
     let cluster = server.json(&["get", "clusters", "prod"])?;
@@ -115,10 +115,10 @@ fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
     let waited = server.muster(&["wait", "cluster/prod", "--for", "control-planes=3,workers=3", "--timeout", "2m"])?;
     assert_eq!(waited.code, 0, "{waited:?}\n{}", server.done(&["get", "nodes", "-o", "wide"])?);
     for (machine, _) in &machines {
-        let rehearsed = machine.simulated_steps();
-        let once: BTreeSet<&String> = rehearsed.iter().collect();
-        assert_eq!(once.len(), rehearsed.len(), "{} repeated a step: {rehearsed:?}", machine.name());
-        assert!(!rehearsed.is_empty(), "{} did nothing", machine.name());
+        let simulated = machine.simulated_steps();
+        let once: BTreeSet<&String> = simulated.iter().collect();
+        assert_eq!(once.len(), simulated.len(), "{} repeated a step: {simulated:?}", machine.name());
+        assert!(!simulated.is_empty(), "{} did nothing", machine.name());
     }
     let interrupted: usize = machines.iter().map(|(machine, _)| machine.log().matches("interrupted job").count()).sum();
     println!("{kills} agents killed, {interrupted} times in the middle of a step; the server twice");

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail};
 use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
 use muster_proto::admin::v1::{ApplyClusterRequest, ClusterSpec, CreateClusterRequest, ImportClusterRequest, PkiFile};
 use muster_tests::Server;
-use muster_tests::raw::{Applicant, EnrolmentOutcome, Listener, connect, operator};
+use muster_tests::raw::{Applicant, EnrolmentOutcome, Listener, connect, user};
 use muster_tests::repository::root;
 use serde_json::json;
 
@@ -28,7 +28,7 @@ spec:
 #[tokio::test(flavor = "multi_thread")]
 async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
     let server = Server::bootstrap()?;
-    let mut client = AdminServiceClient::new(connect(&server, Listener::Operators, Some(operator(&server)?)).await?);
+    let mut client = AdminServiceClient::new(connect(&server, Listener::Users, Some(user(&server)?)).await?);
     let spec = json!({
         "name": "prod",
         "kubernetes": { "version": "v1.34.3", "endpoint": "k8s.prod:6443" },

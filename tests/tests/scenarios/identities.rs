@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result, bail};
 use muster_proto::join::v1::{Outcome as StepOutcome, Report};
 use muster_tests::raw::{
     Applicant, Attached, Certified, EnrolmentOutcome, EnrolmentStream, Listener, Outcome, call, connect,
-    full_error_text, operator, rpcs,
+    full_error_text, rpcs, user,
 };
 use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually_async};
 use rcgen::{CustomExtension, DnType, ExtendedKeyUsagePurpose, KeyPair, SanType};
@@ -170,13 +170,13 @@ async fn each_rpc_is_served_only_to_its_role_on_its_listener() -> Result<()> {
     let (server, foreign) = (prod()?, prod()?);
     let (_, node) = worker(&server, "a-node").await?;
     let (_, foreign_node) = worker(&foreign, "a-node").await?;
-    let operators = || operator(&server);
+    let users = || user(&server);
     let callers = [
         ("nobody", None),
         ("a node", Some(node.tls())),
-        ("an operator", Some(operators()?)),
+        ("a user", Some(users()?)),
         ("a node of another fleet", Some(foreign_node.tls())),
-        ("an operator of another fleet", Some(operator(&foreign)?)),
+        ("a user of another fleet", Some(user(&foreign)?)),
     ];
     let rpcs = rpcs()?;
     assert!(rpcs.len() > 20, "{rpcs:?}");
@@ -194,12 +194,12 @@ async fn each_rpc_is_served_only_to_its_role_on_its_listener() -> Result<()> {
                 let let_in = match listener {
                     Listener::Enrolment => true,
                     Listener::Nodes => *who == "a node",
-                    Listener::Operators => *who == "an operator",
+                    Listener::Users => *who == "a user",
                 };
                 let home = match path.split('/').nth(1) {
                     Some("muster.enrolment.v1.EnrolmentService") => Some(Listener::Enrolment),
                     Some("muster.join.v1.JoinService") => Some(Listener::Nodes),
-                    Some("muster.admin.v1.AdminService") => Some(Listener::Operators),
+                    Some("muster.admin.v1.AdminService") => Some(Listener::Users),
                     // Only servers may call the peer service, and none of these callers is a
                     // server.
                     Some("muster.internal.raft.v1.PeerService") => None,

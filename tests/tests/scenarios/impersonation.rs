@@ -10,7 +10,7 @@ use muster_tests::{Fleet, MEDIUM_TIMEOUT, ServerSettings, eventually, secrets::s
 
 #[test]
 fn peer_certificate_with_unrecorded_key_is_rejected() -> Result<()> {
-    const ASK: &str = "/muster.internal.raft.v1.PeerService/Ask";
+    const ASK: &str = "/muster.internal.raft.v1.PeerService/Invoke";
     let (mut fleet, runtime) = (Fleet::of(1)?, tokio::runtime::Runtime::new()?);
     let voter = &mut fleet.servers[0];
     voter.stop()?;

@@ -1,4 +1,4 @@
-//! Tests `muster demo` in an interactive terminal. `tests/tests/scenarios/rehearse.rs` tests it
+//! Tests `muster demo` in an interactive terminal. `tests/tests/scenarios/demo.rs` tests it
 //! without one.
 
 use std::io::{Read as _, Write as _};

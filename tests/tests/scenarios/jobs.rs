@@ -1,4 +1,4 @@
-//! Tests jobs on joined machines and stuck permits with the real binaries.
+//! Tests jobs on joined machines and stuck locks with the real binaries.
 
 use std::process::Command;
 
@@ -22,9 +22,9 @@ fn has_relabelled(server: &Server) -> bool {
 }
 
 fn add_user(server: &Server, name: &str, role: &str) -> Result<String> {
-    let folder = server.home().join(name).display().to_string();
-    server.done(&["operator", "add", name, "--role", role, "--to", &folder])?;
-    Ok(format!("{folder}/config.toml"))
+    let directory = server.home().join(name).display().to_string();
+    server.done(&["user", "add", name, "--role", role, "--to", &directory])?;
+    Ok(format!("{directory}/config.toml"))
 }
 
 #[test]
@@ -40,13 +40,14 @@ fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
     wait_for_line(&server, &["get", "nodes"], &["w1", "Ready"])?;
     worker.kill()?;
 
-    let (ann, bob) = (add_user(&server, "ann", "approve")?, add_user(&server, "bob", "look")?);
-    for (node, who, why) in [("cp1", &ann, "role administer"), ("w1", &bob, "may not do this")] {
-        let refused = server.muster(&["job", "order", "inspect", node, "--config", who])?;
+    let (ann, bob) = (add_user(&server, "ann", "approver")?, add_user(&server, "bob", "viewer")?);
+    for (node, who, why) in [("cp1", &ann, "role admin"), ("w1", &bob, "may not do this")] {
+        let refused = server.muster(&["job", "submit", "inspect", node, "--config", who])?;
         ensure!(refused.code != 0 && refused.stderr.contains(why), "{refused:?}");
     }
     let order = |more: &[&str]| -> Result<String> {
-        let name = server.done(&[&["job", "order", "inspect", "w1", "-o", "name", "--config", &ann], more].concat())?;
+        let name =
+            server.done(&[&["job", "submit", "inspect", "w1", "-o", "name", "--config", &ann], more].concat())?;
         Ok(name.trim().strip_prefix("job/").context("no name of a job")?.to_owned())
     };
     let first = order(&[])?;
@@ -79,23 +80,23 @@ fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn only_administrator_can_free_permit_of_lost_machine() -> Result<()> {
+async fn only_administrator_can_release_lock_of_lost_machine() -> Result<()> {
     let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]).apply(&server)?;
-    // This machine takes the permit and never runs its step.
+    // This machine takes the lock and never runs its step.
     let (first, token) = (Applicant::new("cp1")?, lines[0].line.split_whitespace().nth(1).context("no token")?);
     let stream = Attached::open(&server, &first.admitted(&server, token).await?, &first).await?;
-    wait_for_line(&server, &["get", "permits"], &["init", "cp1"])?;
+    wait_for_line(&server, &["get", "locks"], &["init", "cp1"])?;
     let mut second = server.machine("cp2")?;
     second.paste(&lines[1].line, "")?;
-    let refused = server.muster(&["permit", "free", "init", "--yes"])?;
+    let refused = server.muster(&["lock", "release", "init", "--yes"])?;
     ensure!(refused.code != 0 && refused.stderr.contains("cp1 is connected"), "{refused:?}");
     drop(stream);
     let refused =
-        server.muster(&["permit", "free", "init", "--yes", "--config", &add_user(&server, "ann", "approve")?])?;
+        server.muster(&["lock", "release", "init", "--yes", "--config", &add_user(&server, "ann", "approver")?])?;
     ensure!(refused.code != 0 && refused.stderr.contains("may not do this"), "{refused:?}");
-    eventually("the permit is freed", MEDIUM_TIMEOUT, || {
-        server.done(&["permit", "free", "init", "--yes"]).map_err(|error| format!("{error:#}"))
+    eventually("the lock is freed", MEDIUM_TIMEOUT, || {
+        server.done(&["lock", "release", "init", "--yes"]).map_err(|error| format!("{error:#}"))
     })?;
     wait_for_line(&server, &["get", "nodes"], &["cp2", "Ready"])
 }

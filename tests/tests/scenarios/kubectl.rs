@@ -109,8 +109,8 @@ fn backdate_cache_field(cache: &Path, time: &str) -> Result<()> {
     Ok(fs::write(cache, cached.to_string())?)
 }
 
-fn cache_in(folder: &Path) -> Result<PathBuf> {
-    let mut files = fs::read_dir(folder)?.filter_map(|entry| Some(entry.ok()?.path()));
+fn cache_in(directory: &Path) -> Result<PathBuf> {
+    let mut files = fs::read_dir(directory)?.filter_map(|entry| Some(entry.ok()?.path()));
     files.find(|path| path.extension().is_some_and(|end| end == "kubectl")).context("no cache")
 }
 
@@ -136,15 +136,15 @@ fn kubectl_certificate_follows_role_is_cached_and_ends_on_revocation() -> Result
     plane.report_fault(&server, "")?;
     let own = server.json(&["kubeconfig", "--print", "--address=127.0.0.1:1"])?;
     assert_eq!(own["clusters"][0]["cluster"]["tls-server-name"], "prod.example");
-    ensure!(certificate(&exec(&server, &own)?)?.contains("muster:operators:admin"));
+    ensure!(certificate(&exec(&server, &own)?)?.contains("muster:users:admin"));
 
-    let folder = server.home().join("ann");
-    server.done(&["operator", "add", "ann", "--role", "approve", "--to", &folder.display().to_string()])?;
-    let config = format!("--config={}/config.toml", folder.display());
-    refuses(&server, &["kubeconfig", "--restore-bindings", &config], "the role administer")?;
+    let directory = server.home().join("ann");
+    server.done(&["user", "add", "ann", "--role", "approver", "--to", &directory.display().to_string()])?;
+    let config = format!("--config={}/config.toml", directory.display());
+    refuses(&server, &["kubeconfig", "--restore-bindings", &config], "the role admin")?;
     let anns = server.json(&["kubeconfig", "--print", "--address=127.0.0.1:1", &config])?;
-    let (first, cache) = (certificate(&exec(&server, &anns)?)?, cache_in(&folder)?);
-    ensure!(first.contains("muster:operator:ann") && first.contains("muster:operators:view"));
+    let (first, cache) = (certificate(&exec(&server, &anns)?)?, cache_in(&directory)?);
+    ensure!(first.contains("muster:user:ann") && first.contains("muster:users:view"));
     assert_eq!(fs::metadata(&cache)?.permissions().mode() & 0o777, 0o600);
     backdate_cache_field(&cache, "end_s")?;
     let all = thread::scope(|scope| {
@@ -153,9 +153,9 @@ fn kubectl_certificate_follows_role_is_cached_and_ends_on_revocation() -> Result
     })?;
     ensure!(all.iter().all(|one| *one == all[0] && *one != first));
     let audit = server.done(&["audit", "export"])?;
-    assert_eq!(audit.lines().filter(|line| line.contains("operator/ann") && line.contains("(Approve, ")).count(), 2);
+    assert_eq!(audit.lines().filter(|line| line.contains("user/ann") && line.contains("(Approver, ")).count(), 2);
 
-    let revoked = server.done(&["operator", "revoke", "ann", "--yes"])?;
+    let revoked = server.done(&["user", "revoke", "ann", "--yes"])?;
     ensure!(revoked.contains("kubectl of ann still works in cluster prod for "), "{revoked}");
     backdate_cache_field(&cache, "renew_s")?;
     let kept = exec(&server, &anns)?;
@@ -165,7 +165,7 @@ fn kubectl_certificate_follows_role_is_cached_and_ends_on_revocation() -> Result
     ensure!(refused.code != 0 && refused.stdout.is_empty() && refused.stderr.contains("it was revoked"));
 
     server.kill()?;
-    let cache = cache_in(server.operator_config().parent().context("no folder")?)?;
+    let cache = cache_in(server.user_config().parent().context("no directory")?)?;
     backdate_cache_field(&cache, "renew_s")?;
     let [told, quiet] = [exec(&server, &own)?, exec(&server, &own)?];
     ensure!(told.stderr.contains("could not be renewed") && quiet.stderr.is_empty(), "{}", told.stderr);

@@ -71,7 +71,7 @@ fn machine_offline_for_days_proves_key_and_resumes_without_rejoin() -> Result<()
         server.endpoint().map_err(|error| format!("{error:#}"))
     })?;
     machine.run(&endpoint, None, &[])?;
-    has_event(&server, "IdentityProved")?;
+    has_event(&server, "IdentityVerified")?;
     wait_node(&server, &machine, "Ready")?;
     // A running agent renews its certificate in time, even if its clock is ahead of the fleet's.
     clock.set(2 * DAY + 18 * 3600)?;
@@ -163,7 +163,7 @@ fn machine_with_cloned_disk_becomes_separate_node() -> Result<()> {
     copy.run(&server.endpoint()?, Some(&token(&server, "1")?), &[])?;
     let node = wait_node(&server, &copy, "Ready")?;
     assert_eq!(node["pool"], "worker", "{node}");
-    has_event(&server, "DiskOfAnother")?;
+    has_event(&server, "DiskMoved")?;
     wait_node(&server, &original, "Ready")?;
     assert!(!original.log().contains("taken over"), "{}", original.log());
     Ok(())

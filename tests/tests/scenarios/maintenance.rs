@@ -81,7 +81,7 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
     wait_for_output(&fleet, &["get", "clusters"], &[TO])?;
 
     let jobs = items(&fleet, &["job", "list"])?;
-    let exclusive: Vec<&Value> = jobs.iter().filter(|job| job["permit"] == "control-plane").collect();
+    let exclusive: Vec<&Value> = jobs.iter().filter(|job| job["lock"] == "control-plane").collect();
     let time = |job: &Value, field: &str| {
         serde_json::from_value(job[field].clone()).map(|at: muster_proto::Timestamp| (at.seconds, at.nanos))
     };
@@ -139,7 +139,7 @@ fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
     let token = fleet.run_ok(&["-q", "token", "create", "--pool", "w"])?;
     let mut boot = |worker: &mut Machine, version: &str, token: Option<&str>| {
         let memory = tempfile::tempdir_in("/dev/shm")?;
-        std::fs::write(memory.path().join("rehearsal.faults"), format!("Runs={version}"))?;
+        std::fs::write(memory.path().join("simulator.faults"), format!("Runs={version}"))?;
         tpm.power_on()?;
         let options = ["--tpm", &tpm.socket(), "--state-dir", &memory.path().to_string_lossy()];
         worker.run(&fleet.endpoint()?, token, &options)?;

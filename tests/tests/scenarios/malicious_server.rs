@@ -38,7 +38,7 @@ fn check_malicious_server_is_skipped(fleet: &Fleet, malicious: &CompromisedServe
         &["server", "token", "create"],
         &["server", "ca"],
         &["get", "nodes"],
-        &["operator", "renew"],
+        &["user", "renew"],
         &["doctor"],
         &["support", &archive],
     ];
@@ -83,7 +83,7 @@ fn malicious_voter_cannot_change_pin_and_is_skipped_after_removal() -> Result<()
 fn learner_serves_no_boot_or_enrolment_until_promoted() -> Result<()> {
     const AGENT: &str = "/boot/current/SHA256SUMS";
     let archive = Archive::new(16)?;
-    let settings = ServerSettings { boot_files: Some(archive.folder().to_owned()), ..ServerSettings::default() };
+    let settings = ServerSettings { boot_files: Some(archive.directory().to_owned()), ..ServerSettings::default() };
     let mut fleet = Fleet::with(1, &settings)?;
     let learner = fleet.add_learner(&settings)?;
     let (voter, second) = (&fleet.servers[0], &fleet.servers[learner]);

@@ -68,7 +68,7 @@ fn followers_forward_to_leader_and_removal_cannot_break_quorum() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     for number in 0..3 {
         for server in list_servers_via(&fleet, number)? {
-            assert!(server["lagEntries"].is_string() && server["silenceMs"].is_string(), "{server}");
+            assert!(server["lagEntries"].is_string() && server["lastContactAgeMs"].is_string(), "{server}");
         }
     }
     let follower = format!("https://{}:9445", fleet.servers[1].address());
@@ -91,9 +91,7 @@ fn followers_forward_to_leader_and_removal_cannot_break_quorum() -> Result<()> {
     // The test's context may now belong to server 2, and users cannot remove their own access.
     let bob = fleet.servers[1].home().join("bob").display().to_string();
     eventually("another administrator", MEDIUM_TIMEOUT, || {
-        fleet
-            .run_ok(&["operator", "add", "bob", "--role", "administer", "--to", &bob])
-            .map_err(|error| error.to_string())
+        fleet.run_ok(&["user", "add", "bob", "--role", "admin", "--to", &bob]).map_err(|error| error.to_string())
     })?;
     let refused = fleet.muster(&["server", "remove", "2", "--yes", "--config", &format!("{bob}/config.toml")])?;
     assert_eq!(refused.code, 0, "one voter that has the keys is left: {refused:?}");
@@ -121,10 +119,10 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     assert_eq!(status.code, 5, "{status:?}");
     assert!(status.stdout.contains("none with quorum"), "{status:?}");
     eventually("readiness without a majority", MEDIUM_TIMEOUT, || match fleet.servers[0].http("/readyz") {
-        Ok((503, body)) if body.contains("[-]majority failed: no quorum") => Ok(()),
+        Ok((503, body)) if body.contains("[-]quorum failed: no quorum") => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
-    assert_eq!(fleet.servers[0].http("/readyz?exclude=majority")?.0, 200);
+    assert_eq!(fleet.servers[0].http("/readyz?exclude=quorum")?.0, 200);
     let nodes = fleet.muster(&["get", "nodes"])?;
     assert_eq!(nodes.code, 0, "{nodes:?}");
     assert!(nodes.stderr.contains("as of") && nodes.stderr.contains("no quorum"), "{nodes:?}");

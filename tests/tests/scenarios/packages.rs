@@ -5,9 +5,9 @@ use std::process::Command;
 
 use muster_tests::repository::{SourceFile, all, root};
 
-fn files_under(folder: &str) -> Vec<SourceFile> {
-    let found: Vec<SourceFile> = all().into_iter().filter(|file| file.path.starts_with(folder)).collect();
-    assert!(!found.is_empty(), "{folder} is empty, so nothing is checked");
+fn files_under(directory: &str) -> Vec<SourceFile> {
+    let found: Vec<SourceFile> = all().into_iter().filter(|file| file.path.starts_with(directory)).collect();
+    assert!(!found.is_empty(), "{directory} is empty, so nothing is checked");
     found
 }
 
@@ -43,8 +43,8 @@ fn packages_never_start_or_restart_server_or_delete_data() {
 #[test]
 fn every_unit_and_example_config_is_packaged() {
     let contents = std::fs::read_to_string(root().join("deploy/packages/contents.sh")).unwrap();
-    for folder in ["deploy/systemd/", "deploy/sysusers/", "deploy/tmpfiles/", "deploy/config/"] {
-        for file in files_under(folder) {
+    for directory in ["deploy/systemd/", "deploy/sysusers/", "deploy/tmpfiles/", "deploy/config/"] {
+        for file in files_under(directory) {
             let name = file.path.rsplit('/').next().unwrap_or_default();
             assert!(contents.contains(name), "{} is in no package", file.path);
         }

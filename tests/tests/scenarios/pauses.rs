@@ -105,7 +105,7 @@ fn agents_with_postdated_certificates_reconnect_after_clock_fix() -> Result<()> 
     wait_nodes(&server, 2, |node| seconds_ahead(&node["certificateNotAfter"]) > 29 * DAY)?;
     restart_at(&mut server, &clock, 0)?;
     wait_nodes(&server, 2, |node| node["connected"] == true && seconds_ahead(&node["certificateNotAfter"]) < 2 * DAY)?;
-    wait_for_output(&server, &["status"], &["1 problem: Muster has paused prod (ClockWentBack)"])?;
+    wait_for_output(&server, &["status"], &["1 problem: Muster has paused prod (ClockMovedBackwards)"])?;
     wait_for_output(&server, &["doctor"], &["clock went back", "muster cluster resume prod"])?;
     server.done(&["cluster", "resume"])?;
     wait_for_output(&server, &["status"], &["No problems"])
@@ -121,7 +121,7 @@ fn forward_clock_jump_triggers_no_control_plane_renewal() -> Result<()> {
     restart_at(&mut server, &clock, 0)?;
     machines[..2].iter_mut().try_for_each(Machine::run_with_saved_config)?;
     wait_nodes(&server, 2, |node| node["connected"] == true)?;
-    wait_for_output(&server, &["status"], &["Muster has paused prod (ClockWentBack)"])?;
+    wait_for_output(&server, &["status"], &["Muster has paused prod (ClockMovedBackwards)"])?;
     let resumed = server.json(&["cluster", "resume"])?;
     let planes = resumed["controlPlaneCertificates"].as_array().context("no certificates")?;
     // NotDue is the default value, which JSON omits.
@@ -157,7 +157,7 @@ fn maintenance_window_follows_true_time_across_clock_jump() -> Result<()> {
     })?;
     wait_for_output(&server, &["cluster", "describe", "prod"], &["the cluster is paused: the clocks"])?;
     clock.set(0)?;
-    wait_for_output(&server, &["status"], &["1 problem: Muster has paused prod (ClockWentBack)"])?;
+    wait_for_output(&server, &["status"], &["1 problem: Muster has paused prod (ClockMovedBackwards)"])?;
     server.done(&["cluster", "resume"])?;
     wait_for_output(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
     let nodes = server.nodes()?;

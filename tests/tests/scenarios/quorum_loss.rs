@@ -48,12 +48,12 @@ fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
     let verified = fleet.run_ok(&["backup", "verify", &file, "--key-file", &key])?;
     assert!(verified.contains("and decrypted: 1 clusters, 1 nodes"), "{verified}");
 
-    let output = storage(&fleet.servers[0], &["lead-alone"])?;
+    let output = storage(&fleet.servers[0], &["force-new-cluster"])?;
     assert_eq!(output.code, 2, "{output:?}");
-    for words in ["server 2 at", "server 3 at", "are lost", "nothing was changed", "lead-alone --yes"] {
+    for words in ["server 2 at", "server 3 at", "are lost", "nothing was changed", "force-new-cluster --yes"] {
         assert!(output.stderr.contains(words), "{words}: {}", output.stderr);
     }
-    assert_eq!(storage(&fleet.servers[0], &["lead-alone", "--yes"])?.code, 0);
+    assert_eq!(storage(&fleet.servers[0], &["force-new-cluster", "--yes"])?.code, 0);
     fleet.servers[0].start()?;
     fleet.servers[0].wait_ready()?;
     let again = fleet.list()?;

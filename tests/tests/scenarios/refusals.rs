@@ -153,7 +153,7 @@ fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
     let token = token(&server, &["--cluster", "prod", "--pool", "worker"])?;
     let wrong = EnrolmentEndpoint { pin: format!("sha256:{}", "ab".repeat(32)), ..endpoint.clone() };
     let mut machine = server.machine("deceived")?;
-    machine.run(&wrong, Some(&token), &["--once", "--give-up-after", "2"])?;
+    machine.run(&wrong, Some(&token), &["--once", "--connect-timeout", "2"])?;
     assert_eq!(machine.wait_for_exit(MEDIUM_TIMEOUT)?, 5, "{}", machine.log());
     let log = machine.log();
     let last = log.lines().last().unwrap_or_default();
@@ -193,7 +193,7 @@ fn duplicate_hardware_waits_for_approval_and_needs_replace_flag() -> Result<()> 
     let fingerprint = clone.fingerprint()?;
     let refused = server.muster(&["node", "approve", id, "--fingerprint", &fingerprint])?;
     assert_eq!(refused.code, CONFLICT, "{refused:?}");
-    assert!(refused.stderr.contains("--beside"), "{refused:?}");
+    assert!(refused.stderr.contains("--alongside"), "{refused:?}");
     server.done(&["node", "deny", id, "--reason", "a clone", "--yes"])?;
 
     // The original machine returns with a new disk.

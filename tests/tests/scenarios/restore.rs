@@ -47,13 +47,13 @@ impl Fleet {
             spent: token_of(&lines[0].line)?,
             live: created["token"].as_str().context("no token")?.to_owned(),
             status: server.json(&["status"])?,
-            old_context: server.home().join("old-operator"),
+            old_context: server.home().join("old-user"),
             server,
             machines,
         };
         fleet.done(&["backup", &fleet.backup(), "--key-file", &fleet.key()])?;
         fs::create_dir(&fleet.old_context)?;
-        for file in fs::read_dir(fleet.server.home().join("operator"))? {
+        for file in fs::read_dir(fleet.server.home().join("user"))? {
             let file = file?;
             fs::copy(file.path(), fleet.old_context.join(file.file_name()))?;
         }
@@ -85,7 +85,7 @@ impl Fleet {
     fn lose(&mut self) -> Result<()> {
         self.server.kill()?;
         fs::remove_dir_all(self.server.data_dir())?;
-        Ok(fs::remove_dir_all(self.server.seal_key().parent().context("no folder")?)?)
+        Ok(fs::remove_dir_all(self.server.seal_key().parent().context("no directory")?)?)
     }
 }
 
@@ -168,7 +168,7 @@ async fn lost_fleet_is_restored_from_backup() -> Result<()> {
     // Exit code 8 if the client reads the rejection, or 5 if the server closes the connection
     // first.
     let (code, words) = (refused.code, refused.stdout + &refused.stderr);
-    assert!([5, 8].contains(&code), "the old operator's certificate: {code} {words}");
+    assert!([5, 8].contains(&code), "the old user's certificate: {code} {words}");
     let events = fleet.server.events()?;
     assert!(events.iter().any(|event| event["reason"] == "FleetRestored"), "{events:?}");
     check_old_tokens_are_rejected(&fleet).await?;
@@ -224,7 +224,7 @@ async fn backup_and_restored_data_contain_no_plaintext_secrets() -> Result<()> {
 impl Fleet {
     fn lose_stopped(&mut self) -> Result<()> {
         fs::remove_dir_all(self.server.data_dir())?;
-        Ok(fs::remove_dir_all(self.server.seal_key().parent().context("no folder")?)?)
+        Ok(fs::remove_dir_all(self.server.seal_key().parent().context("no directory")?)?)
     }
 }
 
@@ -260,7 +260,7 @@ async fn backup_under_load_contains_all_previously_acknowledged_tokens() -> Resu
             "{verified}"
         );
         eventually("the audit record", MEDIUM_TIMEOUT, || match server.events() {
-            Ok(events) if events.iter().any(|event| event["reason"] == "BackupReleased") => Ok(()),
+            Ok(events) if events.iter().any(|event| event["reason"] == "BackupExported") => Ok(()),
             other => Err(format!("{other:?}")),
         })
     });

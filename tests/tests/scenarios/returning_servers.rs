@@ -132,7 +132,7 @@ fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
     let running = newcomer.copied()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&newcomer)?;
     newcomer.stop()?;
-    let used = refusal(&mut newcomer, &["--give-up-fleet"])?;
+    let used = refusal(&mut newcomer, &["--discard-fleet"])?;
     assert!(
         used.contains("created by this machine") && used.contains("clusters: 1") && used.contains("rm -r"),
         "{used}"
@@ -142,8 +142,8 @@ fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
     // Continue with the copy made before the cluster was created.
     let mut newcomer = running;
     let unused = refusal(&mut newcomer, &[])?;
-    assert!(unused.contains("--give-up-fleet"), "{unused}");
-    fleet.join(1, newcomer, &["--give-up-fleet"])?;
+    assert!(unused.contains("--discard-fleet"), "{unused}");
+    fleet.join(1, newcomer, &["--discard-fleet"])?;
     let joined = &mut fleet.servers[1];
     joined.start_join(&endpoint, &token, &["--if-new"])?;
     assert_eq!(joined.wait_for_exit(MEDIUM_TIMEOUT)?, 0, "{}", joined.log());

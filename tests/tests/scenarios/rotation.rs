@@ -171,20 +171,20 @@ async fn wrong_seal_key_leaves_identity_file_unchanged() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn user_certificate_renewal_keeps_key_and_access() -> Result<()> {
     let (fleet, _machine) = fleet_with_control_plane()?;
-    let operator = fleet.servers[0].home().join("operator");
+    let user = fleet.servers[0].home().join("user");
     let read = |end: &str| -> Result<Vec<(PathBuf, Vec<u8>)>> {
-        let files = fs::read_dir(&operator)?.map(|file| Ok(file?.path())).collect::<Result<Vec<_>>>()?;
+        let files = fs::read_dir(&user)?.map(|file| Ok(file?.path())).collect::<Result<Vec<_>>>()?;
         let files = files.into_iter().filter(|path| path.extension().is_some_and(|found| found == end));
         files.map(|path| Ok((path.clone(), fs::read(Path::new(&path))?))).collect()
     };
     let (certificates, keys) = (read("crt")?, read("key")?);
     ensure!(!certificates.is_empty() && !keys.is_empty(), "{certificates:?}");
-    under_load(&fleet, || fleet.run_ok(&["operator", "renew"]))?;
+    under_load(&fleet, || fleet.run_ok(&["user", "renew"]))?;
     assert_ne!(read("crt")?, certificates);
     assert_eq!(read("key")?, keys);
     fleet.run_ok(&["server", "list"])?;
     let events = fleet.servers[0].events()?;
-    assert!(events.iter().any(|event| event["reason"] == "OperatorRenewed"), "{events:?}");
+    assert!(events.iter().any(|event| event["reason"] == "UserRenewed"), "{events:?}");
     Ok(())
 }
 
@@ -198,13 +198,13 @@ fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Res
     // An attacker with the old keys can impersonate a voter and keep that connection open.
     let runtime = tokio::runtime::Runtime::new()?;
     let attacker = runtime.block_on(raw::connect_as_peer(&fleet.servers[0], &fleet.servers[2]))?;
-    let call_peer = || runtime.block_on(raw::call(attacker.clone(), "/muster.internal.raft.v1.PeerService/Ask"));
+    let call_peer = || runtime.block_on(raw::call(attacker.clone(), "/muster.internal.raft.v1.PeerService/Invoke"));
     under_load(&fleet, || {
-        fleet.run_ok(&["authority", "rotate"])?;
+        fleet.run_ok(&["ca", "rotate"])?;
         eventually("all clients follow the rotation", LONG_TIMEOUT, || {
-            let now = fleet.json(&["authority", "status"]).map_err(|error| format!("{error:#}"))?;
+            let now = fleet.json(&["ca", "status"]).map_err(|error| format!("{error:#}"))?;
             let is_behind = |what: &str| now.get(what).is_some_and(|value| !value.is_null());
-            let is_done = now["formerPin"].is_string() && !is_behind("serversBehind") && !is_behind("nodesBehind");
+            let is_done = now["previousPin"].is_string() && !is_behind("serversBehind") && !is_behind("nodesBehind");
             if is_done { Ok(()) } else { Err(now.to_string()) }
         })
     })?;
@@ -219,7 +219,7 @@ fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Res
     restart(&mut fleet.servers[1])?;
     ensure!(matches!(call_peer()?, Outcome::Served(_)));
     under_load(&fleet, || {
-        fleet.run_ok(&["authority", "finish", "--yes"])?;
+        fleet.run_ok(&["ca", "finish", "--yes"])?;
         eventually("the attacker's connection to be closed", MEDIUM_TIMEOUT, || match call_peer() {
             Ok(Outcome::Rejected(_)) => Ok(()),
             other => Err(format!("{other:?}")),

@@ -60,10 +60,10 @@ impl Scenario {
         let here = tempfile::tempdir()?;
         fs::create_dir(here.path().join(".config"))?;
         let settings = here.path().join(".config/muster").display().to_string();
-        fleet.run_ok(&["operator", "add", "ann", "--role", "administer", "--to", &settings])?;
+        fleet.run_ok(&["user", "add", "ann", "--role", "admin", "--to", &settings])?;
         let faults = VecDeque::from([
             ("One server is lost", Self::one_is_lost as Fault),
-            ("Quorum is lost", Self::the_majority_is_lost),
+            ("Quorum is lost", Self::the_quorum_is_lost),
             ("All servers are lost", Self::all_are_lost),
         ]);
         Ok(Self { fleet, machine, here, new: 3, faults, printed: String::new(), waiting: None })
@@ -75,7 +75,7 @@ impl Scenario {
         Ok(())
     }
 
-    fn the_majority_is_lost(&mut self) -> Result<()> {
+    fn the_quorum_is_lost(&mut self) -> Result<()> {
         self.fleet.servers[1].kill()?;
         self.fleet.servers[3].kill()
     }
@@ -84,8 +84,8 @@ impl Scenario {
         self.new = 0;
         let server = &mut self.fleet.servers[0];
         server.kill()?;
-        for folder in ["data", "data-seal", "operator"] {
-            fs::remove_dir_all(server.home().join(folder))?;
+        for directory in ["data", "data-seal", "user"] {
+            fs::remove_dir_all(server.home().join(directory))?;
         }
         // Copy in the backup files, which the user stored elsewhere.
         for file in ["fleet-new-root.muster", "backup.key"] {

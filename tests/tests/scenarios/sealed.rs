@@ -8,7 +8,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use muster_state::State;
-use muster_tests::raw::{Listener, connect, full_error_text, operator};
+use muster_tests::raw::{Listener, connect, full_error_text, user};
 use muster_tests::secrets::state_of;
 use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually};
 use serde_json::Value;
@@ -50,7 +50,7 @@ async fn expect_sealed(server: &mut Server, words: &[&str]) -> Result<()> {
     assert_eq!(server.http("/livez")?.0, 200, "a restart would not unseal it, so it must count as alive");
     assert!(server.http("/metrics")?.1.contains("muster_sealed 1"));
     for listener in Listener::ALL {
-        let identity = (listener == Listener::Operators).then(|| operator(server)).transpose()?;
+        let identity = (listener == Listener::Users).then(|| user(server)).transpose()?;
         // The port may accept a TCP connection, but the server must not respond.
         let attempt =
             tokio::time::timeout(std::time::Duration::from_secs(2), connect(server, listener, identity)).await;
@@ -141,7 +141,7 @@ fn packaged_settings_are_rejected_outside_systemd_service() -> Result<()> {
     for (command, fix) in [
         (&["serve"][..], "Next: start the service, as root: muster server init"),
         (&["server", "join", "https://127.0.0.1:1", "--ca", &pin], "`muster-on-disk`"),
-        (&["storage", "lead-alone"], "`muster-on-disk`"),
+        (&["storage", "force-new-cluster"], "`muster-on-disk`"),
     ] {
         let output = host.muster(&[command, &["--config", &settings.to_string_lossy()]].concat())?;
         assert!(output.code != 0 && output.stderr.contains(fix), "{output:?}");

@@ -31,16 +31,16 @@ struct Collected {
 
 /// An administrator's dashboard session and the directory where its responses are saved.
 struct Dashboard<'a> {
-    telephone: HttpsClient,
+    mobile: HttpsClient,
     collection: &'a Path,
     /// The action paths of all forms seen so far.
     forms: BTreeSet<String>,
 }
 
 impl Dashboard<'_> {
-    fn keep(folder: &Path, name: &str, reply: &Reply) -> Result<()> {
+    fn keep(directory: &Path, name: &str, reply: &Reply) -> Result<()> {
         let name = name.replace(['/', '?', '&'], "_");
-        Ok(fs::write(folder.join(format!("page{name}")), format!("{}\r\n\r\n{}", reply.head, reply.body))?)
+        Ok(fs::write(directory.join(format!("page{name}")), format!("{}\r\n\r\n{}", reply.head, reply.body))?)
     }
 
     /// Crawls and saves every linked page. Returns the visited paths.
@@ -50,7 +50,7 @@ impl Dashboard<'_> {
             if !seen.insert(path.clone()) {
                 continue;
             }
-            let reply = self.telephone.get(&path)?;
+            let reply = self.mobile.get(&path)?;
             Self::keep(self.collection, &path, &reply)?;
             let targets = |before: &str| {
                 let all = reply.body.split(before).skip(1).filter_map(|rest| rest.split('"').next());
@@ -65,30 +65,30 @@ impl Dashboard<'_> {
     /// Submits every form, acting on the pending machine `id`. Saves responses that intentionally
     /// show a token to `shown_once`. Returns the created enrolment token.
     fn submit_all_forms(&mut self, id: &str, shown_once: &Path) -> Result<String> {
-        let page = self.telephone.get(&format!("/machine/{id}"))?.body;
+        let page = self.mobile.get(&format!("/machine/{id}"))?.body;
         let packed = page.split_once(r#"name="machine" value=""#).and_then(|(_, rest)| rest.split('"').next());
         let approval = [("machine", packed.context(page.clone())?), ("place", "prod/worker"), ("name", "w-8")];
-        let sent = self.telephone.post("/token", &[("pool", "prod/worker"), ("uses", "1")])?;
+        let sent = self.mobile.post("/token", &[("pool", "prod/worker"), ("uses", "1")])?;
         let next = sent.header("location").context("it leads nowhere")?;
-        let token = self.telephone.get(next)?;
+        let token = self.mobile.get(next)?;
         // Neither the redirect nor a reload shows the token.
         Self::keep(self.collection, "/token-sent", &sent)?;
-        Self::keep(self.collection, "/token-again", &self.telephone.get(next)?)?;
-        let line = self.telephone.submit("/join-line", &[("cluster", "prod"), ("role", "worker"), ("node", "w-9")])?;
+        Self::keep(self.collection, "/token-again", &self.mobile.get(next)?)?;
+        let line = self.mobile.submit("/join-line", &[("cluster", "prod"), ("role", "worker"), ("node", "w-9")])?;
         for (name, reply) in [("/token", &token), ("/join-line", &line)] {
             ensure!(reply.code == 200, "{name}: {reply:?}");
             Self::keep(shown_once, name, reply)?;
         }
-        Self::keep(self.collection, "/approved", &self.telephone.submit("/approve", &approval)?)?;
+        Self::keep(self.collection, "/approved", &self.mobile.submit("/approve", &approval)?)?;
         // Destructive actions target a nonexistent ID, so that they delete no secret that the scan
         // looks for.
         for (action, of) in
             [("lock", id), ("unlock", id), ("retry", id), ("deny", id), ("remove", "x"), ("revoke", "x")]
         {
-            let reply = self.telephone.submit("/action", &[("operation", action), ("node", of)])?;
+            let reply = self.mobile.submit("/action", &[("operation", action), ("node", of)])?;
             Self::keep(self.collection, &format!("/action-{action}"), &reply)?;
         }
-        Self::keep(self.collection, "/signed-out", &self.telephone.post("/sign-out", &[])?)?;
+        Self::keep(self.collection, "/signed-out", &self.mobile.post("/sign-out", &[])?)?;
         let pressed = ["/approve", "/action", "/join-line", "/sign-out", "/token"].map(str::to_owned);
         ensure!(self.forms == BTreeSet::from(pressed), "a form that was not sent: {:?}", self.forms);
         let created = token.body.split_once(r#"secret"><code>"#).and_then(|(_, line)| line.split_whitespace().nth(1));
@@ -98,23 +98,23 @@ impl Dashboard<'_> {
 
 /// Exercises the whole dashboard. Returns the enrolment token that it created, the sign-in code and
 /// the session cookie.
-fn exercise_dashboard(server: &Server, authority: &WebCa, collection: &Path, shown_once: &Path) -> Result<[String; 3]> {
+fn exercise_dashboard(server: &Server, ca: &WebCa, collection: &Path, shown_once: &Path) -> Result<[String; 3]> {
     let stranger = eventually("a pending machine", MEDIUM_TIMEOUT, || {
         let nodes = server.nodes().map_err(|error| format!("{error:#}"))?;
         let waits = nodes.iter().find(|node| node["phase"] == "PendingApproval");
         waits.and_then(|node| node["id"].as_str()).map(str::to_owned).ok_or_else(|| format!("{nodes:?}"))
     })?;
-    let (mut telephone, path, code) = server.link(authority, &server.operator_config())?;
-    Dashboard::keep(collection, "/sign-in", &telephone.get("/sign-in")?)?;
-    ensure!(telephone.get(&path)?.code == 200, "a path that is safe to log");
-    let entered = telephone.post("/sign-in", &[("code", &code)])?;
+    let (mut mobile, path, code) = server.link(ca, &server.user_config())?;
+    Dashboard::keep(collection, "/sign-in", &mobile.get("/sign-in")?)?;
+    ensure!(mobile.get(&path)?.code == 200, "a path that is safe to log");
+    let entered = mobile.post("/sign-in", &[("code", &code)])?;
     let cookie = entered.header("set-cookie").and_then(|cookie| cookie.split(['=', ';']).nth(1));
     let cookie = cookie.with_context(|| format!("{entered:?}"))?.to_owned();
     eventually("all machines on a page", MEDIUM_TIMEOUT, || {
-        let page = telephone.get("/").map_err(|error| format!("{error:#}"))?.body;
+        let page = mobile.get("/").map_err(|error| format!("{error:#}"))?.body;
         if page.contains("4 of 4 machines") { Ok(()) } else { Err(page) }
     })?;
-    let mut dashboard = Dashboard { telephone, collection, forms: BTreeSet::new() };
+    let mut dashboard = Dashboard { mobile, collection, forms: BTreeSet::new() };
     let seen = dashboard.fetch_all()?;
     let machines = seen.iter().filter(|path| path.starts_with("/machine/")).count();
     ensure!(machines == 4 && seen.iter().any(|path| path.starts_with("/time.svg")), "{seen:?}");
@@ -123,8 +123,8 @@ fn exercise_dashboard(server: &Server, authority: &WebCa, collection: &Path, sho
 
 fn collect() -> Result<Collected> {
     let sampler = Sampler::start();
-    let (mut server, authority) = (Server::prepared(VERBOSE_LOG_LEVEL)?, WebCa::new()?);
-    server.enable_dashboard(&authority)?;
+    let (mut server, ca) = (Server::prepared(VERBOSE_LOG_LEVEL)?, WebCa::new()?);
+    server.enable_dashboard(&ca)?;
     server.start()?;
     server.wait_ready()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1", "cp-2"]).pool(
@@ -165,7 +165,7 @@ fn collect() -> Result<Collected> {
     machines.push(stranger);
     let shown_once = server.home().join("shown-once");
     fs::create_dir(&shown_once)?;
-    let of_pages = exercise_dashboard(&server, &authority, &collection, &shown_once)?;
+    let of_pages = exercise_dashboard(&server, &ca, &collection, &shown_once)?;
     for machine in &mut machines {
         machine.kill()?;
     }
@@ -201,8 +201,8 @@ impl Collected {
             inventory.add_private_key(&format!("identity key of {name}"), &key)?;
             inventory.add(&format!("sealing key of {name}"), &fs::read(machine.state_dir().join("sealing.key"))?);
         }
-        let operator = fs::read(self.server.home().join("operator/local.key"))?;
-        inventory.add_private_key("operator's key", &operator)?;
+        let user = fs::read(self.server.home().join("user/local.key"))?;
+        inventory.add_private_key("user's key", &user)?;
         Ok(inventory)
     }
 
@@ -241,7 +241,7 @@ async fn formed_fleet_leaks_no_secrets() -> Result<()> {
         "enrolment token",
         "identity key of cp-1",
         "sealing key of worker-1",
-        "operator's key",
+        "user's key",
     ] {
         assert!(names.iter().any(|name| name.starts_with(kind)), "no {kind} among {names:?}");
     }

@@ -60,17 +60,17 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     machine.paste(&lines[0].line, "")?;
     fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
     let taken = fleet.run_ok(&["cluster", "snapshot", "take", "prod"])?;
-    ensure!(taken.contains("cp1 (rehearsed)"), "{taken}");
+    ensure!(taken.contains("cp1 (simulated)"), "{taken}");
     wait_for_json(&fleet.servers[0], &LIST, "/items/0/servers", &json!(["1", "2", "3"]))?;
     let described = fleet.run_ok(&["cluster", "describe", "prod"])?;
-    ensure!(described.contains("ago by cp1 (rehearsed), on servers 1,2,3"), "{described}");
+    ensure!(described.contains("ago by cp1 (simulated), on servers 1,2,3"), "{described}");
     let copy = copies(&fleet.servers[0])?.pop().context("no copy")?;
     let whole = fs::read(&copy)?;
     ensure!(!String::from_utf8_lossy(&whole).contains(SIMULATED_SNAPSHOT_MARKER), "it is not encrypted");
 
     let home = fleet.servers[0].home().to_owned();
     let path = |name: &str| home.join(name).display().to_string();
-    fleet.run_ok(&["operator", "add", "ann", "--role", "approve", "--to", &path("ann")])?;
+    fleet.run_ok(&["user", "add", "ann", "--role", "approver", "--to", &path("ann")])?;
     let as_ann = ["cluster", "snapshot", "export", "prod", &path("ann.tar"), "--config", &path("ann/config.toml")];
     let refused = fleet.servers[0].muster(&as_ann)?;
     ensure!(refused.stderr.contains("may not do this") && !home.join("ann.tar").exists(), "{refused:?}");
@@ -102,7 +102,7 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     server.done(&[&["storage", "backup", &path("stopped.muster")], key.as_slice(), &settings].concat())?;
     let verified = server.done(&[&["backup", "verify", &path("stopped.muster")], key.as_slice()].concat())?;
     ensure!(verified.contains("1 etcd snapshots"), "{verified}");
-    ["data", "data-seal", "operator"].iter().try_for_each(|folder| fs::remove_dir_all(home.join(folder)))?;
+    ["data", "data-seal", "user"].iter().try_for_each(|directory| fs::remove_dir_all(home.join(directory)))?;
     server.done(&[&["restore", &path("fleet.muster")], key.as_slice(), &pin, &settings].concat())?;
     server.start()?;
     server.wait_ready()?;

@@ -19,7 +19,7 @@ use muster_tests::{
 };
 
 /// Every write creates a new token, because the old version cannot renew tokens.
-const LOAD_PROFILE: LoadProfile = LoadProfile { operators: 4, each: Duration::from_millis(20), per_token: 1 };
+const LOAD_PROFILE: LoadProfile = LoadProfile { users: 4, each: Duration::from_millis(20), per_token: 1 };
 
 /// Returns the directory with the binaries of an earlier revision, from `MUSTER_EARLIER`.
 fn old_binaries_dir() -> Option<PathBuf> {
@@ -38,7 +38,7 @@ struct Upgrade {
 impl Upgrade {
     /// Starts a fleet of the old version under client load. No machine is started yet.
     fn begin() -> Result<Self> {
-        let file = old_binaries_dir().map(|folder| folder.join("muster"));
+        let file = old_binaries_dir().map(|directory| directory.join("muster"));
         let earlier = Program { file, max_state_version: Some(version::FIRST.0) };
         let later = Program { file: None, max_state_version: Some(version::newest().0 + 1) };
         let fleet = Fleet::with(3, &ServerSettings { program: earlier.clone(), ..ServerSettings::default() })?;
@@ -57,8 +57,8 @@ impl Upgrade {
     fn boot(&mut self) -> Result<()> {
         let enrolment = self.enrolments.pop().context("no machine is left")?;
         let mut machine = self.test.fleet.machine(&enrolment.node)?;
-        if let Some(folder) = old_binaries_dir().filter(|_| self.machines.len().is_multiple_of(2)) {
-            machine.install(&folder.join("muster-agent"));
+        if let Some(directory) = old_binaries_dir().filter(|_| self.machines.len().is_multiple_of(2)) {
+            machine.install(&directory.join("muster-agent"));
         }
         machine.paste(&enrolment.line, "")?;
         machine.wait_log(MEDIUM_TIMEOUT, &["step started"])?;
@@ -129,11 +129,11 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
     let waited = upgrade.test.fleet.muster(&["wait", "cluster/rack", "--for", "control-planes=2,workers=4"])?;
     ensure!(waited.code == 0, "{waited:?}\n{}", upgrade.test.fleet.run_ok(&["get", "nodes", "-o", "wide"])?);
     for machine in &upgrade.machines {
-        let mut rehearsed = machine.simulated_steps();
-        let all = rehearsed.len();
-        rehearsed.sort_unstable();
-        rehearsed.dedup();
-        ensure!(all > 0 && rehearsed.len() == all, "{} repeated a step: {rehearsed:?}", machine.name());
+        let mut simulated = machine.simulated_steps();
+        let all = simulated.len();
+        simulated.sort_unstable();
+        simulated.dedup();
+        ensure!(all > 0 && simulated.len() == all, "{} repeated a step: {simulated:?}", machine.name());
     }
     upgrade.test.stop_load()?;
     check_snapshots_match(&upgrade.test.fleet)?;
@@ -144,10 +144,10 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
 
 /// Checks that the old CLI works with the upgraded fleet.
 fn check_old_cli_works(fleet: &Fleet) -> Result<()> {
-    let Some(folder) = old_binaries_dir() else { return Ok(()) };
+    let Some(directory) = old_binaries_dir() else { return Ok(()) };
     for words in [&["status"][..], &["get", "nodes", "-o", "wide"], &["server", "list"], &["get", "clusters"]] {
         let ran =
-            Command::new(folder.join("muster")).args(words).env("MUSTER_CONFIG", fleet.operator_config()).output()?;
+            Command::new(directory.join("muster")).args(words).env("MUSTER_CONFIG", fleet.user_config()).output()?;
         ensure!(ran.status.success(), "muster {words:?}: {}", String::from_utf8_lossy(&ran.stderr));
     }
     Ok(())
@@ -194,9 +194,9 @@ fn check_snapshots_match(fleet: &Fleet) -> Result<()> {
     })
 }
 
-fn files(folder: &Path) -> Result<Vec<(String, Vec<u8>)>> {
+fn files(directory: &Path) -> Result<Vec<(String, Vec<u8>)>> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         // A snapshot that has disappeared was superseded by a newer one.

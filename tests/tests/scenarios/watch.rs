@@ -13,7 +13,7 @@ use muster_tests::{ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Server, She
 /// Watches clusters from `revision`. Returns the changes before the first `Synced` message, and
 /// that message's revision.
 async fn clusters(server: &Server, revision: &str) -> Result<(Vec<Change>, String)> {
-    let channel = raw::connect(server, Listener::Operators, Some(raw::operator(server)?)).await?;
+    let channel = raw::connect(server, Listener::Users, Some(raw::user(server)?)).await?;
     let request = WatchRequest { kinds: vec![Kind::Cluster.into()], revision: revision.into(), ..Default::default() };
     let (mut stream, mut changes) = (AdminServiceClient::new(channel).watch(request).await?.into_inner(), Vec::new());
     loop {
@@ -34,7 +34,7 @@ fn watch_resumes_on_another_server_and_reports_missed_deletion() -> Result<()> {
     fleet.update_cli_config()?;
     let shell = Shell::at(fleet.servers[0].home());
     let log = fleet.servers[0].home().join("watch.log");
-    let line = format!("exec muster get clusters -w -o name --config {}", fleet.operator_config().display());
+    let line = format!("exec muster get clusters -w -o name --config {}", fleet.user_config().display());
     let _watching = shell.spawn_line(&line, &log)?;
     wait_for_lines(&log, &["cluster/prod".into()])?;
 
@@ -70,7 +70,7 @@ fn documented_grpcurl_watch_commands_work() -> Result<()> {
     machine.paste(&lines[0].line, "")?;
     fs::create_dir(here.path().join(".config"))?;
     let settings = here.path().join(".config/muster").display().to_string();
-    server.done(&["operator", "add", "you", "--role", "administer", "--to", &settings])?;
+    server.done(&["user", "add", "you", "--role", "admin", "--to", &settings])?;
     std::os::unix::fs::symlink(root().join("proto"), here.path().join("proto"))?;
 
     let (mut script, mut expected) = (String::new(), Vec::new());

@@ -70,7 +70,7 @@ fn check_seeds(first: u64, count: u64) {
 fn same_seed_produces_identical_run() {
     let _lock = lock_planted_bug();
     let first = setting("SIMULATION_FIRST", 1_000_000);
-    for seed in first..first + setting("SIMULATION_TWINS", 4) {
+    for seed in first..first + setting("SIMULATION_DUPLICATES", 4) {
         let plan = Plan::of(seed);
         let (one, other) = (run(&plan), run(&plan));
         let first = one.lines.iter().zip(&other.lines).find(|(one, other)| one != other);

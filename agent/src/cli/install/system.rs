@@ -113,8 +113,11 @@ impl System<'_> {
             return Err(format!("{UNIT} is masked, and would not start: `systemctl unmask {UNIT}`"));
         }
         let written = ["/etc/systemd/system", "/etc/muster"];
-        if let Some(folder) = written.into_iter().find(|folder| (self.volume)(&self.resolve(folder)).read_only) {
-            return Err(format!("{folder} is on a read-only file system: install with --root when the image is built"));
+        if let Some(directory) = written.into_iter().find(|directory| (self.volume)(&self.resolve(directory)).read_only)
+        {
+            return Err(format!(
+                "{directory} is on a read-only file system: install with --root when the image is built"
+            ));
         }
         Ok(())
     }
@@ -127,7 +130,8 @@ impl System<'_> {
         }
         let has_program = self.has("/usr/lib/systemd/systemd") || self.has("/lib/systemd/systemd");
         // Packages install unit files even on systems without systemd.
-        let has_units = ["/etc", "/usr/lib", "/lib"].iter().any(|folder| self.has(&format!("{folder}/systemd/system")));
+        let has_units =
+            ["/etc", "/usr/lib", "/lib"].iter().any(|directory| self.has(&format!("{directory}/systemd/system")));
         let has_other = OTHER_INITS.iter().any(|path| self.has(path));
         !has_program && (has_other || self.root == Path::new("/") || (has_release && !has_units))
     }
@@ -136,16 +140,16 @@ impl System<'_> {
     /// neither read-only nor `noexec`.
     pub(super) fn bin_dir<'a>(&self, named: Option<&'a str>) -> Result<&'a str, String> {
         let mut problems = Vec::new();
-        for folder in named.map_or_else(|| BIN_DIRS.to_vec(), |named| vec![named]) {
-            let Volume { read_only, no_exec, .. } = (self.volume)(&self.resolve(folder));
+        for directory in named.map_or_else(|| BIN_DIRS.to_vec(), |named| vec![named]) {
+            let Volume { read_only, no_exec, .. } = (self.volume)(&self.resolve(directory));
             let is_plain = |ch: char| ch.is_ascii_alphanumeric() || "/._-".contains(ch);
             problems.push(match (read_only, no_exec) {
-                _ if !folder.starts_with('/') || !folder.chars().all(is_plain) => {
-                    format!("{folder} is not an absolute path of letters, digits and /._-")
+                _ if !directory.starts_with('/') || !directory.chars().all(is_plain) => {
+                    format!("{directory} is not an absolute path of letters, digits and /._-")
                 }
-                (true, _) => format!("{folder} is on a read-only file system"),
-                (_, true) => format!("{folder} is on a file system that is mounted with noexec"),
-                _ => return Ok(folder),
+                (true, _) => format!("{directory} is on a read-only file system"),
+                (_, true) => format!("{directory} is on a file system that is mounted with noexec"),
+                _ => return Ok(directory),
             });
         }
         Err(format!("{}: choose another directory for the binary with --bin-dir", problems.join(", and ")))

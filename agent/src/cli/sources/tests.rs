@@ -53,7 +53,7 @@ fn only_diskless_machine_uses_tpm_and_firmware_by_default() {
     [&tpm, &variables].into_iter().for_each(|path| std::fs::create_dir_all(path).unwrap());
     assert_eq!(locations("", "", |_| true), DeviceKeyLocations { tpm: Some(tpm), variables: Some(variables) });
     assert_eq!(locations("", "", |_| false), DeviceKeyLocations::default());
-    assert_eq!(locations("--rehearse --rehearse-as w1", "", |_| true), DeviceKeyLocations::default());
+    assert_eq!(locations("--simulate --simulate-as w1", "", |_| true), DeviceKeyLocations::default());
     assert_eq!(locations("", "muster.tpm=none", |_| true).tpm, None);
     assert_eq!(
         locations("--tpm /tpm", "", |_| false),
@@ -144,10 +144,10 @@ fn missing_or_invalid_settings_map_to_exit_codes() {
 #[test]
 fn give_up_timeout_defaults_to_10_minutes_only_with_once() {
     let sources = mk_sources(&[("ca_hash", PIN_A), ("server", "a")], "", "");
-    let limit = |line: &str| settings(&mk_args(line), &sources).unwrap().give_up_after;
+    let limit = |line: &str| settings(&mk_args(line), &sources).unwrap().connect_timeout;
     assert_eq!(limit(""), None);
     assert_eq!(limit("--once"), Some(Duration::from_secs(600)));
-    assert_eq!(limit("--once --give-up-after 5"), Some(Duration::from_secs(5)));
+    assert_eq!(limit("--once --connect-timeout 5"), Some(Duration::from_secs(5)));
 }
 
 #[test]

@@ -80,7 +80,7 @@ impl Host for FakeHost {
     fn entries(&self, dir: &str) -> io::Result<Vec<Entry>> {
         let files = self.files.lock().unwrap();
         let below = files.keys().filter_map(|path| path.strip_prefix(dir)?.strip_prefix('/'));
-        let kind = |path: &str| if path.contains('/') { EntryKind::Folder } else { EntryKind::File };
+        let kind = |path: &str| if path.contains('/') { EntryKind::Directory } else { EntryKind::File };
         let entry = |path: &str| Entry { name: path.split('/').next().unwrap().to_owned(), kind: kind(path) };
         Ok(below.map(entry).collect())
     }

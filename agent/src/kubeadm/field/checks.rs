@@ -68,10 +68,11 @@ async fn non_empty_etcd_directory_is_reported_but_not_as_leftover() {
     fs::create_dir_all(host.at("/var/lib/etcd/lost+found")).unwrap();
     let report = host.preflight(&control_plane()).await;
     assert!(
-        found(&report, "EtcdFolder", &["/var/lib/etcd is not empty", "lost+found", "dataDir", "kubeadm reset"]).fatal
+        found(&report, "EtcdDirectory", &["/var/lib/etcd is not empty", "lost+found", "dataDir", "kubeadm reset"])
+            .fatal
     );
     assert_eq!(report.leftovers, [""; 0]);
-    assert!(!found(&host.preflight(&Requirements::default()).await, "EtcdFolder", &[]).fatal);
+    assert!(!found(&host.preflight(&Requirements::default()).await, "EtcdDirectory", &[]).fatal);
     for requirements in [worker(), Requirements { etcd_dir: "/var/lib/etcd/data".to_owned(), ..control_plane() }] {
         assert_eq!(host.preflight(&requirements).await.findings, []);
     }

@@ -147,8 +147,8 @@ async fn failed_attempt_leaves_files_unchanged() {
         }
         host.write_atomic("/var/lib/kubelet/bin/provider", 0o750, &vec![0; 2 << 20]).unwrap();
         symlink("/etc/ssl/site.crt", host.at("/etc/kubernetes/pki/site.crt")).unwrap();
-        let folder = host.at("/etc/kubernetes/pki/webhook");
-        fs::set_permissions(&folder, fs::Permissions::from_mode(0o710)).unwrap();
+        let directory = host.at("/etc/kubernetes/pki/webhook");
+        fs::set_permissions(&directory, fs::Permissions::from_mode(0o710)).unwrap();
         if is_refused {
             host.stub("kubeadm init --config", 1, "error: error execution phase preflight: no");
         }
@@ -156,7 +156,7 @@ async fn failed_attempt_leaves_files_unchanged() {
         let (outcome, _) = run(&host, &control_plane(), kind).await;
         assert!(matches!(outcome, JobResult::Failed(Failure { clean: true, .. })), "{outcome:?}");
         assert_eq!(listing(&host), before, "{kind:?}");
-        assert_eq!(fs::metadata(folder).unwrap().permissions().mode() & 0o777, 0o710);
+        assert_eq!(fs::metadata(directory).unwrap().permissions().mode() & 0o777, 0o710);
     }
 }
 

@@ -20,7 +20,7 @@ fn member(initial_cluster: &str) -> Arc<TestHost> {
 }
 
 fn backed_up(host: &TestHost) -> Vec<String> {
-    let backups = host.entries(BACKUPS).unwrap().into_iter().filter(|entry| entry.kind == EntryKind::Folder);
+    let backups = host.entries(BACKUPS).unwrap().into_iter().filter(|entry| entry.kind == EntryKind::Directory);
     backups.map(|entry| host.text(&format!("{BACKUPS}/{}/snap/db", entry.name))).collect()
 }
 

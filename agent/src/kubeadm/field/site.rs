@@ -169,7 +169,7 @@ async fn system_settings_that_break_pods_produce_warnings() {
         (|b, _| b.write("/etc/fstab", "/swap.img none swap sw 0 0"), "SwapAtBoot", "/swap.img", "line"),
         (|b, _| b.write("/etc/ufw/ufw.conf", "ENABLED=yes"), "Firewall", "6443, 10250, 2379, 2380", "ufw allow"),
         (|b, _| b.write(UNIT, "ExecStart=/usr/bin/kubelet"), "KubeletService", UNIT, "10-kubeadm.conf"),
-        (|b, _| b.write(CONFIG, "  bin_dir = \"/usr/lib/cni\""), "CniFolder", "/usr/lib/cni", "/opt/cni/bin"),
+        (|b, _| b.write(CONFIG, "  bin_dir = \"/usr/lib/cni\""), "CniDirectory", "/usr/lib/cni", "/opt/cni/bin"),
         (|b, _| b.write("/proc/mounts", "overlay / overlay rw"), "Snapshotter", "/var/lib/containerd", "native"),
         (|b, _| b.write("/proc/mounts", "a / ext4 rw\nb /var/lib/etcd nfs4 rw"), "EtcdDisk", "nfs4", "dataDir"),
         (|b, _| b.write("/sys/module/apparmor/parameters/enabled", "Y"), "AppArmor", "apparmor_parser", "install"),

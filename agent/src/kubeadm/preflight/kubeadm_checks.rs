@@ -91,7 +91,7 @@ fn is_already_reported(check: &str, report: &Preflight) -> bool {
     let holds = |own: &str| report.finding(own).is_some_and(|finding| finding.fatal);
     match check.split('-').next() {
         Some("Port") => holds("PortsInUse"),
-        Some("DirAvailable") => holds("EtcdFolder") || holds("Leftovers"),
+        Some("DirAvailable") => holds("EtcdDirectory") || holds("Leftovers"),
         Some("FileAvailable") => holds("Leftovers"),
         Some("CRI" | "ContainerRuntimeVersion") => {
             holds("ContainerRuntimeMissing") || holds("ContainerRuntimeWithoutCri")

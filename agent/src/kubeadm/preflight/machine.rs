@@ -63,7 +63,7 @@ pub(super) struct Checks<'a> {
 pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, report: &Preflight) -> Vec<Finding> {
     let mut checks = Checks { host, requirements, report, findings: Vec::new() };
     checks.ports();
-    checks.etcd_folder();
+    checks.etcd_directory();
     checks.kubelet();
     checks.files();
     checks.address();
@@ -98,10 +98,10 @@ impl Checks<'_> {
     }
 
     /// Returns the sorted paths of the files in a directory.
-    fn paths_in(&self, folder: &str) -> Vec<String> {
-        let mut names = self.host.files(folder).unwrap_or_default();
+    fn paths_in(&self, directory: &str) -> Vec<String> {
+        let mut names = self.host.files(directory).unwrap_or_default();
         names.sort_unstable();
-        names.iter().map(|name| format!("{folder}/{name}")).collect()
+        names.iter().map(|name| format!("{directory}/{name}")).collect()
     }
 
     /// Returns the sorted paths that match `PATH.d/*.conf`.
@@ -110,8 +110,8 @@ impl Checks<'_> {
     }
 
     /// Concatenates the settings of all files in a directory, highest precedence first.
-    pub(super) fn files_in(&self, folder: &str) -> String {
-        self.paths_in(folder).iter().rev().map(|file| self.settings_in(file)).collect()
+    pub(super) fn files_in(&self, directory: &str) -> String {
+        self.paths_in(directory).iter().rev().map(|file| self.settings_in(file)).collect()
     }
 
     /// Concatenates the settings in `PATH.d` and then those in `path`.
@@ -153,7 +153,7 @@ impl Checks<'_> {
         }
     }
 
-    fn etcd_folder(&mut self) {
+    fn etcd_directory(&mut self) {
         let is_known = self.requirements.role.is_some();
         let dir = if is_known { self.requirements.etcd_dir.trim_end_matches('/') } else { ETCD_DIR };
         let names = |dir: &str| self.host.entries(dir).unwrap_or_default().into_iter();
@@ -171,7 +171,7 @@ impl Checks<'_> {
                 if dir == ETCD_DIR { " (`kubeadm reset -f` does)" } else { "" },
             );
             let is_ignored = self.requirements.ignores(&format!("DirAvailable-{}", dir.replace('/', "-")));
-            self.find("EtcdFolder", is_known && !is_ignored, &seen, &fix);
+            self.find("EtcdDirectory", is_known && !is_ignored, &seen, &fix);
         }
         if let Some(dir) = elsewhere {
             let seen = format!(
@@ -235,9 +235,9 @@ impl Checks<'_> {
             let swaps = self.text("/proc/swaps");
             let devices: Vec<&str> = swaps.lines().skip(1).filter_map(|line| line.split_whitespace().next()).collect();
             let seen = format!("swap is on ({}), and the kubelet does not start with it", devices.join(", "));
-            let lasting = self.swap_at_boot().map_or("remove it from /etc/fstab (or disable zram)", |(_, fix)| fix);
+            let device = self.swap_at_boot().map_or("remove it from /etc/fstab (or disable zram)", |(_, fix)| fix);
             let fix = format!(
-                "`swapoff -a` and {lasting}, or set failSwapOn to false under kubeadm.kubelet in the cluster file (in an \
+                "`swapoff -a` and {device}, or set failSwapOn to false under kubeadm.kubelet in the cluster file (in an \
                  imported cluster, in kubelet-config too)"
             );
             if self.requirements.refuses_swap && !is_allowed {

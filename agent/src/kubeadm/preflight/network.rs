@@ -136,7 +136,7 @@ impl Checks<'_> {
             let unit = format!("/etc/systemd/system/{service}.service");
             let drop_ins = self.drop_ins(&unit);
             files.extend([unit].into_iter().chain(drop_ins));
-            files.extend(["default", "sysconfig"].map(|folder| format!("/etc/{folder}/{service}")));
+            files.extend(["default", "sysconfig"].map(|directory| format!("/etc/{directory}/{service}")));
         }
         let mut text: String = files.iter().map(|file| self.settings_in(file)).collect();
         let named = text.lines().filter_map(|line| line.strip_prefix("EnvironmentFile="));

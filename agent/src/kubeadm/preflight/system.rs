@@ -118,13 +118,13 @@ impl Checks<'_> {
             );
         }
         let mounts = self.text("/proc/mounts");
-        for (folder, effect) in
+        for (directory, effect) in
             [(CNI_DIR, "network plugins cannot run"), ("/var/lib/kubelet", "Pods cannot run binaries from volumes")]
         {
-            let Some((point, _)) = self.mount_of(folder) else { continue };
+            let Some((point, _)) = self.mount_of(directory) else { continue };
             let line = mounts.lines().rfind(|line| line.split(' ').nth(1) == Some(point.as_str())).unwrap_or_default();
             if line.split([' ', ',']).any(|option| option == "noexec") {
-                let seen = format!("{folder} is on {point}, which is mounted with noexec: {effect}");
+                let seen = format!("{directory} is on {point}, which is mounted with noexec: {effect}");
                 self.warn(
                     "NoExec",
                     &seen,
@@ -220,12 +220,14 @@ impl Checks<'_> {
             let seen = "the cluster's kubelets have cgroupDriver cgroupfs, and containerd uses systemd's cgroups: no Pod starts";
             self.warn("CgroupDriver", seen, &restart("set SystemdCgroup = false"));
         }
-        if let Some(folder) = value_of(&settings, "bin_dir").filter(|folder| folder.trim_end_matches('/') != CNI_DIR)
+        if let Some(directory) =
+            value_of(&settings, "bin_dir").filter(|directory| directory.trim_end_matches('/') != CNI_DIR)
             && !host.is_nonempty_dir("/etc/cni/net.d")
         {
-            let seen =
-                format!("containerd looks for network plugins in {folder}, and most install themselves in {CNI_DIR}");
-            self.warn("CniFolder", &seen, &restart(&format!("set bin_dir = \"{CNI_DIR}\"")));
+            let seen = format!(
+                "containerd looks for network plugins in {directory}, and most install themselves in {CNI_DIR}"
+            );
+            self.warn("CniDirectory", &seen, &restart(&format!("set bin_dir = \"{CNI_DIR}\"")));
         }
         let root = value_of(&settings, "root").unwrap_or("/var/lib/containerd");
         let zfs = self.text("/sys/module/zfs/version");

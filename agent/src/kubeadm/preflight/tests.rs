@@ -13,8 +13,8 @@ fn names(report: &Preflight) -> Vec<(&'static str, bool)> {
     names_of(report, JoinProgress::default())
 }
 
-fn names_of(report: &Preflight, standing: JoinProgress) -> Vec<(&'static str, bool)> {
-    let found = findings(report, standing, |_| false, false).into_iter();
+fn names_of(report: &Preflight, progress: JoinProgress) -> Vec<(&'static str, bool)> {
+    let found = findings(report, progress, |_| false, false).into_iter();
     found.map(|finding| (&*finding.check.leak(), finding.fatal)).collect()
 }
 

@@ -14,9 +14,9 @@ use crate::kubeadm::certificates::{PKI, with_restored_cas};
 use crate::kubeadm::control_plane::loopback;
 
 /// 2001-01-01, in Unix milliseconds.
-const MADE_MS: u64 = 978_307_200_000;
+const CREATED_MS: u64 = 978_307_200_000;
 
-/// Creates an ECDSA certificate and key, dated as if kubeadm had issued them at `MADE_MS`.
+/// Creates an ECDSA certificate and key, dated as if kubeadm had issued them at `CREATED_MS`.
 fn mk_certificate(life_ms: u64) -> String {
     let mut params = rcgen::CertificateParams::default();
     params.not_before = rcgen::date_time_ymd(2001, 1, 1) - Duration::from_millis(BACKDATED_MS);
@@ -25,10 +25,10 @@ fn mk_certificate(life_ms: u64) -> String {
     params.self_signed(&key).unwrap().pem() + &key.serialize_pem()
 }
 
-fn mk_kubeconfig(authorities: &str, client: &str) -> String {
-    let (authorities, client) = (STANDARD.encode(authorities), STANDARD.encode(client));
+fn mk_kubeconfig(cas: &str, client: &str) -> String {
+    let (cas, client) = (STANDARD.encode(cas), STANDARD.encode(client));
     format!(
-        "clusters:\n- cluster:\n    certificate-authority-data: {authorities}\n  name: a\n\
+        "clusters:\n- cluster:\n    certificate-authority-data: {cas}\n  name: a\n\
          users:\n- name: b\n  user:\n    client-certificate-data: {client}\n"
     )
 }
@@ -40,9 +40,9 @@ fn mk_machine() -> (TempDir, Arc<Machine>) {
     for file in ["apiserver.crt", "apiserver.key", "apiserver-etcd-client.crt", "ca.key"] {
         machine.write_atomic(&format!("{PKI}/{file}"), 0o600, leaf.as_bytes()).unwrap();
     }
-    let authority = rcgen::generate_simple_self_signed([]).unwrap().cert.pem();
-    machine.write_atomic(&format!("{PKI}/ca.crt"), 0o644, authority.as_bytes()).unwrap();
-    machine.write_atomic("/etc/kubernetes/admin.conf", 0o600, mk_kubeconfig(&authority, &leaf).as_bytes()).unwrap();
+    let ca = rcgen::generate_simple_self_signed([]).unwrap().cert.pem();
+    machine.write_atomic(&format!("{PKI}/ca.crt"), 0o644, ca.as_bytes()).unwrap();
+    machine.write_atomic("/etc/kubernetes/admin.conf", 0o600, mk_kubeconfig(&ca, &leaf).as_bytes()).unwrap();
     (root, Arc::new(machine))
 }
 
@@ -55,10 +55,10 @@ fn certificates_are_reported_with_expiry_and_kind() {
         ("apiserver.crt", CertificateKind::Renewable),
         ("apiserver-etcd-client.crt", CertificateKind::External),
         ("admin.conf", CertificateKind::Renewable),
-        ("ca.crt", CertificateKind::Authority),
+        ("ca.crt", CertificateKind::CertificateAuthority),
     ];
     assert_eq!(kinds, expected);
-    assert_eq!((ends[2].ends_ms, ends[2].due_ms()), (MADE_MS + 6 * 60_000, MADE_MS + 4 * 60_000));
+    assert_eq!((ends[2].ends_ms, ends[2].due_ms()), (CREATED_MS + 6 * 60_000, CREATED_MS + 4 * 60_000));
 }
 
 #[test]
@@ -128,9 +128,9 @@ async fn kubelet_certificate_becomes_symlink_and_is_reported_when_expired() {
 #[test]
 fn loopback_certificate_lifetime_depends_on_api_server_version() {
     let (_root, machine) = mk_machine();
-    let process = PodProcess { program: "kube-apiserver", pid: 2, started_ms: MADE_MS + 5_000 };
+    let process = PodProcess { program: "kube-apiserver", pid: 2, started_ms: CREATED_MS + 5_000 };
     for (image, years) in [("kube-apiserver:v1.32.9", 1), ("kube-apiserver:v1.33.4", 3), ("own@sha256:0", 1)] {
         machine.write_atomic("/etc/kubernetes/manifests/kube-apiserver.yaml", 0o600, image.as_bytes()).unwrap();
-        assert_eq!(loopback(machine.as_ref(), &process).ends_ms, MADE_MS + years * 365 * DAY_MS);
+        assert_eq!(loopback(machine.as_ref(), &process).ends_ms, CREATED_MS + years * 365 * DAY_MS);
     }
 }

@@ -20,7 +20,7 @@ pub(super) fn detach(host: &dyn Host, local: &LocalMember, _: &ResetProof) -> io
     for dir in &local.data_dirs {
         let member = format!("{dir}/member");
         if host.exists(&member) {
-            relocate(host, &member, &unused_path(host, dir), EntryKind::Folder)?;
+            relocate(host, &member, &unused_path(host, dir), EntryKind::Directory)?;
         }
     }
     host.remove(MANIFEST)
@@ -47,7 +47,7 @@ pub(super) fn dispose(host: &dyn Host, local: &LocalMember, proof: &ResetProof) 
             host.remove_all(&path)?;
         } else {
             let backup = unused_path(host, BACKUP_DIR);
-            relocate(host, &path, &backup, EntryKind::Folder)?;
+            relocate(host, &path, &backup, EntryKind::Directory)?;
             backups.push(backup);
         }
     }

@@ -39,7 +39,7 @@ const INSTANCE: &str = "/var/lib/kubelet/instance-config.yaml";
 /// The kubelet files that `kubeadm upgrade` creates or overwrites in place.
 const OVERWRITTEN: [&str; 4] = [KUBELET_CONFIG, KUBELET_FLAGS, INSTANCE, "/etc/kubernetes/kubelet.conf"];
 /// The name of the checkpoint that lists the directories in [`TMP`] before the job.
-const FOLDERS: &str = "folders";
+const DIRECTORIES: &str = "directories";
 
 /// File contents by path. They may contain secrets.
 pub(super) type Files = BTreeMap<String, Zeroizing<String>>;
@@ -159,12 +159,13 @@ impl Upgrade<'_> {
     /// Returns the paths of kubeadm's directories in [`TMP`].
     pub(super) fn kubeadm_tmp_dirs(&self) -> Vec<String> {
         let entries = self.host.entries(TMP).unwrap_or_default().into_iter();
-        let folders = entries.filter(|entry| entry.kind == EntryKind::Folder && entry.name.starts_with("kubeadm-"));
-        folders.map(|entry| format!("{TMP}/{}", entry.name)).collect()
+        let directories =
+            entries.filter(|entry| entry.kind == EntryKind::Directory && entry.name.starts_with("kubeadm-"));
+        directories.map(|entry| format!("{TMP}/{}", entry.name)).collect()
     }
 
     pub(super) fn checkpoint_tmp_dirs(&self) -> Result<(), JobResult> {
-        self.write_checkpoint(FOLDERS, &self.kubeadm_tmp_dirs())
+        self.write_checkpoint(DIRECTORIES, &self.kubeadm_tmp_dirs())
     }
 
     /// Deletes the temporary directories that kubeadm created during this job. Keeps kubeadm's
@@ -172,10 +173,10 @@ impl Upgrade<'_> {
     pub(super) fn clean_up(&self, has_succeeded: bool) {
         let is_backup = |path: &str| path.contains("/kubeadm-backup-") || path.contains("/kubeadm-kubelet-");
         let mut left = self.kubeadm_tmp_dirs();
-        let before = self.read_checkpoint(FOLDERS).unwrap_or_else(|| left.clone());
+        let before = self.read_checkpoint(DIRECTORIES).unwrap_or_else(|| left.clone());
         left.retain(|path| !before.contains(path) && (has_succeeded || !is_backup(path)));
         let is_last = has_succeeded && self.job.kind == JobKind::UpgradeKubelet;
-        left.push(if is_last { STAGE.to_owned() } else { format!("{STAGE}/{FOLDERS}.json") });
+        left.push(if is_last { STAGE.to_owned() } else { format!("{STAGE}/{DIRECTORIES}.json") });
         for path in left {
             if let Err(error) = self.host.remove_all(&path) {
                 self.reporter.line(format!("[clean-up] cannot delete {path}: {error}"));

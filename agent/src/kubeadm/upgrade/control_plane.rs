@@ -5,8 +5,8 @@
 //! others.
 
 use muster_cluster::certificates::RenewalSettings;
+use muster_cluster::drift::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
 use muster_cluster::release::VersionNumbers;
-use muster_cluster::upkeep::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
 use serde_json::json;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
@@ -70,8 +70,8 @@ impl Upgrade<'_> {
         self.complete_or_roll_back().await?;
         self.check_machine()?;
         let staged = self.stage_binaries(&[KUBEADM]).await?;
-        let (cluster, left_out) = (self.cluster_configuration().await?, self.unused_addons().await?);
-        self.ensure_images(&self.target_images(&cluster, &left_out).await?).await?;
+        let (cluster, excluded) = (self.cluster_configuration().await?, self.unused_addons().await?);
+        self.ensure_images(&self.target_images(&cluster, &excluded).await?).await?;
         self.install(&staged).await?;
         if !self.target.first && cluster["kubernetesVersion"] != version.as_str() {
             let message =
@@ -81,7 +81,7 @@ impl Upgrade<'_> {
         let rendered = self.render(&cluster).await?;
         if render::version(render::current_image(self.host, API)) != VersionNumbers::of(version) {
             if self.target.first {
-                self.check_cluster(&left_out).await?;
+                self.check_cluster(&excluded).await?;
             }
             // kubeadm renews certificates only for manifests that it replaces itself.
             self.phase("certificates");
@@ -92,21 +92,21 @@ impl Upgrade<'_> {
             None => self.await_other_members().await?,
         }
         self.await_mirror_pods().await?;
-        self.finish_with_kubeadm(rendered.is_none(), &left_out).await?;
+        self.finish_with_kubeadm(rendered.is_none(), &excluded).await?;
         self.await_healthy().await?;
         Ok(done(format!("the control plane runs {version}")))
     }
 
     /// Returns the preflight checks that `kubeadm upgrade` should ignore. These include
     /// `ImagePull`, because the images are already fetched.
-    fn ignored_checks(&self, left_out: &[Addon]) -> Vec<&str> {
+    fn ignored_checks(&self, excluded: &[Addon]) -> Vec<&str> {
         let mut checks: Vec<&str> = self.target.ignored_checks.iter().map(String::as_str).collect();
         // kubeadm rejects other names combined with `all`.
         if checks.iter().any(|check| check.eq_ignore_ascii_case("all")) {
             return vec!["all"];
         }
         checks.push("ImagePull");
-        if left_out.contains(&Addon::Dns) {
+        if excluded.contains(&Addon::Dns) {
             checks.extend(["CoreDNSUnsupportedPlugins", "CoreDNSMigration"]);
         }
         checks
@@ -116,10 +116,10 @@ impl Upgrade<'_> {
     ///
     /// Retries the `CreateJob` check. Its timeout is 15 s, and a controller manager that lost its
     /// lease during an etcd restart needs longer to reacquire it.
-    async fn check_cluster(&self, left_out: &[Addon]) -> Result<(), JobResult> {
+    async fn check_cluster(&self, excluded: &[Addon]) -> Result<(), JobResult> {
         let started_at = Instant::now();
         loop {
-            match self.check_cluster_once(left_out).await {
+            match self.check_cluster_once(excluded).await {
                 Err(JobResult::Failed(it)) if it.message.contains("CreateJob") => {
                     self.pause(started_at, OUTAGE_TIMEOUT, it.cause, &it.message).await?;
                 }
@@ -128,8 +128,8 @@ impl Upgrade<'_> {
         }
     }
 
-    async fn check_cluster_once(&self, left_out: &[Addon]) -> Result<(), JobResult> {
-        let (version, ignored) = (&self.target.version, self.ignored_checks(left_out));
+    async fn check_cluster_once(&self, excluded: &[Addon]) -> Result<(), JobResult> {
+        let (version, ignored) = (&self.target.version, self.ignored_checks(excluded));
         self.phase("preflight");
         self.reporter.line("[preflight] kubeadm checks the cluster".to_owned());
         let checked = if self.phases("apply").await.iter().any(|phase| phase == "preflight") {
@@ -261,16 +261,16 @@ impl Upgrade<'_> {
 
     /// Runs `kubeadm upgrade` for the remaining work: cluster configuration, RBAC, kubelet
     /// configuration and, on the last control-plane node, the add-ons.
-    async fn finish_with_kubeadm(&self, with_etcd: bool, left_out: &[Addon]) -> Result<(), JobResult> {
+    async fn finish_with_kubeadm(&self, with_etcd: bool, excluded: &[Addon]) -> Result<(), JobResult> {
         let mut words = if self.target.first { vec!["apply", &self.target.version, "--yes"] } else { vec!["node"] };
         let phases = self.phases(words[0]).await;
         let has = |name: &str| phases.iter().any(|phase| phase == name);
         let mut skipped: Vec<String> = has("preflight").then(|| "preflight".to_owned()).into_iter().collect();
         // A kubeadm without this phase skips add-ons that are not installed.
         if has("addon") {
-            skipped.extend(left_out.iter().map(|addon| format!("addon/{}", addon.name())));
+            skipped.extend(excluded.iter().map(|addon| format!("addon/{}", addon.name())));
         }
-        let mut ignored = self.ignored_checks(left_out);
+        let mut ignored = self.ignored_checks(excluded);
         // A new controller manager may take longer to start the check's Job than kubeadm waits.
         ignored.extend((ignored != ["all"]).then_some("CreateJob"));
         let ignored = format!("--ignore-preflight-errors={}", ignored.join(","));

@@ -1,7 +1,7 @@
 //! Fetches the target version's images, from user-provided archives or else through the container
 //! runtime and its mirrors.
 
-use muster_cluster::upkeep::Addon;
+use muster_cluster::drift::Addon;
 use serde_json::Value;
 use tokio::time::sleep;
 
@@ -34,19 +34,19 @@ impl Upgrade<'_> {
             pods.map(|pod| pod.name).filter(|name| name.starts_with("kube-system_")).collect()
         };
         let is_present =
-            |addon: &Addon| !self.target.left_out.contains(addon) && found.iter().any(|it| it.contains(addon.name()));
+            |addon: &Addon| !self.target.excluded.contains(addon) && found.iter().any(|it| it.contains(addon.name()));
         Ok([Addon::Proxy, Addon::Dns].into_iter().filter(|addon| !is_present(addon)).collect())
     }
 
     /// Returns the images that this machine needs for the target version, as listed by that
     /// version's kubeadm.
-    pub(super) async fn target_images(&self, cluster: &Value, left_out: &[Addon]) -> Result<Vec<String>, JobResult> {
+    pub(super) async fn target_images(&self, cluster: &Value, excluded: &[Addon]) -> Result<Vec<String>, JobResult> {
         self.write_config(cluster)?;
         let mut images =
             self.run(self.target_binary(KUBEADM).await, &["config", "images", "list", "--config", CONFIG]).await?;
         images.retain(|image| {
             (self.target.control_plane || WORKER_IMAGES.iter().any(|name| image.contains(name)))
-                && !left_out.iter().any(|addon| image.contains(&format!("/{}", addon.name())))
+                && !excluded.iter().any(|addon| image.contains(&format!("/{}", addon.name())))
         });
         Ok(images)
     }

@@ -6,20 +6,20 @@ mod scripted;
 
 use std::sync::{Arc, Mutex};
 
+use muster_cluster::drift::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
 use muster_cluster::upgrade::NamedFile;
-use muster_cluster::upkeep::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
 use sha2::{Digest as _, Sha256};
 use tokio_util::sync::CancellationToken;
 
 use self::scripted::{NEW, OLD, SETTINGS, Scripted, TMP, World, mk_manifest};
 use super::*;
-use crate::instruction::JobKind::{FetchPrograms, UpgradeControlPlane, UpgradeEtcd, UpgradeKubelet};
+use crate::instruction::JobKind::{FetchBinaries, UpgradeControlPlane, UpgradeEtcd, UpgradeKubelet};
 use crate::instruction::{Key, Payload};
 use crate::kubeadm::control_plane::{ETCD, PODS};
 use crate::phase::Mode;
 
 const BINDINGS: [&str; 3] = [APPROVES_TOKENS, APPROVES_RENEWALS, OPENS_CLUSTER_INFO];
-const ALL_JOBS: [JobKind; 4] = [FetchPrograms, UpgradeEtcd, UpgradeControlPlane, UpgradeKubelet];
+const ALL_JOBS: [JobKind; 4] = [FetchBinaries, UpgradeEtcd, UpgradeControlPlane, UpgradeKubelet];
 
 /// Creates a machine with held packages, patches, a backup from a manual upgrade, and only one of
 /// kubeadm's RBAC bindings.
@@ -42,7 +42,7 @@ fn mk_machine(control_plane: bool) -> (Arc<Scripted>, Target) {
         control_plane,
         first: control_plane,
         patches: "/patches".to_owned(),
-        left_out: vec![Addon::Dns],
+        excluded: vec![Addon::Dns],
         ..Target::default()
     };
     (Arc::new(Scripted(Mutex::new(world))), target)
@@ -93,12 +93,12 @@ async fn fetch_installs_nothing_and_pulls_only_needed_images() {
     {
         let (host, target) = mk_machine(is_control_plane);
         let before = host.world().files.clone();
-        execute(&host, FetchPrograms, &target).await.unwrap();
+        execute(&host, FetchBinaries, &target).await.unwrap();
         assert!(before.iter().all(|(path, content)| host.world().file(path) == *content));
         assert_eq!(Vec::from_iter(host.world().images.clone()), images);
         assert!(calls(&host, &["systemctl", "TERM"]).is_empty());
         host.world().calls.clear();
-        execute(&host, FetchPrograms, &target).await.unwrap();
+        execute(&host, FetchBinaries, &target).await.unwrap();
         assert!(calls(&host, &["apt-get", "PULL"]).is_empty(), "the second run downloads nothing");
     }
 }
@@ -111,11 +111,11 @@ async fn file_with_wrong_digest_is_never_run_or_imported() {
     for (at, never) in [(1, "kubeadm config"), (3, "ctr ")] {
         let mut wrong = target.clone();
         wrong.files[at].url += "x";
-        let failure = execute(&host, FetchPrograms, &wrong).await.unwrap_err();
+        let failure = execute(&host, FetchBinaries, &wrong).await.unwrap_err();
         assert!(failure.message.contains("has the SHA-256") && calls(&host, &[never]).is_empty(), "{failure:?}");
         assert!(!host.world().files.values().any(|content| content.ends_with('x')));
     }
-    execute(&host, FetchPrograms, &target).await.unwrap();
+    execute(&host, FetchBinaries, &target).await.unwrap();
     assert_eq!(calls(&host, &["PULL"]), ["PULL r/kube-proxy:1"]);
     host.world().write(programs::KUBELET.staged, "v1.34.3+changed");
     execute(&host, UpgradeKubelet, &target).await.unwrap();
@@ -144,7 +144,7 @@ async fn fetch_detects_upgrade_blockers_and_suggests_fix() {
     for (inject_fault, words) in cases {
         let (host, mut target) = mk_machine(false);
         inject_fault(&mut host.world(), &mut target);
-        let failure = execute(&host, FetchPrograms, &target).await.unwrap_err();
+        let failure = execute(&host, FetchBinaries, &target).await.unwrap_err();
         assert!(failure.message.contains(words), "{words}: {failure:?}");
     }
 }
@@ -216,7 +216,7 @@ async fn upgrade_refuses_to_change_etcd_data_directory() {
     let (host, target) = mk_machine(true);
     let moved = mk_manifest("etcd", OLD).replace(r#""name":"#, r#""command":["--data-dir=/restored"],"name":"#);
     host.world().write(&ETCD.manifest(), &moved);
-    for kind in [FetchPrograms, UpgradeControlPlane] {
+    for kind in [FetchBinaries, UpgradeControlPlane] {
         assert!(execute(&host, kind, &target).await.unwrap_err().message.contains("data at /restored"));
     }
     assert_eq!(host.world().file(&ETCD.manifest()), moved);
@@ -226,7 +226,7 @@ async fn upgrade_refuses_to_change_etcd_data_directory() {
 async fn unused_addon_is_not_installed() {
     let (host, target) = mk_machine(true);
     host.world().has_proxy = false;
-    execute(&host, UpgradeControlPlane, &Target { left_out: Vec::new(), ..target }).await.unwrap();
+    execute(&host, UpgradeControlPlane, &Target { excluded: Vec::new(), ..target }).await.unwrap();
     assert_eq!(calls(&host, &["=preflight,addon/kube-proxy,addon/coredns ", "PULL r/kube-proxy"]).len(), 1);
 }
 
@@ -309,7 +309,7 @@ async fn only_upgrade_job_stops_old_pods_after_external_kubelet_start() {
     let (host, target) = crash_when(UpgradeEtcd, "", has_new_file).await;
     host.world().start_kubelet();
     take_over(host.as_ref()).await;
-    execute(&host, FetchPrograms, &target).await.unwrap();
+    execute(&host, FetchBinaries, &target).await.unwrap();
     assert!(calls(&host, &["TERM"]).is_empty());
     execute(&host, UpgradeEtcd, &target).await.unwrap();
     assert!(running(&host).starts_with("3.5.26-0"));
@@ -388,7 +388,7 @@ async fn create_job_check_is_retried_until_controller_manager_recovers() {
 async fn worker_upgrade_neither_needs_nor_installs_kubectl() {
     let (host, target) = mk_machine(false);
     host.world().files.remove("/usr/bin/kubectl");
-    for kind in [FetchPrograms, UpgradeKubelet] {
+    for kind in [FetchBinaries, UpgradeKubelet] {
         execute(&host, kind, &target).await.unwrap();
     }
     assert_eq!(host.world().kubelet.as_deref(), Some(NEW));

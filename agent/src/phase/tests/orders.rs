@@ -40,7 +40,7 @@ fn cancelled_running_job_is_reported_before_next_starts() {
 #[test]
 fn etcd_snapshot_runs_concurrently_and_is_cancelled_when_withdrawn() {
     let with = |snapshot: &str| {
-        mk_instruction(1, vec![mk_step(snapshot, JobKind::TakeSnapshot), mk_step("job-2", JobKind::KeepWorker)])
+        mk_instruction(1, vec![mk_step(snapshot, JobKind::TakeSnapshot), mk_step("job-2", JobKind::ReconcileWorker)])
     };
     let mut driver = Driver::instructed(Journal { joined: true, ..Journal::default() }, with("job-1"));
     assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Fresh)]);

@@ -26,7 +26,7 @@ fn result_is_resent_until_acknowledged() {
 #[test]
 fn result_backlog_is_sent_in_bounded_batches() {
     let state = State::Succeeded { seen: Observations::default(), elapsed_ms: 1, reported: false };
-    let done = Entry { kind: JobKind::KeepWorker, state };
+    let done = Entry { kind: JobKind::ReconcileWorker, state };
     let entries = (0..400).map(|number| (key(1, &format!("job-{number}")), done.clone())).collect();
     let mut driver = Driver::new(Journal { attempt: 1, entries, ..Journal::default() });
     let mut sent = driver.on(Input::Attached).len();

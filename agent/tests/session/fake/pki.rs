@@ -11,20 +11,20 @@ use rustls_pki_types::{CertificateDer, CertificateSigningRequestDer, PrivateKeyD
 
 pub(crate) const FLEET: &str = "4f1c9c5e-0b1c-4a57-9a0e-6a1f2f0d3b7c";
 
-type Authority = CertifiedIssuer<'static, KeyPair>;
+type CertificateAuthority = CertifiedIssuer<'static, KeyPair>;
 
 pub(crate) struct Pki {
-    root: Authority,
-    server: Authority,
-    node: Authority,
-    stranger: Authority,
+    root: CertificateAuthority,
+    server: CertificateAuthority,
+    node: CertificateAuthority,
+    stranger: CertificateAuthority,
 }
 
 impl Pki {
     pub(crate) fn new() -> Self {
         let mut params = mk_params("fleet root");
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
-        let root = Authority::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let root = CertificateAuthority::self_signed(params, KeyPair::generate().unwrap()).unwrap();
         Self {
             server: mk_intermediate(&root, Role::Server),
             node: mk_intermediate(&root, Role::Node),
@@ -94,15 +94,15 @@ fn mk_params(name: &str) -> CertificateParams {
 fn usages(role: Role) -> Vec<ExtendedKeyUsagePurpose> {
     match role {
         Role::Server => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],
-        Role::Node | Role::Operator => vec![ExtendedKeyUsagePurpose::ClientAuth],
+        Role::Node | Role::User => vec![ExtendedKeyUsagePurpose::ClientAuth],
     }
 }
 
-fn mk_intermediate(root: &Authority, role: Role) -> Authority {
+fn mk_intermediate(root: &CertificateAuthority, role: Role) -> CertificateAuthority {
     let mut params = mk_params(&format!("{role} intermediate"));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.extended_key_usages = usages(role);
-    Authority::signed_by(params, KeyPair::generate().unwrap(), root).unwrap()
+    CertificateAuthority::signed_by(params, KeyPair::generate().unwrap(), root).unwrap()
 }
 
 fn mk_leaf_params(role: Role, id: &str) -> CertificateParams {

@@ -145,7 +145,7 @@ impl Service {
                 node_urls: world.urls.clone(),
                 generation: node.generation,
                 enrolment_urls: Vec::new(),
-                former_root: Vec::new(),
+                previous_root: Vec::new(),
             }
         })
     }
@@ -192,7 +192,7 @@ impl JoinService for Service {
 
     async fn put_snapshot(
         &self,
-        _: Request<join::SnapshotPiece>,
+        _: Request<join::SnapshotChunk>,
     ) -> Result<Response<join::PutSnapshotResponse>, Status> {
         Err(Status::unimplemented("this server asks for no snapshot"))
     }

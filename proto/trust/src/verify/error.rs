@@ -115,7 +115,7 @@ pub enum VerifyError {
     /// The certificate is valid, but its key differs from the one recorded for that server.
     #[error(
         "the certificate names server {server} but has another key: the fleet's CA key is compromised, so run \
-         `muster authority rotate`"
+         `muster ca rotate`"
     )]
     WrongKey {
         /// The server ID in the certificate.

@@ -7,14 +7,14 @@ use clap::Subcommand;
 /// Subcommands of `muster context`. None of them contacts a server.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ContextCommand {
-    /// Import a credentials directory created by `muster operator add`
+    /// Import a credentials directory created by `muster user add`
     ///
     /// If other contexts exist, no context is current afterwards.
     Add {
         /// Name for the context, e.g. prod
         name: String,
         /// Credentials directory; its files are copied
-        folder: PathBuf,
+        directory: PathBuf,
         /// Replace an existing context with the same name
         #[arg(long)]
         replace: bool,

@@ -10,12 +10,12 @@ use super::Cli;
 /// All visible commands, grouped and ordered as they appear in the help.
 const GROUPS: &[(&str, &[&str])] = &[
     ("Start", &["demo", "serve"]),
-    ("Clusters", &["cluster", "kubeconfig", "etcd", "permit"]),
+    ("Clusters", &["cluster", "kubeconfig", "etcd", "lock"]),
     ("Machines", &["node", "token", "snippet", "join-command", "job"]),
     ("Inspect", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),
     ("Troubleshoot", &["doctor", "support"]),
     ("Servers", &["server", "backup", "restore", "storage"]),
-    ("Access", &["operator", "context", "audit", "seal", "authority"]),
+    ("Access", &["user", "context", "audit", "seal", "ca"]),
     ("Other", &["pin", "completion", "manual", "version", "help"]),
 ];
 

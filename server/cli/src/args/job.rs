@@ -1,4 +1,4 @@
-//! Arguments of `muster job` and `muster permit`.
+//! Arguments of `muster job` and `muster lock`.
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Args, Subcommand};
@@ -8,7 +8,7 @@ use muster_cluster::JobKind;
 #[derive(Debug, Subcommand)]
 pub enum JobCommand {
     /// Submit a job to a joined node; it runs after the node's earlier jobs finish
-    Order {
+    Submit {
         /// Job kind; see docs/concepts/jobs.md
         #[arg(value_parser = job_kind_parser())]
         kind: String,
@@ -35,25 +35,25 @@ pub enum JobCommand {
 fn job_kind_parser() -> PossibleValuesParser {
     let value = |kind: &JobKind| {
         let (value, how) = (PossibleValue::new(<&str>::from(*kind)), kind.orderable()?);
-        let role = if how.needs_administrator { "administer" } else { "approve" };
+        let role = if how.needs_administrator { "admin" } else { "approver" };
         Some(value.help(format!("role {role}; argument: {}", how.argument.unwrap_or("none"))))
     };
     PossibleValuesParser::new(JobKind::ALL.iter().filter_map(value))
 }
 
-/// Subcommands of `muster permit`.
+/// Subcommands of `muster lock`.
 #[derive(Debug, Subcommand)]
-pub enum PermitCommand {
-    /// List the holder and waiters of each permit (same as `muster get permits`)
+pub enum LockCommand {
+    /// List the holder and waiters of each lock (same as `muster get locks`)
     List,
-    /// Force-release a permit held by a lost node, after reviewing the etcd members
-    Free(FreePermitArgs),
+    /// Force-release a lock held by a lost node, after reviewing the etcd members
+    Release(ReleaseLockArgs),
 }
 
-/// Arguments of `muster permit free`.
+/// Arguments of `muster lock release`.
 #[derive(Debug, Args)]
-pub struct FreePermitArgs {
-    /// Permit to release
+pub struct ReleaseLockArgs {
+    /// Lock to release
     #[arg(value_parser = ["init", "etcd-join", "control-plane"])]
     pub kind: String,
     /// Reason to record in the event

@@ -22,7 +22,7 @@ pub struct ServeArgs {
 
 /// Arguments of `muster demo`.
 #[derive(Debug, Clone, Args)]
-pub struct RehearseArgs {
+pub struct DemoArgs {
     /// Number of simulated machines
     #[arg(long, default_value_t = 11, value_parser = clap::value_parser!(u32).range(1..=20_000), value_name = "N")]
     pub nodes: u32,
@@ -75,7 +75,7 @@ pub enum StorageCommand {
     /// Use this when `muster backup` fails because there is no leader.
     Backup(StoppedBackupArgs),
     /// Make this server the fleet's only member after permanent loss of quorum
-    LeadAlone(LeadAloneArgs),
+    ForceNewCluster(ForceNewClusterArgs),
 }
 
 /// Options that locate a stopped server's data.
@@ -104,9 +104,9 @@ pub struct StoppedBackupArgs {
     pub server: StoppedArgs,
 }
 
-/// Arguments of `muster storage lead-alone`.
+/// Arguments of `muster storage force-new-cluster`.
 #[derive(Debug, Clone, Args)]
-pub struct LeadAloneArgs {
+pub struct ForceNewClusterArgs {
     /// The surviving server.
     #[command(flatten)]
     pub server: StoppedArgs,
@@ -215,7 +215,7 @@ fn shell(text: &str) -> Result<Shell, String> {
 pub struct ManualArgs {
     /// Output directory; one page is written per command
     #[arg(value_name = "DIR")]
-    pub folder: PathBuf,
+    pub directory: PathBuf,
 }
 
 /// Arguments of `muster version`.

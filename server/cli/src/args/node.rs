@@ -70,13 +70,13 @@ pub struct ApproveArgs {
     /// Approve all pending machines that match a named node in the cluster file
     ///
     /// Lists the machines and how each differs from the file.
-    #[arg(long, conflicts_with_all = ["nodes", "fingerprint", "role", "pool", "name", "replace", "beside"])]
+    #[arg(long, conflicts_with_all = ["nodes", "fingerprint", "role", "pool", "name", "replace", "alongside"])]
     pub matching: bool,
     /// Approve all returning workers that lost their keys, as their former nodes
     ///
     /// Use this for diskless machines after a power outage, or for a reinstalled rack. Lists the
     /// machines and how each differs from its former node.
-    #[arg(long, conflicts_with_all = ["matching", "nodes", "fingerprint", "role", "pool", "name", "replace", "beside"])]
+    #[arg(long, conflicts_with_all = ["matching", "nodes", "fingerprint", "role", "pool", "name", "replace", "alongside"])]
     pub returned: bool,
     /// Full key fingerprint from the machine's console; replaces the prompt
     #[arg(long, value_name = "sha256:HEX")]
@@ -108,9 +108,9 @@ pub struct ApproveArgs {
     /// Some vendors assign the same UUID or serial number to many machines. The existing node is
     /// kept.
     #[arg(long, conflicts_with = "replace")]
-    pub beside: bool,
+    pub alongside: bool,
     /// Restore an unchanged machine that was removed by mistake, without rejoining
-    #[arg(long, conflicts_with_all = ["matching", "returned", "replace", "beside"])]
+    #[arg(long, conflicts_with_all = ["matching", "returned", "replace", "alongside"])]
     pub undo: bool,
     /// Replace a node even if it still responds; the working machine is displaced
     #[arg(long, conflicts_with_all = ["matching", "returned", "undo"])]

@@ -8,8 +8,8 @@ use clap::{ArgMatches, FromArgMatches as _, ValueEnum as _, error::ErrorKind, pa
 
 use super::{
     AuditCommand, BackupCommand, Cli, ClusterCommand, Command, DescribeArgs, EtcdCommand, Format, GetArgs, JobCommand,
-    Kind, NodeCommand, OperatorCommand, PermitCommand, ServerCommand, SnapshotCommand, StorageCommand, Subject,
-    TokenCommand, definition,
+    Kind, LockCommand, NodeCommand, ServerCommand, SnapshotCommand, StorageCommand, Subject, TokenCommand, UserCommand,
+    definition,
 };
 
 #[cfg(test)]
@@ -108,10 +108,10 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
     let client = |formats| accepts(CLIENT, formats);
     match command {
         Command::Serve(_) => accepts(&["config"], TEXT),
-        Command::Rehearse(args) if args.on_fleet => accepts(&["timeout", "config", "context", "server"], TEXT),
-        Command::Rehearse(_) | Command::Manual(_) => accepts(&["timeout"], TEXT),
+        Command::Demo(args) if args.on_fleet => accepts(&["timeout", "config", "context", "server"], TEXT),
+        Command::Demo(_) | Command::Manual(_) => accepts(&["timeout"], TEXT),
         Command::Storage(StorageCommand::Backup(_)) => accepts(CONFIGURED, DOCUMENT),
-        Command::Storage(StorageCommand::LeadAlone(_)) => accepts(HOST, TEXT),
+        Command::Storage(StorageCommand::ForceNewCluster(_)) => accepts(HOST, TEXT),
         Command::Restore(_) => accepts(CONFIGURED, TEXT),
         Command::Backup(args) => match &args.command {
             Some(BackupCommand::Verify(args)) if args.ca.is_some() => accepts(LOCAL, DOCUMENT),
@@ -123,7 +123,7 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Audit(AuditCommand::Verify(_)) => {
             accepts(&["timeout", "quiet", "no_color", "config", "context"], DOCUMENT)
         }
-        Command::Audit(AuditCommand::List(_)) | Command::Seal(_) | Command::Authority(_) | Command::Snippet(_) => {
+        Command::Audit(AuditCommand::List(_)) | Command::Seal(_) | Command::Ca(_) | Command::Snippet(_) => {
             client(DOCUMENT)
         }
         Command::Cluster(command) => for_cluster(command, chosen),
@@ -141,9 +141,9 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Etcd(EtcdCommand::Remove(args)) => {
             client(NAMED).cluster(cluster_option_agrees(Some(&args.name), chosen))
         }
-        Command::Operator(OperatorCommand::List) => client(DOCUMENT),
-        Command::Operator(OperatorCommand::Add(_) | OperatorCommand::Revoke(_)) => client(NAMED),
-        Command::Operator(OperatorCommand::Renew) => client(DOCUMENT),
+        Command::User(UserCommand::List) => client(DOCUMENT),
+        Command::User(UserCommand::Add(_) | UserCommand::Revoke(_)) => client(NAMED),
+        Command::User(UserCommand::Renew) => client(DOCUMENT),
         Command::Context(_) => accepts(CONFIGURED, NAMED),
         Command::Server(command) => for_server(command),
         Command::JoinCommand(_) | Command::Token(TokenCommand::Create(_)) => client(DOCUMENT).cluster(true),
@@ -163,11 +163,11 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         | Command::Logs(_)
         | Command::Token(TokenCommand::List)
         | Command::Job(JobCommand::List { .. })
-        | Command::Permit(PermitCommand::List) => client(TABLE).cluster(true),
+        | Command::Lock(LockCommand::List) => client(TABLE).cluster(true),
         Command::Node(command) => for_node(command, chosen),
-        Command::Job(JobCommand::Order { .. }) => client(TABLE).cluster(true),
+        Command::Job(JobCommand::Submit { .. }) => client(TABLE).cluster(true),
         Command::Job(JobCommand::Cancel { .. }) => client(TABLE),
-        Command::Permit(PermitCommand::Free(_)) => client(NAMED).cluster(true),
+        Command::Lock(LockCommand::Release(_)) => client(NAMED).cluster(true),
         Command::Completion(_) | Command::Help(_) => accepts(LOCAL, TEXT),
         Command::Version(args) if args.client => accepts(LOCAL, DOCUMENT),
         Command::Version(_) => client(DOCUMENT),
@@ -202,7 +202,9 @@ fn for_server(command: &ServerCommand) -> AcceptedOptions {
         ServerCommand::Init(_) => accepts(&["timeout"], TEXT),
         ServerCommand::Join(_) => accepts(HOST, TEXT),
         ServerCommand::List(_) => accepts(CLIENT, TABLE),
-        ServerCommand::Token(_) | ServerCommand::Ca | ServerCommand::FinishUpgrade(_) => accepts(CLIENT, DOCUMENT),
+        ServerCommand::Token(_) | ServerCommand::Ca | ServerCommand::FinishServerUpgrade(_) => {
+            accepts(CLIENT, DOCUMENT)
+        }
         ServerCommand::Snapshot => accepts(CLIENT, NAMED),
         ServerCommand::Approve(_)
         | ServerCommand::Promote(_)
@@ -236,7 +238,7 @@ fn for_get(args: &GetArgs, chosen: Option<&str>) -> AcceptedOptions {
     match args.kind {
         Kind::Nodes if args.id.is_some() => list.cluster(true).ignoring(&["pool", "role", "phase"]),
         Kind::Events if args.id.is_some() => list.cluster(true).ignoring(&["watch"]),
-        Kind::Nodes | Kind::Pools | Kind::Permits | Kind::Events => list.cluster(true),
+        Kind::Nodes | Kind::Pools | Kind::Locks | Kind::Events => list.cluster(true),
         Kind::Clusters => list.cluster(cluster_option_agrees(args.id.as_deref(), chosen)),
         Kind::Tokens => list.cluster(args.id.is_none()),
         Kind::Servers => list,

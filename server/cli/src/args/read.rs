@@ -19,9 +19,9 @@ pub enum Kind {
     /// Enrolment and bootstrap tokens, without their secrets.
     #[value(alias = "token")]
     Tokens,
-    /// Permits that serialise cluster operations, with holders and waiters.
-    #[value(alias = "permit")]
-    Permits,
+    /// Locks that serialise cluster operations, with holders and waiters.
+    #[value(alias = "lock")]
+    Locks,
     /// Muster servers.
     #[value(alias = "server")]
     Servers,

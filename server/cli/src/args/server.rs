@@ -1,4 +1,4 @@
-//! Arguments of `muster server`, `muster authority`, `muster seal` and `muster operator`.
+//! Arguments of `muster server`, `muster ca`, `muster seal` and `muster user`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -40,25 +40,25 @@ pub enum ServerCommand {
     /// Finalise a server upgrade and enable the new version's features
     ///
     /// Servers cannot be downgraded afterwards.
-    FinishUpgrade(FinishUpgradeArgs),
+    FinishServerUpgrade(FinishServerUpgradeArgs),
     /// Take a Raft snapshot on the contacted server, which compacts its log
     Snapshot,
 }
 
-/// Subcommands of `muster authority`.
+/// Subcommands of `muster ca`.
 #[derive(Debug, Clone, Subcommand)]
-pub enum AuthorityCommand {
+pub enum CaCommand {
     /// Show the root CA, and the servers and machines that still use the old one
     Status,
     /// Create new root and intermediate CAs; the old ones stay trusted until `finish`
     Rotate,
     /// Finish the rotation and stop trusting certificates from the old CAs
-    Finish(FinishRotationArgs),
+    Finish(FinishCaRotationArgs),
 }
 
-/// Arguments of `muster authority finish`.
+/// Arguments of `muster ca finish`.
 #[derive(Debug, Clone, Args)]
-pub struct FinishRotationArgs {
+pub struct FinishCaRotationArgs {
     /// Finish even if servers or machines would lose access
     #[arg(long)]
     pub force: bool,
@@ -91,7 +91,7 @@ pub struct JoinServerArgs {
     pub token_file: Option<PathBuf>,
     /// Discard the fleet that this host created on its own, if it was never used
     #[arg(long)]
-    pub give_up_fleet: bool,
+    pub discard_fleet: bool,
     /// Do nothing if this host is already a server; for use in pre-start hooks
     #[arg(long)]
     pub if_new: bool,
@@ -180,7 +180,7 @@ pub struct TransferLeaderArgs {
 
 /// Arguments of `muster server finish-upgrade`.
 #[derive(Debug, Clone, Args)]
-pub struct FinishUpgradeArgs {
+pub struct FinishServerUpgradeArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
@@ -195,47 +195,47 @@ pub enum SealCommand {
     Rotate,
 }
 
-/// Subcommands of `muster operator`, which manages Muster users.
+/// Subcommands of `muster user`, which manages Muster users.
 #[derive(Debug, Clone, Subcommand)]
-pub enum OperatorCommand {
+pub enum UserCommand {
     /// List users with their roles and key fingerprints
     List,
     /// Add a user and write their key and certificate to a directory
-    Add(AddOperatorArgs),
+    Add(AddUserArgs),
     /// Revoke a user permanently
     ///
     /// Takes effect on all servers within seconds. Lists the credentials that the user created and
     /// that are still valid.
-    Revoke(RevokeOperatorArgs),
+    Revoke(RevokeUserArgs),
     /// Renew your certificate, keeping the same key
     ///
     /// Other commands renew it automatically after two thirds of its lifetime.
     Renew,
 }
 
-/// Arguments of `muster operator add`.
+/// Arguments of `muster user add`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct AddOperatorArgs {
+pub struct AddUserArgs {
     /// Name of the person or pipeline: lower-case letters, digits and hyphens
     pub name: String,
     /// Role that determines the user's permissions
     #[arg(long, value_enum)]
-    pub role: OperatorRole,
+    pub role: UserRole,
     /// New or empty directory for the key, certificate and client configuration
     #[arg(long, value_name = "FOLDER")]
     pub to: PathBuf,
 }
 
-/// Arguments of `muster operator revoke`.
+/// Arguments of `muster user revoke`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct RevokeOperatorArgs {
+pub struct RevokeUserArgs {
     /// User name
     pub name: String,
     /// Also revoke the user's tokens, join commands and the users they added
     ///
     /// Applies recursively to those users. Your own account is not revoked.
     #[arg(long)]
-    pub with_all: bool,
+    pub with_grants: bool,
     /// Allow revoking your own account
     #[arg(long)]
     pub force: bool,
@@ -246,11 +246,11 @@ pub struct RevokeOperatorArgs {
 
 /// A user's role. Each role includes the permissions of the roles before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum OperatorRole {
+pub enum UserRole {
     /// Read and watch resources
-    Look,
+    Viewer,
     /// Also approve, deny, retry and lock machines
-    Approve,
+    Approver,
     /// Perform any operation
-    Administer,
+    Admin,
 }

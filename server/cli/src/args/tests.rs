@@ -34,7 +34,9 @@ fn serve_accepts_own_config_file() {
     assert_eq!((args.config.unwrap().to_str(), args.print_config), (Some("/etc/x.toml"), true));
     let Command::Serve(args) = command("serve") else { panic!() };
     assert_eq!((args.config, args.print_config), (None, false));
-    let Command::Storage(StorageCommand::LeadAlone(args)) = command("storage lead-alone --config /etc/x.toml") else {
+    let Command::Storage(StorageCommand::ForceNewCluster(args)) =
+        command("storage force-new-cluster --config /etc/x.toml")
+    else {
         panic!()
     };
     assert_eq!(args.server.config.unwrap().to_str(), Some("/etc/x.toml"));
@@ -42,9 +44,9 @@ fn serve_accepts_own_config_file() {
 
 #[test]
 fn demo_defaults_and_conflicting_options() {
-    let Command::Rehearse(args) = command("demo") else { panic!() };
+    let Command::Demo(args) = command("demo") else { panic!() };
     assert_eq!((args.nodes, args.control_planes, args.servers, args.fault), (11, 3, 3, None));
-    let Command::Rehearse(args) = command("demo --nodes 1000 --on-fleet --fault machines-restart") else { panic!() };
+    let Command::Demo(args) = command("demo --nodes 1000 --on-fleet --fault machines-restart") else { panic!() };
     assert_eq!((args.nodes, args.on_fleet, args.fault), (1000, true, Some(Fault::MachinesRestart)));
     check_refused("demo --nodes 0", "0 is not in 1..=20000");
     check_refused("demo --on-fleet --servers 3", "cannot be used with");
@@ -126,7 +128,7 @@ fn get_accepts_singular_and_plural_kinds() {
         ("clusters", "cluster", Kind::Clusters),
         ("pools", "pool", Kind::Pools),
         ("tokens", "token", Kind::Tokens),
-        ("permits", "permit", Kind::Permits),
+        ("locks", "lock", Kind::Locks),
         ("events", "event", Kind::Events),
     ];
     for (plural, singular, kind) in kinds {
@@ -244,7 +246,7 @@ fn local_commands_parse() {
     for shell in ["bash", "zsh", "fish"] {
         assert!(matches!(command(&format!("completion {shell}")), Command::Completion(_)));
     }
-    assert!(matches!(command("manual man1"), Command::Manual(args) if args.folder.to_str() == Some("man1")));
+    assert!(matches!(command("manual man1"), Command::Manual(args) if args.directory.to_str() == Some("man1")));
     check_refused("completion tcsh", "one of bash, zsh, fish");
     let Command::Snippet(args) = command("snippet cloud-init --token-file t --role worker") else { panic!() };
     assert_eq!((args.kind, args.role.as_deref()), (SnippetKind::CloudInit, Some("worker")));

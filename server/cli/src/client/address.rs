@@ -5,7 +5,7 @@ use http::Uri;
 use crate::exit::{Exit, Failure};
 
 /// Default port of the admin API listener.
-const OPERATOR_PORT: u16 = 9445;
+const USER_PORT: u16 = 9445;
 
 /// Parses a URL or `host[:port]` into `https://host:port`.
 ///
@@ -15,7 +15,7 @@ pub(crate) fn parse(text: &str) -> Result<Uri, Failure> {
     let wrong = |why: &str| {
         Failure::new(
             Exit::Invalid,
-            format!("invalid server address {text:?}: {why}; use the form https://192.0.2.1:{OPERATOR_PORT}"),
+            format!("invalid server address {text:?}: {why}; use the form https://192.0.2.1:{USER_PORT}"),
         )
     };
     let text = text.trim();
@@ -29,7 +29,7 @@ pub(crate) fn parse(text: &str) -> Result<Uri, Failure> {
     }
     // Colons inside brackets belong to an IPv6 address, not to the port.
     let has_port = rest.rfind(':').is_some_and(|colon| !rest[colon..].contains(']'));
-    let authority = if has_port { rest.to_owned() } else { format!("{rest}:{OPERATOR_PORT}") };
+    let authority = if has_port { rest.to_owned() } else { format!("{rest}:{USER_PORT}") };
     let uri: Uri = format!("https://{authority}/").parse().map_err(|_| wrong("not a valid URL"))?;
     if uri.host().is_none_or(str::is_empty) || uri.port_u16().is_none() {
         return Err(wrong("invalid host or port"));

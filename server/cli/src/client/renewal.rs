@@ -5,7 +5,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use muster_common::files;
-use muster_proto::admin::v1::RenewOperatorRequest;
+use muster_proto::admin::v1::RenewUserRequest;
 use muster_secrets::pki::certificates_to_pem;
 use muster_trust::Peer;
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
@@ -24,7 +24,7 @@ use crate::exit::{Exit, Failure};
 /// Fails if the certificate has expired. The error explains how to get a new one.
 pub(crate) fn reject_expired(context: &Context, now: Timestamp) -> Result<(), Failure> {
     // An unreadable certificate is reported later, when it is needed.
-    let Ok(peer) = operator(context) else { return Ok(()) };
+    let Ok(peer) = user(context) else { return Ok(()) };
     let end = expiry_of(&peer);
     if now <= end {
         return Ok(());
@@ -37,15 +37,15 @@ pub(crate) fn reject_expired(context: &Context, now: Timestamp) -> Result<(), Fa
         return Err(Failure::new(Exit::NotAllowed, why).with_next(next));
     }
     Err(Failure::new(Exit::NotAllowed, why).with_next(format!(
-        "have an administrator, or someone on a server host, recreate your user: muster operator revoke {name}, \
-         then muster operator add {name} --role ROLE --to FOLDER; then, here: muster context add NAME FOLDER \
+        "have an administrator, or someone on a server host, recreate your user: muster user revoke {name}, \
+         then muster user add {name} --role ROLE --to FOLDER; then, here: muster context add NAME FOLDER \
          --replace"
     )))
 }
 
 /// Returns the expiry time of the client certificate, or `None` if it cannot be read.
 pub(crate) fn certificate_expiry(context: &Context) -> Option<Timestamp> {
-    operator(context).ok().as_ref().map(expiry_of)
+    user(context).ok().as_ref().map(expiry_of)
 }
 
 fn expiry_of(peer: &Peer) -> Timestamp {
@@ -56,7 +56,7 @@ fn expiry_of(peer: &Peer) -> Timestamp {
 /// the command.
 pub(crate) async fn renew_if_due(context: &Context, session: &Session, console: &mut Console) {
     let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or_default();
-    let Ok(peer) = operator(context) else { return };
+    let Ok(peer) = user(context) else { return };
     if now_ms < peer.renew_at_ms() {
         return;
     }
@@ -73,9 +73,9 @@ pub(crate) async fn renew_if_due(context: &Context, session: &Session, console: 
 /// Fails if the key cannot be read, no voter signs the request, the issued certificate is for
 /// another identity or key, or the file cannot be replaced.
 pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, Failure> {
-    let before = operator(context)?;
-    let request = RenewOperatorRequest { request_id: request_id(), csr_der: csr_for_key_file(&context.key)? };
-    let issued = session.call(async |mut client| client.renew_operator(request.clone()).await).await?;
+    let before = user(context)?;
+    let request = RenewUserRequest { request_id: request_id(), csr_der: csr_for_key_file(&context.key)? };
+    let issued = session.call(async |mut client| client.renew_user(request.clone()).await).await?;
     let chain: Vec<CertificateDer<'_>> = issued.chain_der.into_iter().map(CertificateDer::from).collect();
     let after = Peer::from_certificates(&chain).map_err(|error| failed(&context.certificate, &error))?;
     if after.spiffe != before.spiffe || after.spki_fingerprint != before.spki_fingerprint {
@@ -93,7 +93,7 @@ pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, F
 ///
 /// # Errors
 /// Fails if the certificate cannot be read.
-pub(crate) fn operator(context: &Context) -> Result<Peer, Failure> {
+pub(crate) fn user(context: &Context) -> Result<Peer, Failure> {
     let chain = CertificateDer::pem_file_iter(&context.certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let chain = chain.map_err(|error| failed(&context.certificate, &error))?;
     Peer::from_certificates(&chain).map_err(|error| failed(&context.certificate, &error))
@@ -124,7 +124,7 @@ fn failed(path: &Path, error: &dyn std::fmt::Display) -> Failure {
 mod tests {
     use std::fs;
 
-    use muster_secrets::pki::{FleetPki, LeafParams, OPERATOR_LIFETIME_MS};
+    use muster_secrets::pki::{FleetPki, LeafParams, USER_LIFETIME_MS};
 
     use super::*;
 
@@ -132,7 +132,7 @@ mod tests {
     fn expired_certificate_error_explains_how_to_renew() {
         const NOW_MS: u64 = 1_800_000_000_000;
         let home = tempfile::tempdir().unwrap();
-        let issued = FleetPki::generate("f", NOW_MS).unwrap().pki.issue(&LeafParams::operator("o"), NOW_MS).unwrap();
+        let issued = FleetPki::generate("f", NOW_MS).unwrap().pki.issue(&LeafParams::user("o"), NOW_MS).unwrap();
         let certificate = home.path().join("local.crt");
         fs::write(&certificate, certificates_to_pem(&issued.certified.chain)).unwrap();
         let of = |certificate: &Path| Context {
@@ -145,10 +145,10 @@ mod tests {
         };
         let context = of(&certificate);
         let after = |ms: u64| Timestamp::from_millisecond(i64::try_from(NOW_MS + ms).unwrap()).unwrap();
-        assert_eq!(reject_expired(&context, after(OPERATOR_LIFETIME_MS - 1000)), Ok(()));
-        let refused = reject_expired(&context, after(OPERATOR_LIFETIME_MS + 1000)).unwrap_err();
+        assert_eq!(reject_expired(&context, after(USER_LIFETIME_MS - 1000)), Ok(()));
+        let refused = reject_expired(&context, after(USER_LIFETIME_MS + 1000)).unwrap_err();
         assert!(refused.message.contains("expired on 2028-01-15T08:00:00Z"), "{refused:?}");
-        assert!(refused.next.as_ref().unwrap().contains("muster operator add o "), "{refused:?}");
+        assert!(refused.next.as_ref().unwrap().contains("muster user add o "), "{refused:?}");
         assert_eq!(
             reject_expired(&of(Path::new("/absent")), after(0)),
             Ok(()),

@@ -141,7 +141,10 @@ impl AdminService for Fake {
         self.node("remove", request.into_inner())
     }
 
-    async fn remove_waiting(&self, _: Request<RemoveWaitingRequest>) -> RpcResult<RemoveWaitingResponse> {
+    async fn remove_pending_nodes(
+        &self,
+        _: Request<RemovePendingNodesRequest>,
+    ) -> RpcResult<RemovePendingNodesResponse> {
         Err(tonic::Status::unimplemented("tested against a real server"))
     }
 
@@ -192,16 +195,23 @@ impl AdminService for Fake {
             by => format!("SSL_CERT_FILE=x kubeadm join {by} …"),
         };
         let (token_id, approval) = ("abcdef".into(), approval.into());
-        let brings_root = discovery != "token";
-        Ok(Response::new(JoinCommand { line, brings_root, token_id, approval, ttl_seconds, ..JoinCommand::default() }))
+        let embeds_root_ca = discovery != "token";
+        Ok(Response::new(JoinCommand {
+            line,
+            embeds_root_ca,
+            token_id,
+            approval,
+            ttl_seconds,
+            ..JoinCommand::default()
+        }))
     }
 
-    async fn list_permits(&self, _: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
-        Ok(Response::new(PermitList { items: self.begin_call()?.permits.clone() }))
+    async fn list_locks(&self, _: Request<ListLocksRequest>) -> RpcResult<LockList> {
+        Ok(Response::new(LockList { items: self.begin_call()?.locks.clone() }))
     }
 
-    async fn free_permit(&self, request: Request<FreePermitRequest>) -> RpcResult<FreePermitResponse> {
-        self.begin_call()?.free_permit(&request.into_inner())
+    async fn release_lock(&self, request: Request<ReleaseLockRequest>) -> RpcResult<ReleaseLockResponse> {
+        self.begin_call()?.release_lock(&request.into_inner())
     }
 
     async fn renew_certificates(&self, _: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
@@ -232,7 +242,7 @@ impl AdminService for Fake {
         Err(Refusal::unimplemented("tested against a real server"))
     }
 
-    async fn order_job(&self, _: Request<OrderJobRequest>) -> RpcResult<Job> {
+    async fn submit_job(&self, _: Request<SubmitJobRequest>) -> RpcResult<Job> {
         Err(Refusal::unimplemented("tested against a real server"))
     }
 
@@ -305,13 +315,13 @@ impl AdminService for Fake {
         Ok(Response::new(TransferLeaderResponse { leader_id: server.max(2), raft_term: 4 }))
     }
 
-    async fn finish_upgrade(&self, _: Request<FinishUpgradeRequest>) -> RpcResult<ServerList> {
+    async fn finish_server_upgrade(&self, _: Request<FinishServerUpgradeRequest>) -> RpcResult<ServerList> {
         Ok(Response::new(ServerList { state_version: 6, ..self.begin_call()?.servers.clone() }))
     }
 
-    async fn take_snapshot(&self, _: Request<TakeSnapshotRequest>) -> RpcResult<TakeSnapshotResponse> {
+    async fn take_raft_snapshot(&self, _: Request<TakeRaftSnapshotRequest>) -> RpcResult<TakeRaftSnapshotResponse> {
         self.begin_call()?.changes.push("snapshot".into());
-        Ok(Response::new(TakeSnapshotResponse { server_id: 1, snapshot_index: 77 }))
+        Ok(Response::new(TakeRaftSnapshotResponse { server_id: 1, snapshot_index: 77 }))
     }
 
     async fn export_audit(&self, _: Request<ExportAuditRequest>) -> RpcResult<Items<AuditLine>> {
@@ -324,18 +334,18 @@ impl AdminService for Fake {
         Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(Ok)))))
     }
 
-    async fn get_authorities(&self, _: Request<GetAuthoritiesRequest>) -> RpcResult<Authorities> {
-        Ok(Response::new(self.begin_call()?.authorities.clone()))
+    async fn get_ca_status(&self, _: Request<GetCaStatusRequest>) -> RpcResult<CaStatus> {
+        Ok(Response::new(self.begin_call()?.cas.clone()))
     }
 
-    async fn rotate_authorities(&self, _: Request<RotateAuthoritiesRequest>) -> RpcResult<Authorities> {
-        Ok(Response::new(self.begin_call()?.authorities.clone()))
+    async fn rotate_ca(&self, _: Request<RotateCaRequest>) -> RpcResult<CaStatus> {
+        Ok(Response::new(self.begin_call()?.cas.clone()))
     }
 
-    async fn finish_rotation(&self, request: Request<FinishRotationRequest>) -> RpcResult<Authorities> {
+    async fn finish_ca_rotation(&self, request: Request<FinishCaRotationRequest>) -> RpcResult<CaStatus> {
         let mut world = self.begin_call()?;
         world.changes.push(format!("finish-rotation force={}", request.get_ref().force));
-        Ok(Response::new(world.authorities.clone()))
+        Ok(Response::new(world.cas.clone()))
     }
 
     async fn get_seal(&self, _: Request<GetSealRequest>) -> RpcResult<Seal> {
@@ -350,9 +360,9 @@ impl AdminService for Fake {
         self.get_seal(Request::new(GetSealRequest {})).await
     }
 
-    async fn renew_operator(&self, _: Request<RenewOperatorRequest>) -> RpcResult<OperatorCertificate> {
-        self.begin_call()?.changes.push("renew-operator".to_owned());
-        Ok(Response::new(OperatorCertificate::default()))
+    async fn renew_user(&self, _: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
+        self.begin_call()?.changes.push("renew-user".to_owned());
+        Ok(Response::new(UserCertificate::default()))
     }
 
     async fn create_dashboard_link(&self, _: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
@@ -367,22 +377,22 @@ impl AdminService for Fake {
         self.begin_call().map(|_| Response::new(ClusterCertificate::default()))
     }
 
-    async fn list_operators(&self, _: Request<ListOperatorsRequest>) -> RpcResult<OperatorList> {
+    async fn list_users(&self, _: Request<ListUsersRequest>) -> RpcResult<UserList> {
         drop(self.begin_call()?);
-        let ann = Operator { name: "ann".into(), role: OperatorRole::Approve.into(), ..Operator::default() };
-        Ok(Response::new(OperatorList { items: vec![ann] }))
+        let ann = User { name: "ann".into(), role: UserRole::Approver.into(), ..User::default() };
+        Ok(Response::new(UserList { items: vec![ann] }))
     }
 
-    async fn add_operator(&self, request: Request<AddOperatorRequest>) -> RpcResult<OperatorCertificate> {
-        let AddOperatorRequest { name, role, .. } = request.into_inner();
-        self.begin_call()?.changes.push(format!("add-operator {name} {role}"));
-        Ok(Response::new(OperatorCertificate::default()))
+    async fn add_user(&self, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
+        let AddUserRequest { name, role, .. } = request.into_inner();
+        self.begin_call()?.changes.push(format!("add-user {name} {role}"));
+        Ok(Response::new(UserCertificate::default()))
     }
 
-    async fn revoke_operator(&self, request: Request<RevokeOperatorRequest>) -> RpcResult<Operator> {
-        let RevokeOperatorRequest { name, .. } = request.into_inner();
-        self.begin_call()?.changes.push(format!("revoke-operator {name}"));
-        Ok(Response::new(Operator { name, ..Operator::default() }))
+    async fn revoke_user(&self, request: Request<RevokeUserRequest>) -> RpcResult<User> {
+        let RevokeUserRequest { name, .. } = request.into_inner();
+        self.begin_call()?.changes.push(format!("revoke-user {name}"));
+        Ok(Response::new(User { name, ..User::default() }))
     }
 
     async fn take_etcd_snapshot(&self, _: Request<TakeEtcdSnapshotRequest>) -> RpcResult<Items<EtcdSnapshot>> {

@@ -34,7 +34,7 @@ fn mk_fleet(name: &str) -> FleetPki {
 /// Starts an admin API listener for `fleet` and returns its URL.
 async fn serve(fleet: &FleetPki, fake: Fake) -> String {
     let identity = fleet.issue(&LeafParams::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap();
-    let verifier = fleet.anchors().unwrap().role_verifier(Role::Operator).unwrap();
+    let verifier = fleet.anchors().unwrap().role_verifier(Role::User).unwrap();
     let acceptor =
         TlsAcceptor::from(Arc::new(muster_trust::server_config(identity.to_tls(), Some(verifier.into())).unwrap()));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -61,13 +61,13 @@ async fn mk_dead_url() -> String {
     format!("https://{}", listener.local_addr().unwrap())
 }
 
-/// Writes a certificate, key and context to `folder` and opens a session from them.
-fn mk_session(folder: &Path, servers: &[&str], fleet: &FleetPki, role: Role) -> Result<Session, Failure> {
-    let terms = LeafParams { role, ..LeafParams::operator("alice") };
+/// Writes a certificate, key and context to `directory` and opens a session from them.
+fn mk_session(directory: &Path, servers: &[&str], fleet: &FleetPki, role: Role) -> Result<Session, Failure> {
+    let terms = LeafParams { role, ..LeafParams::user("alice") };
     let identity = fleet.issue(&terms, now_ms()).unwrap();
     let chain: Vec<String> = identity.certified.chain.iter().map(|der| mk_pem("CERTIFICATE", der)).collect();
-    std::fs::write(folder.join("alice.crt"), chain.concat()).unwrap();
-    std::fs::write(folder.join("alice.key"), mk_pem("PRIVATE KEY", identity.key.expose())).unwrap();
+    std::fs::write(directory.join("alice.crt"), chain.concat()).unwrap();
+    std::fs::write(directory.join("alice.key"), mk_pem("PRIVATE KEY", identity.key.expose())).unwrap();
     let context = crate::context::Context {
         servers: servers.iter().map(|url| (*url).to_owned()).collect(),
         learned: Vec::new(),
@@ -76,7 +76,7 @@ fn mk_session(folder: &Path, servers: &[&str], fleet: &FleetPki, role: Role) -> 
         certificate: "alice.crt".into(),
         key: "alice.key".into(),
     };
-    let path = folder.join("config.toml");
+    let path = directory.join("config.toml");
     crate::context::write_first_context(&path, "lab", &context, None).unwrap();
     Session::open(&Globals { config: Some(path), ..Globals::default() }, &Environment::default())
 }
@@ -100,17 +100,17 @@ async fn status(session: &Session) -> Result<String, Failure> {
 
 #[tokio::test]
 async fn client_connects_to_server_matching_pin() {
-    let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
+    let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let url = serve(&fleet, mk_fake()).await;
-    let session = mk_session(folder.path(), &[&url], &fleet, Role::Operator).unwrap();
+    let session = mk_session(directory.path(), &[&url], &fleet, Role::User).unwrap();
     assert_eq!(status(&session).await, Ok("f1".to_owned()));
 }
 
 #[tokio::test]
 async fn server_of_other_fleet_is_untrusted_and_pin_is_reported() {
-    let (folder, fleet, other) = (tempfile::tempdir().unwrap(), mk_fleet("f1"), mk_fleet("f2"));
+    let (directory, fleet, other) = (tempfile::tempdir().unwrap(), mk_fleet("f1"), mk_fleet("f2"));
     let url = serve(&other, mk_fake()).await;
-    let session = mk_session(folder.path(), &[&url], &fleet, Role::Operator).unwrap();
+    let session = mk_session(directory.path(), &[&url], &fleet, Role::User).unwrap();
     let failure = status(&session).await.unwrap_err();
     assert_eq!(failure.exit, Exit::Invalid);
     assert!(failure.message.contains(&other.anchors().unwrap().pin().to_string()), "{failure}");
@@ -120,9 +120,9 @@ async fn server_of_other_fleet_is_untrusted_and_pin_is_reported() {
 
 #[tokio::test]
 async fn node_certificate_is_rejected_by_admin_api() {
-    let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
+    let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let url = serve(&fleet, mk_fake()).await;
-    let session = mk_session(folder.path(), &[&url], &fleet, Role::Node).unwrap();
+    let session = mk_session(directory.path(), &[&url], &fleet, Role::Node).unwrap();
     let failure = status(&session).await.unwrap_err();
     assert_eq!(failure.exit, Exit::NotAllowed, "{failure}");
 }
@@ -131,10 +131,10 @@ async fn node_certificate_is_rejected_by_admin_api() {
 async fn probe_detects_rejected_client_certificate() {
     let fleet = mk_fleet("f1");
     let url = serve(&fleet, mk_fake()).await;
-    for (role, refused) in [(Role::Node, Some(Exit::NotAllowed)), (Role::Operator, None)] {
-        let folder = tempfile::tempdir().unwrap();
-        drop(mk_session(folder.path(), &[&url], &fleet, role).unwrap());
-        let context = crate::context::current(&folder.path().join("config.toml")).unwrap();
+    for (role, refused) in [(Role::Node, Some(Exit::NotAllowed)), (Role::User, None)] {
+        let directory = tempfile::tempdir().unwrap();
+        drop(mk_session(directory.path(), &[&url], &fleet, role).unwrap());
+        let context = crate::context::current(&directory.path().join("config.toml")).unwrap();
         let tls = super::connect::tls_for_context(&context).unwrap();
         let rejection = super::connect::probe_certificate_rejection(&super::address::parse(&url).unwrap(), tls).await;
         assert_eq!(rejection.map(|failure| failure.exit), refused, "{role:?}");
@@ -143,22 +143,22 @@ async fn probe_detects_rejected_client_certificate() {
 
 #[tokio::test]
 async fn unreachable_server_is_skipped() {
-    let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
+    let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let (dead, live) = (mk_dead_url().await, serve(&fleet, mk_fake()).await);
-    let session = mk_session(folder.path(), &[&dead, &live], &fleet, Role::Operator).unwrap();
+    let session = mk_session(directory.path(), &[&dead, &live], &fleet, Role::User).unwrap();
     assert_eq!(status(&session).await, Ok("f1".to_owned()));
 }
 
 #[tokio::test]
 async fn untrusted_server_is_skipped_and_reported_if_all_fail() {
-    let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
+    let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let (foreign, live) = (serve(&mk_fleet("f2"), mk_fake()).await, serve(&fleet, mk_fake()).await);
-    let session = mk_session(folder.path(), &[&foreign, &live], &fleet, Role::Operator).unwrap();
+    let session = mk_session(directory.path(), &[&foreign, &live], &fleet, Role::User).unwrap();
     assert_eq!(status(&session).await, Ok("f1".to_owned()));
     assert!(session.server().starts_with(&live), "{}", session.server());
 
-    let (folder, dead) = (tempfile::tempdir().unwrap(), mk_dead_url().await);
-    let session = mk_session(folder.path(), &[&foreign, &dead], &fleet, Role::Operator).unwrap();
+    let (directory, dead) = (tempfile::tempdir().unwrap(), mk_dead_url().await);
+    let session = mk_session(directory.path(), &[&foreign, &dead], &fleet, Role::User).unwrap();
     let failure = status(&session).await.unwrap_err();
     assert!(failure.exit == Exit::Invalid && failure.message.contains("not trusted"), "{failure}");
     assert!(failure.message.contains(dead.trim_start_matches("https://")), "{failure}");
@@ -166,10 +166,10 @@ async fn untrusted_server_is_skipped_and_reported_if_all_fail() {
 
 #[tokio::test]
 async fn unavailable_server_fails_over_to_next() {
-    let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
+    let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let leaderless = Fake::new(World { refuse: Some(tonic::Status::unavailable("no leader")), ..World::default() });
     let (first, second) = (serve(&fleet, leaderless).await, serve(&fleet, mk_fake()).await);
-    let session = mk_session(folder.path(), &[&first, &second], &fleet, Role::Operator).unwrap();
+    let session = mk_session(directory.path(), &[&first, &second], &fleet, Role::User).unwrap();
     assert_eq!(status(&session).await, Ok("f1".to_owned()));
     // The next call starts with the server that responded.
     assert!(session.server().starts_with(&second), "{}", session.server());
@@ -177,9 +177,9 @@ async fn unavailable_server_fails_over_to_next() {
 
 #[tokio::test]
 async fn error_lists_each_server_when_all_fail() {
-    let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
+    let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let (one, two) = (mk_dead_url().await, mk_dead_url().await);
-    let session = mk_session(folder.path(), &[&one, &two], &fleet, Role::Operator).unwrap();
+    let session = mk_session(directory.path(), &[&one, &two], &fleet, Role::User).unwrap();
     let failure = status(&session).await.unwrap_err();
     assert_eq!(failure.exit, Exit::Unreachable);
     for url in [&one, &two] {
@@ -192,13 +192,13 @@ async fn error_lists_each_server_when_all_fail() {
 #[tokio::test]
 async fn unresponsive_server_times_out() {
     let fleet = mk_fleet("f1");
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     // The kernel accepts connections, but nothing ever responds.
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://{}", silent.local_addr().unwrap());
-    drop(mk_session(folder.path(), &[&url], &fleet, Role::Operator).unwrap());
+    drop(mk_session(directory.path(), &[&url], &fleet, Role::User).unwrap());
     let globals = Globals {
-        config: Some(folder.path().join("config.toml")),
+        config: Some(directory.path().join("config.toml")),
         timeout: Some(std::time::Duration::from_millis(300)),
         ..Globals::default()
     };
@@ -209,12 +209,12 @@ async fn unresponsive_server_times_out() {
 
 #[tokio::test]
 async fn multi_megabyte_response_is_received() {
-    let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
+    let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let node =
         |n: u32| muster_proto::admin::v1::Node { id: n.to_string(), message: "x".repeat(1000), ..Default::default() };
     let fake = Fake::new(World { nodes: (0..10_000).map(node).collect(), ..World::default() });
     let url = serve(&fleet, fake).await;
-    let session = mk_session(folder.path(), &[&url], &fleet, Role::Operator).unwrap();
+    let session = mk_session(directory.path(), &[&url], &fleet, Role::User).unwrap();
     let request = ListNodesRequest::default();
     let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await.unwrap();
     assert_eq!(nodes.items.len(), 10_000);
@@ -222,9 +222,9 @@ async fn multi_megabyte_response_is_received() {
 
 #[test]
 fn invalid_context_is_rejected_before_connecting() {
-    let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
-    drop(mk_session(folder.path(), &["https://a"], &fleet, Role::Operator).unwrap());
-    let path = folder.path().join("config.toml");
+    let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
+    drop(mk_session(directory.path(), &["https://a"], &fleet, Role::User).unwrap());
+    let path = directory.path().join("config.toml");
     let open = || Session::open(&Globals { config: Some(path.clone()), ..Globals::default() }, &Environment::default());
     let good = std::fs::read_to_string(&path).unwrap();
     for (from, to, expected) in
@@ -236,7 +236,7 @@ fn invalid_context_is_rejected_before_connecting() {
         assert!(failure.message.contains(expected), "{failure}");
     }
     std::fs::write(&path, good).unwrap();
-    let other = mk_fleet("f2").issue(&LeafParams::operator("alice"), now_ms()).unwrap();
-    std::fs::write(folder.path().join("alice.key"), mk_pem("PRIVATE KEY", other.key.expose())).unwrap();
+    let other = mk_fleet("f2").issue(&LeafParams::user("alice"), now_ms()).unwrap();
+    std::fs::write(directory.path().join("alice.key"), mk_pem("PRIVATE KEY", other.key.expose())).unwrap();
     assert!(open().err().unwrap().message.contains("do not match"));
 }

@@ -90,10 +90,10 @@ const REFUSED: &[(&str, &str)] = &[
 
 #[test]
 fn real_world_files_are_accepted_or_rejected_with_reason() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors/field");
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors/field");
     let mut wrong = Vec::new();
     let mut seen = 0;
-    for entry in std::fs::read_dir(folder).unwrap() {
+    for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap();
         let outcome = read(&std::fs::read_to_string(&path).unwrap(), name).map_err(|failure| failure.message);

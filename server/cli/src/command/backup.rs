@@ -53,7 +53,7 @@ impl BackupSummary {
     fn new(path: &Path, backup: &BackupFile) -> Self {
         let head = backup.head();
         let made =
-            muster_proto::Timestamp { seconds: i64::try_from(head.made_ms / 1000).unwrap_or(i64::MAX), nanos: 0 };
+            muster_proto::Timestamp { seconds: i64::try_from(head.created_ms / 1000).unwrap_or(i64::MAX), nanos: 0 };
         Self {
             file: path.display().to_string(),
             fleet: plain(&head.fleet),

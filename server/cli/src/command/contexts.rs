@@ -19,18 +19,18 @@ struct ContextList {
 struct ContextItem {
     name: String,
     current: bool,
-    /// The fleet ID. This field and `operator` are empty if the certificate cannot be read.
+    /// The fleet ID. This field and `user` are empty if the certificate cannot be read.
     fleet: String,
-    operator: String,
+    user: String,
     servers: Vec<String>,
 }
 
 /// Runs a context command on the configuration file at `path`, then prints the resulting contexts.
 pub(super) fn run(command: &ContextCommand, path: &Path, console: &mut Console) -> Result<Exit, Failure> {
     match command {
-        ContextCommand::Add { name, folder, replace } => {
-            context::add(path, name, folder, *replace)?;
-            console.info(&format!("context/{name} added; remove {}, which still holds the key", folder.display()));
+        ContextCommand::Add { name, directory, replace } => {
+            context::add(path, name, directory, *replace)?;
+            console.info(&format!("context/{name} added; remove {}, which still holds the key", directory.display()));
         }
         ContextCommand::Use { name } => context::make_current(path, name)?,
         ContextCommand::List => {}
@@ -51,15 +51,15 @@ pub(super) fn run(command: &ContextCommand, path: &Path, console: &mut Console) 
 }
 
 fn item((name, context, current): (String, context::Context, bool)) -> ContextItem {
-    let who = renewal::operator(&context).map(|peer| (peer.spiffe.fleet().to_owned(), peer.spiffe.id().to_owned()));
-    let (fleet, operator) = who.unwrap_or_default();
-    ContextItem { name, current, fleet, operator, servers: context.all_servers() }
+    let who = renewal::user(&context).map(|peer| (peer.spiffe.fleet().to_owned(), peer.spiffe.id().to_owned()));
+    let (fleet, user) = who.unwrap_or_default();
+    ContextItem { name, current, fleet, user, servers: context.all_servers() }
 }
 
 fn table(items: &[ContextItem]) -> Table {
-    let mut table = Table::new(["NAME", "CURRENT", "OPERATOR", "FLEET", "SERVERS"]);
-    for ContextItem { name, current, fleet, operator, servers } in items {
-        table.row([name.as_str(), if *current { "yes" } else { "" }, operator, fleet, &servers.join(",")].map(plain));
+    let mut table = Table::new(["NAME", "CURRENT", "USER", "FLEET", "SERVERS"]);
+    for ContextItem { name, current, fleet, user, servers } in items {
+        table.row([name.as_str(), if *current { "yes" } else { "" }, user, fleet, &servers.join(",")].map(plain));
     }
     table
 }

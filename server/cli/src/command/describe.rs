@@ -147,8 +147,8 @@ fn next_for(cluster: &Cluster) -> String {
     let short = |ready: u32, wanted: u32| ready < wanted;
     if !cluster.initialised && cluster.control_planes_ready == 0 {
         format!("boot machines with the output of `muster snippet`, then: muster get nodes --cluster {name} -w")
-    } else if short(cluster.control_planes_ready, cluster.control_planes_wanted)
-        || short(cluster.workers_ready, cluster.workers_wanted)
+    } else if short(cluster.control_planes_ready, cluster.control_planes_desired)
+        || short(cluster.workers_ready, cluster.workers_desired)
     {
         let kubectl = show::kubeconfig_command(cluster).map(|command| format!("; for kubectl: {command}"));
         format!("muster get nodes --cluster {name}{}", kubectl.unwrap_or_default())

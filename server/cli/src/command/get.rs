@@ -5,7 +5,7 @@ mod listing;
 use std::collections::BTreeMap;
 
 use muster_proto::admin::v1::{
-    Cluster, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListPermitsRequest, ListTokensRequest, Server,
+    Cluster, ListClustersRequest, ListEventsRequest, ListLocksRequest, ListNodesRequest, ListTokensRequest, Server,
     WatchRequest,
 };
 
@@ -25,10 +25,10 @@ pub(super) async fn run(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    if args.selector.is_some() && matches!(args.kind, Kind::Clusters | Kind::Permits | Kind::Servers | Kind::Events) {
+    if args.selector.is_some() && matches!(args.kind, Kind::Clusters | Kind::Locks | Kind::Servers | Kind::Events) {
         return Err(Failure::new(
             Exit::Usage,
-            "clusters, permits, servers and events have no labels, so -l cannot be used",
+            "clusters, locks, servers and events have no labels, so -l cannot be used",
         ));
     }
     let of_nodes = [&args.pool, &args.role, &args.phase].iter().any(|filter| filter.is_some());
@@ -65,13 +65,11 @@ pub(super) async fn run(
             let fetch = async || session.call(async |mut client| client.list_tokens(request.clone()).await).await;
             list(query, console, async || Ok(fetch().await?.items)).await?;
         }
-        (Kind::Permits, id) => {
-            let request = ListPermitsRequest { cluster: in_cluster() };
-            let fetch = async || session.call(async |mut client| client.list_permits(request.clone()).await).await;
-            list(query, console, async || {
-                filter_by_id(fetch().await?.items, id, "permit", |permit, id| permit.kind == id)
-            })
-            .await?;
+        (Kind::Locks, id) => {
+            let request = ListLocksRequest { cluster: in_cluster() };
+            let fetch = async || session.call(async |mut client| client.list_locks(request.clone()).await).await;
+            list(query, console, async || filter_by_id(fetch().await?.items, id, "lock", |lock, id| lock.kind == id))
+                .await?;
         }
         (Kind::Servers, Some(id)) => list(query, console, async || Ok(vec![session.server_named(id).await?])).await?,
         (Kind::Servers, None) if args.watch => watch::<Server>(query, None, console).await?,
@@ -172,7 +170,7 @@ fn list_nodes_request(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodes
         phase: args.phase.as_deref().map(phase::parse).transpose()?.unwrap_or_default().into(),
         pool: text(&args.pool),
         role: text(&args.role),
-        offer_for: String::new(),
+        suggest_name_for: String::new(),
     })
 }
 

@@ -27,11 +27,11 @@ pub(super) fn run(args: &HelpArgs, console: &mut Console) -> Result<Exit, Failur
 
 /// Writes the man pages of `muster` and `muster-agent` (`muster manual`).
 pub(crate) fn manual(args: &ManualArgs, agent: Command) -> Result<Exit, Failure> {
-    let write = |command: Command| clap_mangen::generate_to(command, &args.folder);
-    std::fs::create_dir_all(&args.folder)
+    let write = |command: Command| clap_mangen::generate_to(command, &args.directory);
+    std::fs::create_dir_all(&args.directory)
         .and_then(|()| write(help::with_examples()))
         .and_then(|()| write(agent))
-        .map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", args.folder.display())))?;
+        .map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", args.directory.display())))?;
     Ok(Exit::Done)
 }
 
@@ -68,14 +68,14 @@ mod tests {
 
     #[test]
     fn manual_writes_pages_for_both_binaries() {
-        let folder = tempfile::tempdir().unwrap();
-        let args = ManualArgs { folder: folder.path().join("man1") };
+        let directory = tempfile::tempdir().unwrap();
+        let args = ManualArgs { directory: directory.path().join("man1") };
         manual(&args, <muster_agent::cli::Cli as clap::CommandFactory>::command()).unwrap();
-        let page = |name: &str| std::fs::read_to_string(args.folder.join(name)).unwrap();
+        let page = |name: &str| std::fs::read_to_string(args.directory.join(name)).unwrap();
         assert!(page("muster-node-approve.1").contains("fingerprint"));
         assert!(page("muster-agent-run.1").contains("token\\-file"));
         assert!(page("muster.1").contains("muster\\-node(1)"));
-        let blocked = ManualArgs { folder: args.folder.join("muster.1") };
+        let blocked = ManualArgs { directory: args.directory.join("muster.1") };
         assert_eq!(manual(&blocked, Command::new("x")).unwrap_err().exit, Exit::Failed);
     }
 

@@ -1,6 +1,6 @@
 //! `muster job`: submits, lists and cancels jobs of any kind.
 
-use muster_proto::admin::v1::{CancelJobRequest, ListJobsRequest, OrderJobRequest};
+use muster_proto::admin::v1::{CancelJobRequest, ListJobsRequest, SubmitJobRequest};
 
 use super::get::show;
 use crate::args::JobCommand;
@@ -15,11 +15,11 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     match command {
-        JobCommand::Order { kind, node, argument, after } => {
+        JobCommand::Submit { kind, node, argument, after } => {
             let node = session.node_to_change(&node, cluster).await?.id;
             let (argument, after) = (argument.unwrap_or_default(), after.unwrap_or_default());
-            let request = OrderJobRequest { request_id: request_id(), node, kind, argument, after };
-            let job = session.call(async |mut client| client.order_job(request.clone()).await).await?;
+            let request = SubmitJobRequest { request_id: request_id(), node, kind, argument, after };
+            let job = session.call(async |mut client| client.submit_job(request.clone()).await).await?;
             let next = format!("muster job list {}", plain(&job.node_name));
             show(&[job], true, console)?;
             console.next(&next);

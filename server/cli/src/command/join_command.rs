@@ -48,7 +48,7 @@ pub(super) async fn run(
     if let Some(note) = approval(&join.approval, args.node_name.as_deref()) {
         console.info(&note);
     }
-    if join.brings_root {
+    if join.embeds_root_ca {
         console.info(
             "The server's certificate is issued by the fleet's CA, so the command includes that root CA, trusted \
              for this call only. `muster server ca` prints it.",

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_kubeadm::{endpoint::Endpoint, operator_rbac};
+use muster_kubeadm::{endpoint::Endpoint, user_rbac};
 use muster_proto::admin::v1::{Cluster, issue_cluster_certificate_request::Bindings};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ pub(super) async fn run(
     let issued = source.renew(if args.restore_bindings { Bindings::Restore } else { Bindings::Once }).await?;
     let (user, cluster_role) = (plain(&issued.user), plain(&issued.cluster_role));
     if !issued.bindings_problem.is_empty() {
-        let command = operator_rbac::binding_command(&plain(&issued.group), &cluster_role);
+        let command = user_rbac::binding_command(&plain(&issued.group), &cluster_role);
         console.warn(&format!(
             "warning: Muster could not grant its users permissions in the cluster: {}\nIf kubectl says Forbidden, \
              run this again later, or have the cluster's administrator run: {command}",
@@ -76,7 +76,7 @@ pub(super) async fn run(
     let written = Written { file: &file, context: &name, user: &user, cluster_role: &cluster_role };
     console.print_result("Kubeconfig", &written, &name, &message)?;
     // The `view` ClusterRole does not cover Nodes.
-    let may_see_nodes = cluster_role == operator_rbac::ADMINISTRATORS.cluster_role;
+    let may_see_nodes = cluster_role == user_rbac::ADMINISTRATORS.cluster_role;
     let sudo = if environment.is_sudo { "sudo " } else { "" };
     console.next(&format!("{sudo}kubectl get {}", if may_see_nodes { "nodes" } else { "pods -A" }));
     Ok(Exit::Done)

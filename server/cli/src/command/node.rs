@@ -6,7 +6,7 @@ mod approve_new;
 mod import;
 mod maintain;
 mod recognised;
-mod remove_waiting;
+mod remove_pending_nodes;
 
 use recognised::Fingerprints;
 pub(crate) use recognised::{RecognisedMachine, recognised_machines};
@@ -139,9 +139,9 @@ pub(super) async fn run(
             return approve_known::run(&args, session, cluster, console).await;
         }
         NodeCommand::Approve(args) if args.nodes.len() != 1 || args.fingerprints.is_some() => {
-            let is_of_one = args.replace || args.beside || args.undo || args.force;
+            let is_of_one = args.replace || args.alongside || args.undo || args.force;
             if is_of_one || args.name.is_some() || args.fingerprint.is_some() {
-                let why = "--name, --fingerprint, --replace, --beside, --undo and --force apply to a single machine";
+                let why = "--name, --fingerprint, --replace, --alongside, --undo and --force apply to a single machine";
                 return Err(Failure::new(Exit::Usage, why).with_next("approve that machine alone"));
             }
             return approve_new::run(&args, session, cluster, console).await;
@@ -166,7 +166,7 @@ pub(super) async fn run(
             )
             .await;
         }
-        NodeCommand::Remove(args) => return remove_waiting::run(&args, session, console).await,
+        NodeCommand::Remove(args) => return remove_pending_nodes::run(&args, session, console).await,
         NodeCommand::Lock(args) => (NodeAction::Lock, args),
         NodeCommand::Unlock(args) => (NodeAction::Unlock, args),
     };

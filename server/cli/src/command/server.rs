@@ -1,8 +1,8 @@
 //! `muster server`: manages the fleet's Muster servers.
 
 use muster_proto::admin::v1::{
-    ApproveServerRequest, CreateServerTokenRequest, FinishUpgradeRequest, GetStatusRequest, ListServersRequest,
-    RemoveServerRequest, Server, ServerList, ServerRequest, TakeSnapshotRequest, TransferLeaderRequest,
+    ApproveServerRequest, CreateServerTokenRequest, FinishServerUpgradeRequest, GetStatusRequest, ListServersRequest,
+    RemoveServerRequest, Server, ServerList, ServerRequest, TakeRaftSnapshotRequest, TransferLeaderRequest,
     server::State as ServerState,
 };
 use muster_secrets::pki::certificates_to_pem;
@@ -14,8 +14,8 @@ use super::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
 use super::fingerprint::{Applicant, confirm_fingerprint};
 use super::get;
 use crate::args::{
-    ApproveServerArgs, CreateServerTokenArgs, FinishUpgradeArgs, Format, ListServersArgs, RemoveServerArgs, ServerArgs,
-    ServerCommand, ServerTokenCommand, TransferLeaderArgs,
+    ApproveServerArgs, CreateServerTokenArgs, FinishServerUpgradeArgs, Format, ListServersArgs, RemoveServerArgs,
+    ServerArgs, ServerCommand, ServerTokenCommand, TransferLeaderArgs,
 };
 use crate::client::{Session, request_id};
 use crate::console::{Console, Document, plain};
@@ -26,7 +26,7 @@ use crate::show;
 /// The hint for a removal that fails for lack of quorum, which is common when servers are being
 /// removed.
 const NO_QUORUM_HINT: &str = "muster status; if quorum is permanently lost, this command cannot remove servers: stop a surviving voter and \
-     run on its host: muster storage lead-alone";
+     run on its host: muster storage force-new-cluster";
 
 pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
@@ -47,7 +47,7 @@ pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut
         }
         ServerCommand::Ca => ca(session, console).await?,
         ServerCommand::TransferLeader(args) => transfer_leader(&args, session, console).await?,
-        ServerCommand::FinishUpgrade(args) => finish_upgrade(&args, session, console).await?,
+        ServerCommand::FinishServerUpgrade(args) => finish_server_upgrade(&args, session, console).await?,
         ServerCommand::Snapshot => snapshot(session, console).await?,
     }
     Ok(Exit::Done)
@@ -173,11 +173,11 @@ async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Consol
     if server.role == "voter" {
         console.info(&format!(
             "Its host's user was revoked, unless it is the last administrator. To list what that user created: \
-             muster operator revoke server-{}",
+             muster user revoke server-{}",
             server.id
         ));
         console.info(
-            "It held the CA keys of the fleet and of all clusters. If they may be compromised: muster authority \
+            "It held the CA keys of the fleet and of all clusters. If they may be compromised: muster ca \
              rotate; muster cluster credentials for imported clusters; and rotate each cluster's CAs as the \
              Kubernetes documentation describes",
         );
@@ -228,7 +228,11 @@ async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: 
     Ok(())
 }
 
-async fn finish_upgrade(args: &FinishUpgradeArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+async fn finish_server_upgrade(
+    args: &FinishServerUpgradeArgs,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
     let before = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     if before.upgrade.is_empty() {
         let message = format!("no upgrade to finish: the fleet's state has version {}", before.state_version);
@@ -236,8 +240,8 @@ async fn finish_upgrade(args: &FinishUpgradeArgs, session: &Session, console: &m
         return console.print_result("ServerList", &list, &list.state_version.to_string(), &message);
     }
     console.confirm("Finish the upgrade? Servers cannot be downgraded afterwards.", args.yes)?;
-    let request = FinishUpgradeRequest { request_id: request_id() };
-    let after = session.call(async |mut client| client.finish_upgrade(request.clone()).await).await?;
+    let request = FinishServerUpgradeRequest { request_id: request_id() };
+    let after = session.call(async |mut client| client.finish_server_upgrade(request.clone()).await).await?;
     let message = match after.state_version {
         same if same == before.state_version => {
             format!("no upgrade to finish: the fleet's state has version {same} already")
@@ -248,8 +252,8 @@ async fn finish_upgrade(args: &FinishUpgradeArgs, session: &Session, console: &m
 }
 
 async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let request = TakeSnapshotRequest { request_id: request_id() };
-    let response = session.call(async |mut client| client.take_snapshot(request.clone()).await).await?;
+    let request = TakeRaftSnapshotRequest { request_id: request_id() };
+    let response = session.call(async |mut client| client.take_raft_snapshot(request.clone()).await).await?;
     let name = format!("server/{}", response.server_id);
     let message = format!("{name} has a Raft snapshot up to index {}", response.snapshot_index);
     console.print_result("Snapshot", &response, &name, &message)?;

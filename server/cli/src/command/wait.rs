@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use muster_cluster::condition::{ClusterCondition, NodeCondition};
-use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, WatchRequest, node::Trouble, put::Item};
+use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, WatchRequest, node::HealthProblem, put::Item};
 use muster_proto::enrolment::v1::Phase;
 use strum::VariantArray;
 
@@ -14,7 +14,7 @@ use crate::client::{RetryPolicy, Session, Update, Watch, one_node};
 use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
 use crate::show;
-use crate::verdict::away_reason;
+use crate::verdict::disconnected_reason;
 
 /// The default timeout. Network-booting a fleet takes minutes.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -101,7 +101,7 @@ impl NodeGoal {
     fn check(self, node: &Node) -> Result<String, String> {
         match self {
             // The last reported phase of a disconnected machine may be stale.
-            Self::Phase(phase) if node.phase() == phase && (phase != Phase::Ready || node.away.is_none()) => {
+            Self::Phase(phase) if node.phase() == phase && (phase != Phase::Ready || node.disconnected.is_none()) => {
                 Ok(format!(" is {}", show::shown_phase(node)))
             }
             Self::Phase(_) => Err(progress_of(node)),
@@ -154,7 +154,7 @@ async fn node(
                         console.print_result("Node", &node, &name, &format!("{name}{result}"))?;
                         // This call only provides a hint, so its failure does not affect the
                         // result.
-                        if !node.rehearsed
+                        if !node.simulated
                             && goal == NodeGoal::Phase(Phase::Ready)
                             && let Ok(cluster) = session.cluster(&node.cluster).await
                         {
@@ -175,7 +175,7 @@ async fn node(
 /// Formats a node's progress, such as `n1: JoiningEtcd (reason)`.
 fn progress_of(node: &Node) -> String {
     let text = format!("{}: {}", plain(show::label(node)), plain(&show::shown_phase(node)));
-    let why = away_reason(node).unwrap_or(&node.message);
+    let why = disconnected_reason(node).unwrap_or(&node.message);
     if why.is_empty() { text } else { format!("{text} ({})", plain(why)) }
 }
 
@@ -200,7 +200,7 @@ impl ClusterGoal {
         let (control_planes, workers) = match self {
             Self::Healthy(kind) => return healthy(kind),
             Self::Ready { control_planes: None, workers: None } => {
-                (cluster.control_planes_wanted, cluster.workers_wanted)
+                (cluster.control_planes_desired, cluster.workers_desired)
             }
             Self::Ready { control_planes, workers } => (control_planes.unwrap_or(0), workers.unwrap_or(0)),
         };
@@ -231,17 +231,17 @@ async fn cluster(
     let mut watch = Watch::new(&[Kind::Node, Kind::Cluster], request);
     let bar = console.progress_bar();
     // The last printed phase of each node, so that only changes are printed.
-    let (mut phases, mut rehearsed) = (BTreeMap::new(), "");
+    let (mut phases, mut simulated) = (BTreeMap::new(), "");
     let watching = async {
         loop {
             match watch.next(session, RetryPolicy::Endless).await? {
                 Update::Put(id, item) => match *item {
                     Item::Node(node) => {
-                        rehearsed = if node.rehearsed { " (rehearsed)" } else { rehearsed };
+                        simulated = if node.simulated { " (simulated)" } else { simulated };
                         // The failure reason arrives after the phase, and its message contains the
                         // fix.
-                        let advice = (node.trouble() != Trouble::NoTrouble).then(|| node.message.clone());
-                        let now = (node.phase, node.away.is_some(), advice);
+                        let advice = (node.health_problem() != HealthProblem::Healthy).then(|| node.message.clone());
+                        let now = (node.phase, node.disconnected.is_some(), advice);
                         if phases.insert(id, now.clone()) != Some(now) {
                             bar.suspend(|| console.info(&progress_of(&node)));
                         }
@@ -271,7 +271,7 @@ async fn cluster(
     let result = watching.await;
     bar.finish_and_clear();
     let ready = if matches!(goal, ClusterGoal::Ready { .. }) { " is Ready" } else { "" };
-    console.print_result("Cluster", &cluster, &name, &format!("{name}{ready}{rehearsed}: {}", result?))?;
-    console.next(&show::kubeconfig_command(&cluster).filter(|_| rehearsed.is_empty()).unwrap_or_default());
+    console.print_result("Cluster", &cluster, &name, &format!("{name}{ready}{simulated}: {}", result?))?;
+    console.next(&show::kubeconfig_command(&cluster).filter(|_| simulated.is_empty()).unwrap_or_default());
     Ok(())
 }

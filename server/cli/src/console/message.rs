@@ -8,7 +8,7 @@ use crate::exit::{Exit, Failure};
 /// The `apiVersion` of `-o json` and `-o yaml` output.
 const API_VERSION: &str = "muster/v1";
 
-/// A message with its `kind`. A message that has its own `kind` field (tokens, permits) is printed
+/// A message with its `kind`. A message that has its own `kind` field (tokens, locks) is printed
 /// inside a list, so that the two do not collide.
 #[derive(Debug, Serialize)]
 pub(crate) struct Document<'a, T> {
@@ -50,28 +50,28 @@ fn serialisation_error(error: &dyn std::fmt::Display) -> Failure {
 
 #[cfg(test)]
 mod tests {
-    use muster_proto::admin::v1::{Cluster, Permit, PermitList};
+    use muster_proto::admin::v1::{Cluster, ClusterLock, LockList};
 
     use super::*;
 
-    fn mk_permits() -> PermitList {
-        let permit = Permit {
+    fn mk_locks() -> LockList {
+        let lock = ClusterLock {
             cluster: "prod".into(),
             kind: "etcd-join".into(),
             waiting: vec!["cp2".into(), "on".into()],
             since: Some(muster_proto::Timestamp { seconds: 1_795_348_800, nanos: 0 }),
             grants: 2,
-            ..Permit::default()
+            ..ClusterLock::default()
         };
-        PermitList { items: vec![permit] }
+        LockList { items: vec![lock] }
     }
 
     #[test]
     fn json_is_canonical_and_starts_with_version_and_kind() {
         assert_eq!(
-            json_line(&Document::new("PermitList", &mk_permits())).unwrap(),
+            json_line(&Document::new("LockList", &mk_locks())).unwrap(),
             concat!(
-                r#"{"apiVersion":"muster/v1","kind":"PermitList","items":[{"cluster":"prod","kind":"etcd-join","#,
+                r#"{"apiVersion":"muster/v1","kind":"LockList","items":[{"cluster":"prod","kind":"etcd-join","#,
                 r#""since":"2026-11-22T12:00:00+00:00","waiting":["cp2","on"],"grants":"2"}]}"#
             )
         );
@@ -79,18 +79,18 @@ mod tests {
 
     #[test]
     fn default_values_are_omitted() {
-        let cluster = Cluster { id: "c1".into(), workers_wanted: 8, ..Cluster::default() };
+        let cluster = Cluster { id: "c1".into(), workers_desired: 8, ..Cluster::default() };
         assert_eq!(
             json_line(&Document::new("Cluster", &cluster)).unwrap(),
-            r#"{"apiVersion":"muster/v1","kind":"Cluster","id":"c1","workersWanted":8}"#
+            r#"{"apiVersion":"muster/v1","kind":"Cluster","id":"c1","workersDesired":8}"#
         );
     }
 
     #[test]
     fn yaml_round_trips_to_same_value_as_json() {
-        let text = yaml(&Document::new("PermitList", &mk_permits())).unwrap();
+        let text = yaml(&Document::new("LockList", &mk_locks())).unwrap();
         let back: serde_json::Value = serde_saphyr::from_str(&text).unwrap();
-        assert_eq!(back, serde_json::to_value(Document::new("PermitList", &mk_permits())).unwrap());
+        assert_eq!(back, serde_json::to_value(Document::new("LockList", &mk_locks())).unwrap());
         assert!(text.starts_with("apiVersion: muster/v1\n"), "{text}");
     }
 }

@@ -20,7 +20,7 @@ pub enum FirstContext {
 
 /// Adds `context` as `name` to the configuration file at `path`, and makes it current if no context
 /// is. An existing context with the same fleet and credentials gets the new server list.
-/// `former_pin` is the pin of the fleet's previous root CA.
+/// `previous_pin` is the pin of the fleet's previous root CA.
 ///
 /// # Errors
 /// Fails if the file cannot be read, parsed or written.
@@ -28,9 +28,9 @@ pub fn write_first_context(
     path: &Path,
     name: &str,
     context: &Context,
-    former_pin: Option<&str>,
+    previous_pin: Option<&str>,
 ) -> Result<FirstContext, EditError> {
-    let folder = path.parent().unwrap_or(Path::new("."));
+    let directory = path.parent().unwrap_or(Path::new("."));
     let of_root = |existing: &Context| Context { ca_hash: context.ca_hash.clone(), ..existing.clone() };
     edit(path, name, |config| match config.contexts.get_mut(name) {
         None => {
@@ -39,13 +39,13 @@ pub fn write_first_context(
             FirstContext::Written
         }
         Some(existing)
-            if former_pin == Some(&existing.ca_hash) && is_same_operator(folder, &of_root(existing), context) =>
+            if previous_pin == Some(&existing.ca_hash) && is_same_user(directory, &of_root(existing), context) =>
         {
             existing.ca_hash.clone_from(&context.ca_hash);
             existing.learned.clone_from(&context.learned);
             FirstContext::ServersLearned
         }
-        Some(existing) if !is_same_operator(folder, existing, context) => FirstContext::NameTaken,
+        Some(existing) if !is_same_user(directory, existing, context) => FirstContext::NameTaken,
         Some(existing) if existing.learned == context.learned => FirstContext::UpToDate,
         Some(existing) => {
             existing.learned.clone_from(&context.learned);
@@ -55,9 +55,9 @@ pub fn write_first_context(
 }
 
 /// Checks whether two contexts have the same pin and credential files. Relative paths are resolved
-/// against `folder`.
-fn is_same_operator(folder: &Path, one: &Context, other: &Context) -> bool {
-    let paths = |context: &Context| (folder.join(&context.certificate), folder.join(&context.key));
+/// against `directory`.
+fn is_same_user(directory: &Path, one: &Context, other: &Context) -> bool {
+    let paths = |context: &Context| (directory.join(&context.certificate), directory.join(&context.key));
     one.ca_hash == other.ca_hash && paths(one) == paths(other)
 }
 
@@ -76,15 +76,15 @@ mod tests {
             learned: vec![server.to_owned()],
             removed: [].into(),
             ca_hash: "sha256:00".into(),
-            certificate: "operator.crt".into(),
-            key: "operator.key".into(),
+            certificate: "user.crt".into(),
+            key: "user.key".into(),
         }
     }
 
     fn mk_path() -> (tempfile::TempDir, PathBuf) {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a/b/config.toml");
-        (folder, path)
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a/b/config.toml");
+        (directory, path)
     }
 
     fn read(path: &Path) -> Config {
@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn new_file_is_private_and_sets_current_context() {
-        let (_folder, path) = mk_path();
+        let (_directory, path) = mk_path();
         assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::Written);
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
         assert_eq!(fs::metadata(path.parent().unwrap()).unwrap().permissions().mode() & 0o777, 0o700);
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn writing_same_context_is_idempotent() {
-        let (_folder, path) = mk_path();
+        let (_directory, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let before = fs::read(&path).unwrap();
         assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::UpToDate);
@@ -112,12 +112,12 @@ mod tests {
 
     #[test]
     fn context_of_other_fleet_or_user_is_not_overwritten() {
-        let (_folder, path) = mk_path();
+        let (_directory, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let before = fs::read(&path).unwrap();
         let other_fleet = Context { ca_hash: "sha256:11".into(), ..mk_context("a") };
-        let other_operator = Context { certificate: "other.crt".into(), ..mk_context("a") };
-        for other in [other_fleet, other_operator] {
+        let other_user = Context { certificate: "other.crt".into(), ..mk_context("a") };
+        for other in [other_fleet, other_user] {
             assert_eq!(write_first_context(&path, "lab", &other, None).unwrap(), FirstContext::NameTaken);
             assert_eq!(fs::read(&path).unwrap(), before);
         }
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn server_list_update_preserves_manual_edits() {
-        let (_folder, path) = mk_path();
+        let (_directory, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let text = fs::read_to_string(&path).unwrap();
         assert!(text.contains("# Managed by muster"), "{text}");
@@ -142,18 +142,18 @@ mod tests {
 
     #[test]
     fn absolute_and_relative_credential_paths_are_equivalent() {
-        let (_folder, path) = mk_path();
-        let folder = path.parent().unwrap();
+        let (_directory, path) = mk_path();
+        let directory = path.parent().unwrap();
         let whole =
-            Context { certificate: folder.join("operator.crt"), key: folder.join("operator.key"), ..mk_context("a") };
+            Context { certificate: directory.join("user.crt"), key: directory.join("user.key"), ..mk_context("a") };
         write_first_context(&path, "lab", &whole, None).unwrap();
         assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::UpToDate);
     }
 
     #[test]
     fn symlinked_file_is_edited_in_place_and_keeps_mode() {
-        let (folder, path) = mk_path();
-        let kept = folder.path().join("dotfiles.toml");
+        let (directory, path) = mk_path();
+        let kept = directory.path().join("dotfiles.toml");
         fs::write(&kept, "").unwrap();
         fs::set_permissions(&kept, fs::Permissions::from_mode(0o640)).unwrap();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -166,7 +166,7 @@ mod tests {
 
     #[test]
     fn inline_contexts_table_can_be_extended() {
-        let (_folder, path) = mk_path();
+        let (_directory, path) = mk_path();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, "contexts = {}\n").unwrap();
         assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::Written);
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn adding_context_preserves_others_and_comments() {
-        let (_folder, path) = mk_path();
+        let (_directory, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let commented = fs::read_to_string(&path).unwrap() + "# mine";
         fs::write(&path, commented).unwrap();
@@ -188,7 +188,7 @@ mod tests {
 
     #[test]
     fn invalid_file_is_left_unchanged() {
-        let (_folder, path) = mk_path();
+        let (_directory, path) = mk_path();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         for text in ["not toml at all", "contexts = 3\n"] {
             fs::write(&path, text).unwrap();
@@ -199,8 +199,8 @@ mod tests {
     }
 
     #[test]
-    fn pin_is_updated_only_from_former_root_ca() {
-        let (_folder, path) = mk_path();
+    fn pin_is_updated_only_from_previous_root_ca() {
+        let (_directory, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let next = Context { ca_hash: "sha256:11".into(), ..mk_context("a") };
         assert_eq!(write_first_context(&path, "lab", &next, Some("sha256:22")).unwrap(), FirstContext::NameTaken);

@@ -88,8 +88,8 @@ mod tests {
 
     #[test]
     fn only_active_context_is_updated() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("config.toml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("config.toml");
         let context = "ca_hash = \"x\"\ncertificate = \"c\"\nkey = \"k\"\n";
         let text = format!("current_context = \"b\"\n[contexts.a]\n{context}[contexts.b]\n{context}");
         std::fs::write(&path, text).unwrap();

@@ -14,8 +14,8 @@ use crate::client::{Session, renewal};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
-/// Name of the configuration file in a directory created by `muster operator add`.
-const IN_FOLDER: &str = "config.toml";
+/// Name of the configuration file in a directory created by `muster user add`.
+const IN_DIRECTORY: &str = "config.toml";
 
 /// Imports a user's credentials directory as the context `name` into the file at `path`, copying
 /// the key and certificate next to that file.
@@ -26,13 +26,13 @@ const IN_FOLDER: &str = "config.toml";
 /// # Errors
 /// Fails if the directory is invalid, the name is taken and `replace` is not set, or a file cannot
 /// be written.
-pub(crate) fn add(path: &Path, name: &str, folder: &Path, replace: bool) -> Result<(), Failure> {
+pub(crate) fn add(path: &Path, name: &str, directory: &Path, replace: bool) -> Result<(), Failure> {
     muster_cluster::names::check_label(name).map_err(|why| invalid(&format!("invalid context name: {why}")))?;
-    let imported = current(&folder.join(IN_FOLDER))?;
+    let imported = current(&directory.join(IN_DIRECTORY))?;
     Session::from_context(&imported, None)?;
     // The files are named after the key's fingerprint, so that a different key is never
     // overwritten.
-    let stem = format!("{name}-{}", hex::encode(&renewal::operator(&imported)?.spki_fingerprint.as_bytes()[..8]));
+    let stem = format!("{name}-{}", hex::encode(&renewal::user(&imported)?.spki_fingerprint.as_bytes()[..8]));
     let kept =
         Context { certificate: format!("{stem}.crt").into(), key: format!("{stem}.key").into(), ..imported.clone() };
     let config = if path.exists() { read(path)? } else { Config::default() };
@@ -88,17 +88,17 @@ pub(crate) fn all(path: &Path) -> Result<Vec<(String, Context, bool)>, Failure> 
 /// `scp -r` nest it there when the target exists, and the user then expects commands to go to the
 /// new fleet.
 pub(super) fn reject_nested_credentials_dir(path: &Path, config: &Config) -> Result<(), Failure> {
-    let fleet_of = |context: Context| Some(renewal::operator(&context).ok()?.spiffe.fleet().to_owned());
+    let fleet_of = |context: Context| Some(renewal::user(&context).ok()?.spiffe.fleet().to_owned());
     let known = || config.contexts.values().filter_map(|context| fleet_of(context.clone().resolve_paths(path)));
-    let is_of_another = |folder: &Path| {
-        let fleet = current(&folder.join(IN_FOLDER)).ok().and_then(fleet_of);
+    let is_of_another = |directory: &Path| {
+        let fleet = current(&directory.join(IN_DIRECTORY)).ok().and_then(fleet_of);
         fleet.is_some_and(|fleet| known().all(|known| known != fleet))
     };
     let mut entries = fs::read_dir(files::parent_dir(path)).into_iter().flatten().flatten().map(|entry| entry.path());
-    let Some(folder) = entries.find(|folder| is_of_another(folder)) else { return Ok(()) };
-    let folder = folder.display();
-    Err(invalid(&format!("{folder} holds credentials for another fleet, so the target fleet is ambiguous"))
-        .with_next(format!("muster context add NAME {folder}; or move that directory elsewhere")))
+    let Some(directory) = entries.find(|directory| is_of_another(directory)) else { return Ok(()) };
+    let directory = directory.display();
+    Err(invalid(&format!("{directory} holds credentials for another fleet, so the target fleet is ambiguous"))
+        .with_next(format!("muster context add NAME {directory}; or move that directory elsewhere")))
 }
 
 fn not_changed(error: &EditError) -> Failure {

@@ -37,7 +37,7 @@ pub(crate) struct ServiceContext {
 impl ServiceContext {
     /// Returns the locations for `muster.service`. Both are in `/run`, so the key is never on disk.
     pub(crate) fn packaged() -> Self {
-        Self { source: "/run/muster-operator".into(), copy: "/run/muster-root".into() }
+        Self { source: "/run/muster-user".into(), copy: "/run/muster-root".into() }
     }
 
     /// Checks whether the service has written a context.
@@ -57,7 +57,7 @@ impl ServiceContext {
     /// written.
     pub(super) fn refresh(&self) -> Result<(), Failure> {
         self.copy_if_changed().map_err(|error| {
-            invalid(&format!("cannot use the operator context of muster.service: {error}"))
+            invalid(&format!("cannot use the user context of muster.service: {error}"))
                 .with_next("check that the service runs, since it writes that context: systemctl status muster")
         })
     }

@@ -81,7 +81,7 @@ impl Undo {
     pub(super) fn action_for_role(&self, role: Role) -> Option<(NodeAction, &'static str)> {
         match (self.done, role) {
             _ if self.nodes.is_empty() => None,
-            (None, Role::Administer) => Some((
+            (None, Role::Admin) => Some((
                 NodeAction::Remove,
                 "Each machine is removed and requests approval again. If kubeadm has run on it, it stays in its \
                  cluster until you reset it.",
@@ -89,7 +89,7 @@ impl Undo {
             (None, _) => {
                 Some((NodeAction::Lock, "Each machine is locked: its join stops. An administrator can remove it."))
             }
-            (Some(NodeAction::Deny), Role::Administer) => {
+            (Some(NodeAction::Deny), Role::Admin) => {
                 Some((NodeAction::Remove, "The denial is cleared, and the machine requests approval again."))
             }
             (Some(NodeAction::Lock), _) => {

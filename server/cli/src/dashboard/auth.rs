@@ -35,16 +35,16 @@ pub struct Site {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
     /// May read and watch.
-    Look,
+    Viewer,
     /// May also approve, deny and otherwise manage machines.
-    Approve,
+    Approver,
     /// May do everything.
-    Administer,
+    Admin,
 }
 
 /// The signed-in user of a dashboard that a server serves to several users.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Operator {
+pub struct User {
     /// The user's name in the fleet.
     pub name: String,
     /// The user's role. Buttons for actions that it does not permit are hidden.
@@ -60,7 +60,7 @@ pub struct Viewer {
     pub actions: Actions,
     /// The signed-in user. `None` for `muster dashboard --web`, where the servers identify the user
     /// by the client certificate.
-    pub operator: Option<Operator>,
+    pub user: Option<User>,
     /// Cancelled when this browser is signed out, which stops updates to its open pages.
     pub over: CancellationToken,
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use muster_proto::admin::v1::{
-    Cluster, Event, GetStatusRequest, Kind, ListEventsRequest, Node, OperatorRole, Permit, Status, Token, WatchRequest,
-    put::Item, token::State as TokenState,
+    Cluster, ClusterLock, Event, GetStatusRequest, Kind, ListEventsRequest, Node, Status, Token, UserRole,
+    WatchRequest, put::Item, token::State as TokenState,
 };
 use muster_proto::enrolment::v1::Phase;
 use tokio::sync::watch;
@@ -25,7 +25,7 @@ use crate::exit::{Exit, Failure};
 use crate::verdict::{Contact, FleetView, Verdict, fleet_time};
 
 /// The watched resource kinds. Servers are included in the status.
-const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit, Kind::Status];
+const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Lock, Kind::Status];
 /// Delay between attempts to reach the fleet.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Delay before failing over to the next server.
@@ -58,13 +58,13 @@ pub struct FleetCache {
 pub(super) struct Records {
     pub(super) nodes: BTreeMap<String, Node>,
     pub(super) clusters: BTreeMap<String, Cluster>,
-    pub(super) permits: BTreeMap<String, Permit>,
+    pub(super) locks: BTreeMap<String, ClusterLock>,
     pub(super) tokens: BTreeMap<String, Token>,
     /// The most recent events, oldest first.
     pub(super) events: VecDeque<Event>,
     pub(super) status: Status,
     /// The simulation's status. Set only for `muster demo`.
-    pub(super) rehearsal: Option<super::rehearsal::Rehearsal>,
+    pub(super) demo: Option<super::demo::Demo>,
     /// While no server responds: the time of the last data, and the last error.
     pub(super) silent: Option<(Timestamp, String)>,
     /// Whether the servers are reachable but reject this user.
@@ -249,7 +249,7 @@ impl Records {
     /// Returns a summary of the server membership. A change in it means that the context's server
     /// list may need updating.
     fn membership_summary(&self) -> (bool, Vec<(String, Vec<String>)>) {
-        let servers = self.status.servers.iter().map(|server| (server.role.clone(), server.operator_urls.clone()));
+        let servers = self.status.servers.iter().map(|server| (server.role.clone(), server.user_urls.clone()));
         (self.status.stale, servers.collect())
     }
 
@@ -297,9 +297,9 @@ impl Records {
     /// server rejects forbidden ones.
     pub(super) fn role(&self) -> Role {
         match self.status.role() {
-            OperatorRole::Look => Role::Look,
-            OperatorRole::Approve => Role::Approve,
-            OperatorRole::Administer | OperatorRole::Unspecified => Role::Administer,
+            UserRole::Viewer => Role::Viewer,
+            UserRole::Approver => Role::Approver,
+            UserRole::Admin | UserRole::Unspecified => Role::Admin,
         }
     }
 
@@ -309,17 +309,17 @@ impl Records {
                 Item::Node(node) => drop(self.nodes.insert(id, node)),
                 Item::Cluster(cluster) => drop(self.clusters.insert(id, cluster)),
                 Item::Token(token) => drop(self.tokens.insert(id, token)),
-                Item::Permit(permit) => drop(self.permits.insert(id, permit)),
+                Item::Lock(lock) => drop(self.locks.insert(id, lock)),
                 Item::Status(status) => {
                     self.clock_ahead = fleet_time(&status).map(|at| at.duration_since(now())).unwrap_or_default();
                     self.status = status;
                 }
-                Item::Server(_) | Item::Operator(_) => {}
+                Item::Server(_) | Item::User(_) => {}
             },
             Update::Removed(Kind::Node, id) => drop(self.nodes.remove(&id)),
             Update::Removed(Kind::Cluster, id) => drop(self.clusters.remove(&id)),
             Update::Removed(Kind::Token, id) => drop(self.tokens.remove(&id)),
-            Update::Removed(Kind::Permit, id) => drop(self.permits.remove(&id)),
+            Update::Removed(Kind::Lock, id) => drop(self.locks.remove(&id)),
             Update::Removed(..) => {}
             Update::Synced => {
                 (self.silent, self.answered) = (None, Some(now()));

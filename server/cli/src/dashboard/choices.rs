@@ -30,7 +30,7 @@ fn require_selection(mut options: Vec<Choice>) -> Vec<Choice> {
 /// Returns the role required to approve or unlock a node of this role. Control planes require an
 /// administrator, because they receive the cluster's keys.
 pub(super) fn role_to_admit(role_of_node: &str) -> Role {
-    if role_of_node == muster_cluster::Role::ControlPlane.word() { Role::Administer } else { Role::Approve }
+    if role_of_node == muster_cluster::Role::ControlPlane.word() { Role::Admin } else { Role::Approver }
 }
 
 /// Checks whether `node` is pending approval and a user with `role` may approve it.
@@ -51,12 +51,12 @@ fn all_pools(records: &Records, role: Role) -> Vec<Choice> {
 
 /// Returns every pool as a `CLUSTER/POOL` option.
 pub(super) fn pools(records: &Records) -> Vec<Choice> {
-    require_selection(all_pools(records, Role::Administer))
+    require_selection(all_pools(records, Role::Admin))
 }
 
 /// Returns the worker pools as `CLUSTER/POOL` options.
 pub(super) fn worker_pools(records: &Records) -> Vec<Choice> {
-    require_selection(all_pools(records, Role::Approve))
+    require_selection(all_pools(records, Role::Approver))
 }
 
 /// Returns every cluster as an option.
@@ -80,8 +80,8 @@ pub(super) fn pool_options(records: &Records, node: &Node, role: Role) -> Vec<Ch
 /// Returns the name to prefill in a pending machine's approval form. If it is empty, the fleet
 /// chooses the name.
 pub(super) fn offered_name(node: &Node) -> String {
-    let offer = node.offer.as_ref().filter(|_| node.suggested_name.is_empty() && !node.has_twin);
-    plain(offer.map_or(&node.returns_as, |offer| &offer.name))
+    let offer = node.offer.as_ref().filter(|_| node.suggested_name.is_empty() && !node.has_duplicate_hardware);
+    plain(offer.map_or(&node.previous_name, |offer| &offer.name))
 }
 
 /// Returns the placeholder text that explains what an empty name field means.
@@ -98,13 +98,13 @@ pub(super) fn name_note(node: &Node) -> Option<String> {
 /// Returns the options for a machine with the same hardware identifiers as an existing node. For a
 /// returning worker, the first is preselected.
 pub(super) fn duplicate_hardware_options(node: &Node) -> Vec<Choice> {
-    let options = if node.undo_as.is_empty() {
-        [("is this machine, with new keys", "replace"), ("is another machine, and stays", "beside")]
+    let options = if node.restorable_name.is_empty() {
+        [("is this machine, with new keys", "replace"), ("is another machine, and stays", "alongside")]
     } else {
         [("is this machine, unchanged: undo its removal", "undo"), ("is gone: join this machine as new", "anew")]
     };
     let options = options.map(|(label, option_value)| (label.to_owned(), option_value.to_owned())).to_vec();
-    if node.returns_as.is_empty() { require_selection(options) } else { options }
+    if node.previous_name.is_empty() { require_selection(options) } else { options }
 }
 
 /// Returns the actions that `role` may apply to a machine in its current state, other than approval
@@ -125,7 +125,7 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
     }
     operations.retain(|operation| {
         let is_about_lock = matches!(operation, NodeAction::Lock | NodeAction::Unlock);
-        role >= if is_about_lock { role_to_admit(&node.role) } else { Role::Approve }
+        role >= if is_about_lock { role_to_admit(&node.role) } else { Role::Approver }
     });
     operations
 }
@@ -136,7 +136,7 @@ pub(super) fn known(records: &Records, role: Role) -> Vec<RecognisedMachine<'_>>
     let specs: Vec<ClusterSpec> = records.clusters.values().map(show::spec).collect();
     let mut all = command::recognised_machines(records.nodes.values(), &specs, None);
     for known in all.iter_mut().filter(|known| !may_approve(known.machine, role)) {
-        known.left_out.get_or_insert_with(|| "your role may not approve it".to_owned());
+        known.excluded.get_or_insert_with(|| "your role may not approve it".to_owned());
     }
     all
 }
@@ -146,8 +146,9 @@ pub(super) fn known(records: &Records, role: Role) -> Vec<RecognisedMachine<'_>>
 /// individually.
 pub(super) fn unrecognized_machines(records: &Records, role: Role) -> Vec<&Node> {
     let is_plain = |node: &&Node| {
-        let is_known = [&node.suggested_name, &node.returns_as, &node.undo_as].iter().any(|name| !name.is_empty());
-        may_approve(node, role.min(Role::Approve)) && !node.has_twin && !node.has_remark && !is_known
+        let is_known =
+            [&node.suggested_name, &node.previous_name, &node.restorable_name].iter().any(|name| !name.is_empty());
+        may_approve(node, role.min(Role::Approver)) && !node.has_duplicate_hardware && !node.has_caveat && !is_known
     };
     let mut all: Vec<&Node> = records.nodes.values().filter(is_plain).collect();
     all.sort_by_cached_key(|node| natural_sort_key(&display_name(node)));
@@ -206,29 +207,29 @@ mod tests {
         add_with(&fleet_cache, pools, [waits.clone()]);
         let locked = Node { locked: true, role: "control-plane".into(), ..mk_node(2, "Locked") };
         let unplaced = Node { pool: String::new(), ..mk_node(3, "PendingApproval") };
-        for (role, may) in [(Role::Approve, false), (Role::Administer, true)] {
+        for (role, may) in [(Role::Approver, false), (Role::Admin, true)] {
             assert_eq!((may_approve(&waits, role), may_approve(&unplaced, role)), (may, true));
             assert_eq!(operations(&locked, role).contains(&NodeAction::Unlock), may);
             assert_eq!(operations(&Node { locked: false, ..locked.clone() }, role).contains(&NodeAction::Lock), may);
             fleet_cache.change(|records| {
                 assert_eq!(values(pool_options(records, &unplaced, role)).contains(&"prod/cp".to_owned()), may);
-                assert_eq!(known(records, role)[0].left_out.is_none(), may);
+                assert_eq!(known(records, role)[0].excluded.is_none(), may);
             });
         }
     }
 
     #[test]
     fn form_offers_host_name_unless_machine_is_named() {
-        let offer = Some(muster_proto::admin::v1::NameOffer { name: "a1".into(), ..Default::default() });
+        let offer = Some(muster_proto::admin::v1::NameSuggestion { name: "a1".into(), ..Default::default() });
         let new = Node { offer, ..mk_node(1, "PendingApproval") };
-        let back = Node { has_twin: true, returns_as: "w-1".into(), ..new.clone() };
+        let back = Node { has_duplicate_hardware: true, previous_name: "w-1".into(), ..new.clone() };
         let listed = Node { suggested_name: "w-2".into(), ..new.clone() };
         assert_eq!([&new, &back, &listed].map(offered_name), ["a1", "w-1", ""]);
     }
 
     #[test]
     fn removed_machine_requires_explicit_undo_choice() {
-        let removed = Node { undo_as: "w-1".into(), ..mk_node(1, "PendingApproval") };
+        let removed = Node { restorable_name: "w-1".into(), ..mk_node(1, "PendingApproval") };
         assert_eq!(values(duplicate_hardware_options(&removed)), ["", "undo", "anew"]);
     }
 }

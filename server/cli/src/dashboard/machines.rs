@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::Role;
-use muster_proto::admin::v1::{Cluster, Node, Permit, Token, node::Trouble, node_maintenance::Step};
+use muster_proto::admin::v1::{Cluster, ClusterLock, Node, Token, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ use super::eta::time_left;
 use super::racks::Racks;
 use crate::console::{age_since, plain, span};
 use crate::show;
-use crate::verdict::{MachineState, Severity, Verdict, away_reason};
+use crate::verdict::{MachineState, Severity, Verdict, disconnected_reason};
 
 /// Minimum number of machines in the same pool and state that are collapsed into one row.
 const COLLAPSE_MIN: usize = 8;
@@ -58,7 +58,7 @@ impl StatusCategory {
     /// maintenance.
     pub(super) fn of_node(node: &Node) -> Self {
         match show::step(node) {
-            _ if node.away.is_some() || node.trouble() != Trouble::NoTrouble => Self::Bad,
+            _ if node.disconnected.is_some() || node.health_problem() != HealthProblem::Healthy => Self::Bad,
             Step::Failed => Self::Bad,
             step if step != Step::Idle && node.phase() == Phase::Ready => Self::InProgress,
             _ => Self::of(node.phase()),
@@ -107,8 +107,8 @@ pub(super) fn shortened(name: &str, letters: usize) -> String {
 
 /// Returns when the node disconnected, or else when it entered its phase, in Unix seconds.
 pub(super) fn since(node: &Node) -> i64 {
-    let away = node.away.as_ref().and_then(|away| away.since.as_ref());
-    away.or(node.phase_since.as_ref()).or(node.created.as_ref()).map_or(0, |at| at.seconds)
+    let disconnected = node.disconnected.as_ref().and_then(|disconnected| disconnected.since.as_ref());
+    disconnected.or(node.phase_since.as_ref()).or(node.created.as_ref()).map_or(0, |at| at.seconds)
 }
 
 /// Returns the node's identity as recorded by the fleet, as label-value rows.
@@ -140,13 +140,13 @@ pub(super) fn printable(rows: impl IntoIterator<Item = (&'static str, String)>) 
 
 /// Returns why a machine is disconnected, or else why it is in its current phase.
 pub(super) fn status_reason(node: &Node) -> String {
-    plain(away_reason(node).unwrap_or(show::phase_reason(node)))
+    plain(disconnected_reason(node).unwrap_or(show::phase_reason(node)))
 }
 
-/// Describes a permit: its holder, how long it has been held, and the waiting nodes.
-pub(super) fn permit(records: &Records, permit: &Permit) -> String {
-    let Permit { cluster, kind, holder, holder_name, since, waiting, .. } = permit;
-    // The first control plane holds the `init` permit permanently, so that no other node gets it.
+/// Describes a lock: its holder, how long it has been held, and the waiting nodes.
+pub(super) fn lock(records: &Records, lock: &ClusterLock) -> String {
+    let ClusterLock { cluster, kind, holder, holder_name, since, waiting, .. } = lock;
+    // The first control plane holds the `init` lock permanently, so that no other node gets it.
     let is_done =
         kind == "init" && records.clusters.values().any(|it| it.initialised && show::cluster_name(it) == *cluster);
     let holder = match holder_name.as_str() {
@@ -201,12 +201,12 @@ pub(super) fn expected_count(records: &Records, cluster: &Cluster, role: Role, w
 pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
     let own = records.nodes.values().filter(|node| node.cluster == name);
-    let (mut moving, mut asking, mut away, mut ready) = (Vec::new(), 0, 0, Vec::new());
+    let (mut moving, mut asking, mut disconnected, mut ready) = (Vec::new(), 0, 0, Vec::new());
     for node in own {
         match verdict.state(node) {
             MachineState::Joining => moving.push(node),
             MachineState::NeedsAttention => asking += 1,
-            MachineState::Away => away += 1,
+            MachineState::Disconnection => disconnected += 1,
             MachineState::Ready => ready.push(node),
             MachineState::Denied => {}
         }
@@ -225,7 +225,7 @@ pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &C
         1 => words.push("1 needs attention".to_owned()),
         _ => words.push(format!("{asking} need attention")),
     }
-    words.extend((away > 0).then(|| format!("{away} away")));
+    words.extend((disconnected > 0).then(|| format!("{disconnected} disconnected")));
     if words.is_empty() { "Nothing is in progress.".to_owned() } else { words.join("; ") }
 }
 
@@ -342,7 +342,7 @@ pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search
     });
     let part = |row: &Row<'_>| match row.first().map(|node| verdict.state(node)) {
         Some(MachineState::Ready) => "Ready",
-        Some(MachineState::Away) => "Away",
+        Some(MachineState::Disconnection) => "Disconnected",
         Some(MachineState::Denied) => "Denied",
         _ => "Joining",
     };

@@ -8,11 +8,11 @@ mod access;
 mod approve;
 mod cluster;
 mod compression;
+mod demo;
 mod fleet;
 mod forms;
 mod machine;
 mod parts;
-mod rehearsal;
 mod tiles;
 mod time;
 
@@ -35,7 +35,7 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 use super::actions::{Action, ActionOutcome};
-use super::auth::{self, Authenticator, Operator, Role, SignInError, Viewer};
+use super::auth::{self, Authenticator, Role, SignInError, User, Viewer};
 use super::cache::{FleetCache, Records};
 use super::notices::Notice;
 use crate::exit::{Exit, Failure};
@@ -93,22 +93,22 @@ struct View<'a> {
     records: RwLockReadGuard<'a, Records>,
     verdict: Verdict,
     fleet_cache: &'a FleetCache,
-    operator: Option<&'a Operator>,
+    user: Option<&'a User>,
     page_request: &'a PageRequest,
 }
 
 impl PageRequest {
     fn view(&self) -> View<'_> {
-        let Viewer { fleet_cache, operator, .. } = &self.viewer;
+        let Viewer { fleet_cache, user, .. } = &self.viewer;
         let records = fleet_cache.read_records();
-        View { verdict: records.verdict(), records, fleet_cache, operator: operator.as_ref(), page_request: self }
+        View { verdict: records.verdict(), records, fleet_cache, user: user.as_ref(), page_request: self }
     }
 }
 
 impl View<'_> {
     /// Returns the role of the signed-in user, or else of the user who started the command.
     fn role(&self) -> Role {
-        self.operator.map_or_else(|| self.records.role(), |operator| operator.role)
+        self.user.map_or_else(|| self.records.role(), |user| user.role)
     }
 
     /// Checks whether the user has at least `role`.

@@ -28,7 +28,7 @@ pub(super) const STATES: [(MachineState, &str); 5] = [
     (MachineState::Ready, "ready"),
     (MachineState::Joining, "joining"),
     (MachineState::NeedsAttention, "needs action"),
-    (MachineState::Away, "away"),
+    (MachineState::Disconnection, "disconnected"),
     (MachineState::Denied, "denied"),
 ];
 

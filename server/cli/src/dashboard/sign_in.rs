@@ -93,7 +93,7 @@ impl Authenticator for SignIn {
         let viewer = || Viewer {
             fleet_cache: self.fleet_cache.clone(),
             actions: self.actions.clone(),
-            operator: None,
+            user: None,
             over: CancellationToken::new(),
         };
         (*cookie == *self.cookie).then(viewer)

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::sign_in::SignIn;
-use super::{ActionRequest, Authenticator, FleetCache, Operator, Role, SignInError, Site, Viewer, queue, router};
+use super::{ActionRequest, Authenticator, FleetCache, Role, SignInError, Site, User, Viewer, queue, router};
 use crate::client::Update;
 
 const HOST: &str = "127.0.0.1:8000";
@@ -81,8 +81,8 @@ impl Authenticator for AlwaysSignedIn {
 /// Creates a dashboard with a signed-in user of this role.
 fn mk_seen_by(role: Role) -> (Pages, CancellationToken) {
     let (fleet_cache, (actions, action_rx), over) = (FleetCache::default(), queue(), CancellationToken::new());
-    let operator = Some(Operator { name: "ann".into(), role });
-    let viewer = Viewer { fleet_cache: fleet_cache.clone(), actions, operator, over: over.clone() };
+    let user = Some(User { name: "ann".into(), role });
+    let viewer = Viewer { fleet_cache: fleet_cache.clone(), actions, user, over: over.clone() };
     let site = Site {
         scheme: "https://",
         hosts: Vec::new(),
@@ -248,20 +248,20 @@ async fn ten_thousand_machines_render_and_search_within_budget() {
 #[ignore = "e2e: slow"]
 async fn duplicate_hardware_approval_requires_explicit_choice() {
     let pages = mk_open().await;
-    let known = Node { returns_as: "w-1".into(), has_twin: true, ..mk_node(2, "PendingApproval") };
+    let known = Node { previous_name: "w-1".into(), has_duplicate_hardware: true, ..mk_node(2, "PendingApproval") };
     add(
         &pages.fleet_cache,
-        [Node { has_twin: true, ..mk_node(1, "PendingApproval") }, known, mk_node(3, "PendingApproval")],
+        [Node { has_duplicate_hardware: true, ..mk_node(1, "PendingApproval") }, known, mk_node(3, "PendingApproval")],
     );
     let question = async |id: &str| {
         let (_, _, text) = pages.get(&format!("/machine/{id}")).await;
-        let (_, options) = text.split_once(r#"name="twin" required>"#)?;
+        let (_, options) = text.split_once(r#"name="duplicate" required>"#)?;
         options.split('"').nth(1).map(str::to_owned)
     };
     assert_eq!(question("000001").await.as_deref(), Some(""), "nothing is chosen for anybody");
     assert_eq!(question("000002").await.as_deref(), Some("replace"));
     assert_eq!(question("000003").await, None);
-    add(&pages.fleet_cache, [Node { undo_as: "w-4".into(), ..mk_node(4, "PendingApproval") }]);
+    add(&pages.fleet_cache, [Node { restorable_name: "w-4".into(), ..mk_node(4, "PendingApproval") }]);
     assert!(pages.get("/machine/000004").await.2.contains(r#"value="undo""#));
 }
 
@@ -340,7 +340,7 @@ async fn unchanged_page_returns_not_modified() {
 #[ignore = "e2e: slow"]
 async fn offered_actions_match_user_role() {
     let mut offered = Vec::new();
-    for role in [Role::Look, Role::Approve, Role::Administer] {
+    for role in [Role::Viewer, Role::Approver, Role::Admin] {
         let (pages, _) = mk_seen_by(role);
         add(&pages.fleet_cache, [mk_node(1, "PendingApproval"), mk_node(2, "Failed")]);
         pages.fleet_cache.change(|records| {
@@ -363,7 +363,7 @@ async fn offered_actions_match_user_role() {
 
 #[tokio::test]
 async fn sign_out_clears_cookie_and_ends_change_stream() {
-    let (pages, over) = mk_seen_by(Role::Look);
+    let (pages, over) = mk_seen_by(Role::Viewer);
     let hears = pages.get("/changes");
     let leave = pages.post("/sign-out", "", "https://127.0.0.1:8000");
     let ((status, _, _), (left, headers, _)) = tokio::join!(hears, leave);
@@ -409,5 +409,5 @@ async fn listen_fails_if_ipv6_port_is_taken() {
 #[tokio::test]
 async fn oversized_sign_in_form_is_rejected() {
     let form = format!("code={}", "a".repeat(super::SIGN_IN_BYTES_MAX));
-    assert_eq!(mk_seen_by(Role::Look).0.post("/sign-in", &form, &format!("https://{HOST}")).await.0, 413);
+    assert_eq!(mk_seen_by(Role::Viewer).0.post("/sign-in", &form, &format!("https://{HOST}")).await.0, 413);
 }

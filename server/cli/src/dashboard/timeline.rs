@@ -96,7 +96,7 @@ impl TimelineChart {
         let begin = if since > 0 && begin == RowAlignment::Auto { RowAlignment::Clock } else { begin };
         let mut picture =
             Self::new(upgrades.into_iter().chain(sample_rows(timelines, rows_max)).collect(), all, begin)?;
-        let fault = records.rehearsal.as_ref().and_then(|rehearsal| rehearsal.fault.clone()).zip(picture.first);
+        let fault = records.demo.as_ref().and_then(|demo| demo.fault.clone()).zip(picture.first);
         picture.mark = fault.map(|((time, words), first)| (time.saturating_sub(first).min(picture.span), words));
         Some(picture)
     }

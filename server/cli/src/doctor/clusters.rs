@@ -12,14 +12,14 @@ use crate::console::span;
 use crate::show::{cluster_name, find_condition};
 
 /// Warning period before a CA expires, in seconds. Replacing a CA takes weeks of planning.
-const AUTHORITY_SOON_S: i64 = 180 * 86_400;
+const CA_SOON_S: i64 = 180 * 86_400;
 /// Warning period before a kubeconfig's client certificate expires, in seconds. It can be replaced
 /// within an hour.
 const CREDENTIALS_SOON_S: i64 = 30 * 86_400;
 
 impl Fleet {
-    pub(super) fn authorities(&self, status: &Status) -> Vec<Finding> {
-        status.certificates.iter().filter_map(|end| self.authority(end)).collect()
+    pub(super) fn cas(&self, status: &Status) -> Vec<Finding> {
+        status.certificates.iter().filter_map(|end| self.ca(end)).collect()
     }
 
     pub(super) fn clusters(&self) -> Vec<Finding> {
@@ -43,11 +43,11 @@ impl Fleet {
 
     /// Returns a finding if one of Muster's own CAs expires soon. Cluster CAs are covered by the
     /// verdict.
-    fn authority(&self, end: &CertificateExpiry) -> Option<Finding> {
-        let left = self.left_s(end.not_after.as_ref()).filter(|left| *left < AUTHORITY_SOON_S)?;
+    fn ca(&self, end: &CertificateExpiry) -> Option<Finding> {
+        let left = self.left_s(end.not_after.as_ref()).filter(|left| *left < CA_SOON_S)?;
         let why = "the servers should have renewed it a year before expiry; once it expires, the certificates it signed \
              are rejected";
-        let fix = "muster events shows what blocks the renewal; muster authority rotate creates a new CA";
+        let fix = "muster events shows what blocks the renewal; muster ca rotate creates a new CA";
         let what = format!("{} {}", end.name, describe_expiry(left));
         end.name.starts_with("fleet/").then(|| Finding::problem("certificates", what, why, fix))
     }

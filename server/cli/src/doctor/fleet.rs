@@ -18,7 +18,7 @@ use crate::verdict::{self, Contact, FleetView, Kind, Problem, Verdict, fleet_tim
 const DAY_S: i64 = 86_400;
 /// Warning period before the client certificate expires, in seconds. The CLI normally renews it 4
 /// months before expiry.
-const OPERATOR_SOON_S: i64 = 60 * DAY_S;
+const USER_SOON_S: i64 = 60 * DAY_S;
 /// Clock offsets above this many seconds are reported, because they can break certificate
 /// validation.
 const CLOCK_OFF_S: i64 = 60;
@@ -29,7 +29,7 @@ const BACKUP_S: i64 = 30 * DAY_S;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Fleet {
     pub(crate) now: Timestamp,
-    pub(crate) operator: Operator,
+    pub(crate) user: User,
     /// The probe result of each server.
     pub(crate) probed: Vec<ServerProbe>,
     /// The status from a server that has quorum, or else from any server.
@@ -44,7 +44,7 @@ pub(crate) struct Fleet {
 
 /// The context's client certificate and key, which identify the user to the servers.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Operator {
+pub(crate) struct User {
     pub(crate) certificate_end: Option<Timestamp>,
     pub(crate) key: PathBuf,
     /// Whether other users on this machine can read the key.
@@ -64,7 +64,7 @@ pub(crate) struct Endpoint {
 
 impl Fleet {
     pub(super) fn diagnose(&self, diagnosis: &mut Diagnosis) {
-        diagnosis.record_checked("context", self.operator());
+        diagnosis.record_checked("context", self.user());
         self.add_verdict(diagnosis);
         let Some(status) = &self.status else {
             diagnosis.record_checked("servers", self.probed.iter().map(unreachable_finding));
@@ -75,7 +75,7 @@ impl Fleet {
         diagnosis.record_checked("quorum", quorum(status));
         diagnosis.record_checked("the fleet's time", self.clock(status));
         diagnosis.record_checked("versions", self.versions(status));
-        diagnosis.record_checked("certificates", self.authorities(status));
+        diagnosis.record_checked("certificates", self.cas(status));
         if self.has("clusters") {
             diagnosis.record_checked("clusters", self.clusters());
         }
@@ -85,7 +85,7 @@ impl Fleet {
         if self.has("clusters") && self.has("events") {
             self.backup(diagnosis);
         }
-        diagnosis.not_looked_at.extend(self.skipped.iter().cloned());
+        diagnosis.skipped_checks.extend(self.skipped.iter().cloned());
     }
 
     /// Adds the health summary and the problems from the verdict, which `status` and the dashboards
@@ -119,10 +119,10 @@ impl Fleet {
     fn finding(&self, problem: &Problem) -> Finding {
         let about = match problem.kind {
             _ if !problem.nodes.is_empty() => "machines",
-            Kind::NoMajority | Kind::NoLeader => "quorum",
+            Kind::NoQuorum | Kind::NoLeader => "quorum",
             _ if problem.condition == Some(ClusterCondition::CertificatesValid.into()) => "certificates",
             Kind::ClusterUnhealthy | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => "clusters",
-            Kind::MaintenanceStopped | Kind::MaintenanceWaits | Kind::SafetyPause => "clusters",
+            Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause => "clusters",
             _ => "servers",
         };
         let mut servers = self.status.iter().flat_map(|status| &status.servers);
@@ -143,16 +143,16 @@ impl Fleet {
         self.status.is_some() && self.skipped.iter().all(|skipped| skipped.about != list)
     }
 
-    fn operator(&self) -> Vec<Finding> {
+    fn user(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
-        let left = self.operator.certificate_end.map(|end| end.as_second() - self.now.as_second());
-        if let Some(left) = left.filter(|left| *left < OPERATOR_SOON_S) {
+        let left = self.user.certificate_end.map(|end| end.as_second() - self.now.as_second());
+        if let Some(left) = left.filter(|left| *left < USER_SOON_S) {
             let what = format!("your certificate expires in {}", span(left.unsigned_abs()));
             let why = "servers reject an expired certificate; other commands normally renew it long before then";
-            findings.push(Finding::warning("context", what, why, "muster operator renew"));
+            findings.push(Finding::warning("context", what, why, "muster user renew"));
         }
-        if self.operator.key_is_open {
-            let key = self.operator.key.display();
+        if self.user.key_is_open {
+            let key = self.user.key.display();
             let what = format!("others on this machine can read {key}");
             let why = "anyone with this key can act as you in the fleet";
             findings.push(Finding::problem("context", what, why, format!("chmod 600 {key}")));
@@ -161,7 +161,7 @@ impl Fleet {
     }
 
     fn probe_of(&self, server: &Server) -> Option<&ServerProbe> {
-        self.probed.iter().find(|probed| server.operator_urls.iter().any(|url| is_same(url, &probed.url)))
+        self.probed.iter().find(|probed| server.user_urls.iter().any(|url| is_same(url, &probed.url)))
     }
 
     /// Returns a finding for a server, if it has a problem that the verdict does not cover.
@@ -218,7 +218,7 @@ impl Fleet {
     /// Returns findings for addresses in the context that no longer belong to a server.
     fn unknown_addresses<'a>(&'a self, servers: &'a [Server]) -> impl Iterator<Item = Finding> + 'a {
         let is_known = |probed: &&ServerProbe| {
-            servers.iter().flat_map(|server| &server.operator_urls).any(|url| is_same(url, &probed.url))
+            servers.iter().flat_map(|server| &server.user_urls).any(|url| is_same(url, &probed.url))
         };
         self.probed.iter().filter(move |probed| !is_known(probed) && probed.answer.is_err()).map(|probed| {
             let what = format!("the context lists {}, but the fleet has no server there", probed.url);
@@ -276,7 +276,7 @@ impl Fleet {
     /// Warns about a missing backup, but only if the fleet has clusters.
     fn backup(&self, diagnosis: &mut Diagnosis) {
         let age = |event: &Event| event.at.as_ref().map_or(0, |at| self.now.as_second() - at.seconds);
-        let is_recent = |event: &Event| event.reason() == Reason::BackupReleased && age(event) < BACKUP_S;
+        let is_recent = |event: &Event| event.reason() == Reason::BackupExported && age(event) < BACKUP_S;
         if self.clusters.is_empty() || self.events.iter().any(is_recent) {
             return diagnosis.record_checked("backups", None);
         }

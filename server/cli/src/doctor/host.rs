@@ -41,7 +41,7 @@ pub enum HostInspection {
 #[serde(rename_all = "camelCase")]
 pub(crate) enum HostRole {
     #[default]
-    Operator,
+    User,
     /// A server whose settings cannot be read, so its state is unknown.
     Server,
     NewServer,
@@ -52,7 +52,7 @@ pub(crate) enum HostRole {
 impl HostRole {
     pub(super) fn of(inspection: &HostInspection, probes: &HostProbes) -> Self {
         match inspection {
-            HostInspection::NoServer => Self::Operator,
+            HostInspection::NoServer => Self::User,
             HostInspection::BadSettings(_) | HostInspection::HiddenSettings(_) => Self::Server,
             // Without local data, a health response must come from another server that uses these
             // ports.
@@ -66,7 +66,7 @@ impl HostRole {
 impl fmt::Display for HostRole {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
-            Self::Operator => "a client machine, without a server",
+            Self::User => "a client machine, without a server",
             Self::Server => "a server",
             Self::NewServer => "a server before its first start",
             Self::StoppedServer => "a stopped server",
@@ -124,7 +124,7 @@ pub struct Port {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Disk {
     /// The data directory.
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// The kind of storage, if it is not a local persistent disk.
     pub kind: Option<DiskKind>,
     /// The free space available to the server, in bytes.
@@ -213,11 +213,11 @@ fn health(line: &str) -> Option<Finding> {
             "without its seal key a server cannot decrypt secrets or serve requests",
             "restore the key to the location set in [seal]; the server resumes automatically",
         ),
-        "leader" | "majority" | "start" => (
+        "leader" | "quorum" | "start" => (
             "quorum",
             "without quorum nothing can be changed and no machine can join",
             "start the other servers (systemctl start muster); muster server list --stale lists them; if most are \
-             lost for good: muster storage lead-alone",
+             lost for good: muster storage force-new-cluster",
         ),
         "clock" => (
             "clock",
@@ -301,17 +301,17 @@ fn ports(host: &Host) -> Vec<Finding> {
 
 fn disk(disk: &Disk) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let folder = disk.folder.display();
+    let directory = disk.directory.display();
     match disk.kind {
         Some(DiskKind::Memory) => findings.push(Finding::problem(
             "disk",
-            format!("{folder} is on an in-memory file system"),
+            format!("{directory} is on an in-memory file system"),
             "a reboot erases the Raft log, including all cluster keys",
             "put [server] data_dir on a disk",
         )),
         Some(DiskKind::Network) => findings.push(Finding::warning(
             "disk",
-            format!("{folder} is on a network file system"),
+            format!("{directory} is on a network file system"),
             "this server stalls whenever the network does",
             "put [server] data_dir on a local disk: the other servers already hold replicas",
         )),
@@ -319,9 +319,9 @@ fn disk(disk: &Disk) -> Vec<Finding> {
     }
     let free = disk.free_bytes.unwrap_or(u64::MAX);
     if free < FREE_ENOUGH_BYTES {
-        let what = format!("{} MiB are free for {folder}", free >> 20);
+        let what = format!("{} MiB are free for {directory}", free >> 20);
         let matters = "the server exits on the first failed write";
-        let fix = format!("free up space (du -xh / | sort -h | tail), or put a larger disk under {folder}");
+        let fix = format!("free up space (du -xh / | sort -h | tail), or put a larger disk under {directory}");
         let finding = Finding::warning("disk", what, matters, fix);
         let severity = if free < FREE_MIN_BYTES { Severity::Problem } else { finding.severity };
         findings.push(Finding { severity, ..finding });
@@ -331,7 +331,7 @@ fn disk(disk: &Disk) -> Vec<Finding> {
     {
         findings.push(Finding::warning(
             "disk",
-            format!("an fsync in {folder} takes {} ms", sync.as_millis()),
+            format!("an fsync in {directory} takes {} ms", sync.as_millis()),
             "every change waits for an fsync on a quorum of servers, and a leader whose disk hangs for half a \
              second is replaced",
             "put data_dir on an SSD, and write-heavy workloads on another disk",

@@ -12,7 +12,7 @@ use muster_proto::admin::v1::{
 };
 
 use super::SkippedCheck;
-use super::fleet::{Endpoint, Fleet, Operator};
+use super::fleet::{Endpoint, Fleet, User};
 use super::host::{HostInspection, HostProbes};
 use crate::args::Globals;
 use crate::client::address::{self, host_and_port};
@@ -108,13 +108,12 @@ async fn probe_fleet(context: &Context, timeout: Option<Duration>, now: Timestam
     let probe_servers =
         async |urls: Vec<String>| join_all(urls.into_iter().map(|url| probe_server(context, url, within))).await;
     let mut probed = probe_servers(context.all_servers()).await;
-    let mut fleet = Fleet { now, operator: operator(context), ..Fleet::default() };
+    let mut fleet = Fleet { now, user: user(context), ..Fleet::default() };
     fleet.status = best_status(&probed);
     // Also probe the servers that are not in the context yet.
     let servers = fleet.status.iter().flat_map(|status| &status.servers);
     let known = |urls: &[String]| urls.iter().any(|url| probed.iter().any(|probed| is_same(&probed.url, url)));
-    let unknown =
-        servers.filter(|server| !known(&server.operator_urls)).filter_map(|server| server.operator_urls.first());
+    let unknown = servers.filter(|server| !known(&server.user_urls)).filter_map(|server| server.user_urls.first());
     let unknown: Vec<String> = unknown.cloned().collect();
     probed.extend(probe_servers(unknown).await);
     let answering = probed.iter().filter(|probed| probed.answer.is_ok()).map(|probed| probed.url.clone());
@@ -141,9 +140,9 @@ pub(super) fn is_same(one: &str, other: &str) -> bool {
     }
 }
 
-fn operator(context: &Context) -> Operator {
+fn user(context: &Context) -> User {
     let mode = std::fs::metadata(&context.key).map(|metadata| metadata.permissions().mode());
-    Operator {
+    User {
         certificate_end: renewal::certificate_expiry(context),
         key: context.key.clone(),
         key_is_open: mode.is_ok_and(|mode| mode & 0o077 != 0),

@@ -29,7 +29,7 @@ fn mk_server(id: u64, state: &str) -> Server {
         state: ServerState::from_str_name(state).unwrap().into(),
         role: "voter".into(),
         version: env!("CARGO_PKG_VERSION").into(),
-        operator_urls: vec![format!("https://192.0.2.{id}:9445")],
+        user_urls: vec![format!("https://192.0.2.{id}:9445")],
         ..Server::default()
     }
 }
@@ -86,9 +86,9 @@ fn failed_list_request_is_reported_as_skipped() {
     fleet.skipped = vec![SkippedCheck { about: "clusters", why: "timed out".into() }];
     let mut of_some = Diagnosis::default();
     fleet.diagnose(&mut of_some);
-    let gone = of_all.looked_at.iter().filter(|about| !of_some.looked_at.contains(about));
+    let gone = of_all.completed_checks.iter().filter(|about| !of_some.completed_checks.contains(about));
     assert_eq!(gone.collect::<Vec<_>>(), [&"clusters", &"backups"]);
-    assert_eq!(of_some.not_looked_at, fleet.skipped);
+    assert_eq!(of_some.skipped_checks, fleet.skipped);
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn sealed_skewed_and_pending_servers_are_reported() {
 #[test]
 fn lost_quorum_or_total_outage_is_reported_first() {
     let cut_off = |fleet: &mut Fleet| fleet.status.as_mut().unwrap().stale = true;
-    check(cut_off, "quorum", Problem, "the servers have no quorum", "muster storage lead-alone");
+    check(cut_off, "quorum", Problem, "the servers have no quorum", "muster storage force-new-cluster");
     let all_off = |fleet: &mut Fleet| {
         fleet.status = None;
         (0..3).for_each(|at| fail_probe(fleet, at, Connection::Refused));
@@ -188,7 +188,7 @@ fn version_and_clock_skew_produce_warnings() {
 
 #[test]
 fn expiring_certificates_are_reported_in_advance() {
-    let authority = |name: &str, days| {
+    let ca = |name: &str, days| {
         let name = name.to_owned();
         let end = CertificateExpiry { name, not_after: in_days(days) };
         move |fleet: &mut Fleet| fleet.status.as_mut().unwrap().certificates = vec![end]
@@ -201,14 +201,14 @@ fn expiring_certificates_are_reported_in_advance() {
         (of_prod(condition::Status::True, "CAExpiresSoon"), of_prod(condition::Status::False, "CAExpired"));
     check(soon, "certificates", Warning, "a CA of prod is going to expire", "Manual Rotation");
     check(expired, "certificates", Problem, "a CA of prod has expired", "Manual Rotation");
-    check(authority("fleet/root", 90), "certificates", Problem, "fleet/root expires in 90d", "muster authority rotate");
+    check(ca("fleet/root", 90), "certificates", Problem, "fleet/root expires in 90d", "muster ca rotate");
     assert_eq!(found(of_prod(condition::Status::True, "Valid")), []);
     let own = |fleet: &mut Fleet| {
-        fleet.operator.certificate_end = Some(Timestamp::from_second(in_days(9).unwrap().seconds).unwrap());
-        fleet.operator.key_is_open = true;
-        fleet.operator.key = "/k".into();
+        fleet.user.certificate_end = Some(Timestamp::from_second(in_days(9).unwrap().seconds).unwrap());
+        fleet.user.key_is_open = true;
+        fleet.user.key = "/k".into();
     };
-    check(own, "context", Warning, "your certificate expires in 9d", "muster operator renew");
+    check(own, "context", Warning, "your certificate expires in 9d", "muster user renew");
     assert_eq!(found(own)[1].fix, "chmod 600 /k");
     let given = ClusterCredentials { not_after: in_days(9), ..ClusterCredentials::default() };
     let cluster = |fleet: &mut Fleet| {
@@ -269,9 +269,12 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
         message: "why".into(),
         ..Node::default()
     };
-    let away = Node { away: Some(Away { how: away::How::Closed.into(), since: in_days(-2) }), ..node("Ready") };
+    let disconnected = Node {
+        disconnected: Some(Disconnection { how: disconnected::Cause::Closed.into(), since: in_days(-2) }),
+        ..node("Ready")
+    };
     let pending = Node { next: "muster node approve n1".into(), ..node("PendingApproval") };
-    let unfit = Node { trouble: node::Trouble::Unfit.into(), ..node("Preflight") };
+    let unfit = Node { health_problem: node::HealthProblem::PreflightFailing.into(), ..node("Preflight") };
     let stuck = Node { phase_since: in_days(-1), ..node("WaitingForToken") };
     for (node, severity, what, fix) in [
         (node("Failed"), Problem, "w1 has failed to join", "muster describe node w1"),
@@ -279,7 +282,7 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
         (stuck, Problem, "w1 makes no progress for 24h", "muster describe node w1"),
         (pending, Warning, "w1 waits for approval", "muster node approve n1"),
         (unfit, Problem, "w1 fails preflight checks", "muster-agent preflight"),
-        (away, Problem, "w1 is disconnected for 2d", "systemctl restart muster-agent"),
+        (disconnected, Problem, "w1 is disconnected for 2d", "systemctl restart muster-agent"),
     ] {
         check(|fleet| fleet.nodes = vec![node], "machines", severity, what, fix);
     }
@@ -300,14 +303,14 @@ fn missing_recent_backup_produces_warning() {
         ..Event::default()
     };
     check(
-        with(vec![event("FleetFounded", -40)]),
+        with(vec![event("FleetCreated", -40)]),
         "backups",
         Warning,
         "no backup was made in the last 30 days",
         "muster backup",
     );
-    assert_eq!(found(with(vec![event("FleetFounded", -40), event("BackupReleased", -3)])), []);
-    assert_eq!(found(with(vec![event("FleetFounded", -3)])), [], "what was before is not known");
+    assert_eq!(found(with(vec![event("FleetCreated", -40), event("BackupExported", -3)])), []);
+    assert_eq!(found(with(vec![event("FleetCreated", -3)])), [], "what was before is not known");
 }
 
 #[test]
@@ -316,8 +319,8 @@ fn report_shows_cause_and_fix_and_escapes_control_characters() {
         this_host: HostRole::NewServer,
         sentence: String::new(),
         findings: vec![Finding::problem("disk", "full\u{1b}[2J", "it ends", "make room")],
-        looked_at: vec!["disk", "clock"],
-        not_looked_at: vec![SkippedCheck { about: "fleet", why: "no context".into() }],
+        completed_checks: vec!["disk", "clock"],
+        skipped_checks: vec![SkippedCheck { about: "fleet", why: "no context".into() }],
     };
     assert_eq!(
         diagnosis.render(),
@@ -337,23 +340,23 @@ fn missing_context_is_tolerated_only_on_server_host() {
         diagnosis
     };
     let of_server = diagnose(HostRole::NewServer, false);
-    assert_eq!((of_server.findings.len(), of_server.not_looked_at.len()), (0, 1));
-    for wrong in [diagnose(HostRole::Operator, false), diagnose(HostRole::RunningServer, true)] {
+    assert_eq!((of_server.findings.len(), of_server.skipped_checks.len()), (0, 1));
+    for wrong in [diagnose(HostRole::User, false), diagnose(HostRole::RunningServer, true)] {
         assert_eq!((wrong.has_problem(), wrong.findings[0].fix.as_str()), (true, "copy it"));
     }
 }
 
 #[tokio::test]
 async fn unusable_client_credentials_are_not_blamed_on_servers() {
-    let folder = tempfile::tempdir().unwrap();
-    let config = folder.path().join("config.toml");
+    let directory = tempfile::tempdir().unwrap();
+    let config = directory.path().join("config.toml");
     let context = "[contexts.a]\nservers = [\"https://127.0.0.1:1\"]\nca_hash = \"PIN\"\ncertificate = \"a.crt\"\nkey = \"a.key\"\n";
     std::fs::write(&config, context.replace("PIN", &format!("sha256:{}", "00".repeat(32)))).unwrap();
     let now_ms = u64::try_from(noon().as_millisecond()).unwrap();
     let pki = muster_secrets::pki::FleetPki::generate("f", now_ms).unwrap().pki;
-    let issued = pki.issue(&muster_secrets::pki::LeafParams::operator("o"), now_ms).unwrap();
+    let issued = pki.issue(&muster_secrets::pki::LeafParams::user("o"), now_ms).unwrap();
     let pem = muster_secrets::pki::certificates_to_pem(&issued.certified.chain);
-    std::fs::write(folder.path().join("a.crt"), pem).unwrap();
+    std::fs::write(directory.path().join("a.crt"), pem).unwrap();
     let globals = Globals { config: Some(config), ..Globals::default() };
     let in_two_years = Timestamp::from_second(in_days(730).unwrap().seconds).unwrap();
     for (now, what) in [(noon(), "cannot read the client key: "), (in_two_years, "the client certificate expired")] {
@@ -361,6 +364,6 @@ async fn unusable_client_credentials_are_not_blamed_on_servers() {
         let diagnosis = Diagnosis::from_measurements(&HostInspection::NoServer, &measured);
         let [finding] = diagnosis.findings.as_slice() else { panic!("{:?}", diagnosis.findings) };
         assert!(finding.about == "context" && finding.what.starts_with(what), "{finding:?}");
-        assert!(!diagnosis.looked_at.contains(&"servers"), "{:?}", diagnosis.looked_at);
+        assert!(!diagnosis.completed_checks.contains(&"servers"), "{:?}", diagnosis.completed_checks);
     }
 }

@@ -32,7 +32,7 @@ fn end_s(certificate: &CertificateExpiry) -> i64 {
 /// 2027-12-26`. Returns `None` if no control plane has reported one.
 pub(crate) fn certificates_until(cluster: &Cluster) -> Option<String> {
     let planes = cluster.control_plane_certificates.iter();
-    let all = planes.flat_map(|plane| plane.first.iter().chain(&plane.first_external).chain(&plane.authorities));
+    let all = planes.flat_map(|plane| plane.first.iter().chain(&plane.first_external).chain(&plane.cas));
     let first = Timestamp::from_second(all.map(end_s).min()?).ok()?;
     Some(format!("certificates until {}", first.strftime("%Y-%m-%d")))
 }
@@ -54,8 +54,8 @@ pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
         if let Some(external) = &plane.first_external {
             row(external, "by hand: its CA is external".to_owned());
         }
-        let earlier = plane.authorities.iter().filter(|authority| end_s(authority) < end_s(&first));
-        earlier.for_each(|authority| row(authority, "by hand: everything it signed expires with it".to_owned()));
+        let earlier = plane.cas.iter().filter(|ca| end_s(ca) < end_s(&first));
+        earlier.for_each(|ca| row(ca, "by hand: everything it signed expires with it".to_owned()));
     }
     rows
 }
@@ -80,7 +80,7 @@ pub(crate) fn certificate_rows(node: &Node) -> Vec<Row> {
         let (label, note) = match certificate.kind {
             CertificateKind::Renewable => ("Certificate", ""),
             CertificateKind::External => ("Certificate", " (external CA)"),
-            CertificateKind::Authority => ("Authority", ""),
+            CertificateKind::CertificateAuthority => ("Authority", ""),
         };
         (label, format!("until {end}: {}{note}", certificate.name))
     };

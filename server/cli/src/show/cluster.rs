@@ -52,8 +52,9 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
             spec.name,
             running_version(cluster).to_owned(),
             spec.kubernetes.endpoint,
-            ready(cluster.control_planes_ready, cluster.control_planes_wanted) + &away(cluster.control_planes_away),
-            ready(cluster.workers_ready, cluster.workers_wanted) + &away(cluster.workers_away),
+            ready(cluster.control_planes_ready, cluster.control_planes_desired)
+                + &disconnected(cluster.control_planes_disconnected),
+            ready(cluster.workers_ready, cluster.workers_desired) + &disconnected(cluster.workers_disconnected),
             age(cluster.created.as_ref(), now),
             super::health(cluster),
             cluster.id.clone(),
@@ -73,13 +74,13 @@ fn ready(ready: u32, wanted: u32) -> String {
 
 /// Formats the number of disconnected nodes as a suffix, or returns an empty string if there are
 /// none.
-fn away(away: u32) -> String {
-    if away == 0 { String::new() } else { format!(" ({away} away)") }
+fn disconnected(disconnected: u32) -> String {
+    if disconnected == 0 { String::new() } else { format!(" ({disconnected} disconnected)") }
 }
 
 /// Formats the numbers of ready, desired and disconnected nodes.
-fn count(are_ready: u32, wanted: u32, are_away: u32) -> String {
-    format!("{} ready{}", ready(are_ready, wanted), away(are_away))
+fn count(are_ready: u32, wanted: u32, are_disconnected: u32) -> String {
+    format!("{} ready{}", ready(are_ready, wanted), disconnected(are_disconnected))
 }
 
 /// Returns the cluster's spec, ignoring fields that this version does not recognize.
@@ -161,9 +162,9 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         .add("Initialised", if cluster.initialised { "yes" } else { "no" })
         .add(
             "Control planes",
-            count(cluster.control_planes_ready, cluster.control_planes_wanted, cluster.control_planes_away),
+            count(cluster.control_planes_ready, cluster.control_planes_desired, cluster.control_planes_disconnected),
         )
-        .add("Workers", count(cluster.workers_ready, cluster.workers_wanted, cluster.workers_away));
+        .add("Workers", count(cluster.workers_ready, cluster.workers_desired, cluster.workers_disconnected));
     for pin in &cluster.ca_pins {
         fields.add("CA pin", pin.clone());
     }

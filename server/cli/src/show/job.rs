@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{Job, job::State};
 use super::Columns;
 use crate::console::{CellColour, Table, age};
 
-const COLUMNS: Columns = Columns { all: "ID NODE KIND STATE AGE EVIDENCE AFTER PERMIT", narrow: 6 };
+const COLUMNS: Columns = Columns { all: "ID NODE KIND STATE AGE EVIDENCE AFTER LOCK", narrow: 6 };
 
 /// Builds the table for `job list`.
 pub(crate) fn job_table(jobs: &[Job], wide: bool, now: Timestamp) -> Table {
@@ -20,7 +20,7 @@ pub(crate) fn job_table(jobs: &[Job], wide: bool, now: Timestamp) -> Table {
             age(job.created.as_ref(), now),
             job.evidence.clone(),
             job.after.clone(),
-            job.permit.clone(),
+            job.lock.clone(),
         ];
         table
             .row(COLUMNS.cut(wide, cells))

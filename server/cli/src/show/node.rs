@@ -2,12 +2,14 @@
 
 use jiff::Timestamp;
 use muster_cluster::Facts;
-use muster_proto::admin::v1::{Condition, Node, StepStatus, condition::Status, node::Trouble, node_maintenance::Step};
+use muster_proto::admin::v1::{
+    Condition, Node, StepStatus, condition::Status, node::HealthProblem, node_maintenance::Step,
+};
 use muster_proto::enrolment::v1::Phase;
 
 use super::{Columns, Fields};
 use crate::console::{CellColour, Table, age, age_since, format_timestamp, plain, span};
-use crate::verdict::away_reason;
+use crate::verdict::disconnected_reason;
 
 const COLUMNS: Columns = Columns {
     all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT",
@@ -27,8 +29,8 @@ pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
 
 /// Returns why a machine is disconnected, or else why it is in its current phase.
 fn message(node: &Node, now: Timestamp) -> String {
-    match node.away.as_ref().zip(away_reason(node)) {
-        Some((away, reason)) => format!("disconnected for {}: {reason}", age(away.since.as_ref(), now)),
+    match node.disconnected.as_ref().zip(disconnected_reason(node)) {
+        Some((disconnected, reason)) => format!("disconnected for {}: {reason}", age(disconnected.since.as_ref(), now)),
         None => match (in_maintenance(node), failed_condition(node)) {
             (None, Some(failed)) => format!("{}: {}", super::condition_summary(failed), failed.message),
             (doing, _) => doing.unwrap_or(&node.message).to_owned(),
@@ -101,11 +103,11 @@ pub(crate) fn node_name(node: &Node) -> String {
 /// Formats the phase, marking simulated results that could be mistaken for real ones. For a
 /// disconnected machine, shows the last known phase.
 pub(crate) fn shown_phase(node: &Node) -> String {
-    if node.away.is_some() {
-        return format!("Away (was {})", node.phase().as_str_name());
+    if node.disconnected.is_some() {
+        return format!("Disconnected (was {})", node.phase().as_str_name());
     }
     let result = matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady);
-    let mark = if node.rehearsed && result { " (rehearsed)" } else { "" };
+    let mark = if node.simulated && result { " (simulated)" } else { "" };
     format!("{}{mark}", node.phase().as_str_name())
 }
 
@@ -113,7 +115,7 @@ pub(crate) fn shown_phase(node: &Node) -> String {
 fn phase_in_table(node: &Node) -> String {
     let mark = match &node.facts {
         // The agent was started with `--once`.
-        _ if node.phase() == Phase::Ready && !node.connected && node.away.is_none() => " (no agent)",
+        _ if node.phase() == Phase::Ready && !node.connected && node.disconnected.is_none() => " (no agent)",
         Some(facts) if node.phase() == Phase::PendingApproval && !facts.refused_token.is_empty() => " (token refused)",
         _ => "",
     };
@@ -122,7 +124,7 @@ fn phase_in_table(node: &Node) -> String {
 
 fn highlight(node: &Node) -> CellColour {
     match node.phase() {
-        _ if node.away.is_some() || node.trouble() != Trouble::NoTrouble => CellColour::Bad,
+        _ if node.disconnected.is_some() || node.health_problem() != HealthProblem::Healthy => CellColour::Bad,
         _ if super::step(node) == Step::Failed => CellColour::Bad,
         Phase::Ready if super::step(node) != Step::Idle => CellColour::Pending,
         Phase::Ready if failed_condition(node).is_some() => CellColour::Bad,
@@ -139,7 +141,7 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
     let in_phase = node
         .phase_since
         .as_ref()
-        .filter(|_| node.away.is_none())
+        .filter(|_| node.disconnected.is_none())
         .map(|_| format!(", for {}", age(node.phase_since.as_ref(), now)));
     fields
         .add("Name", node.name.clone())
@@ -151,12 +153,12 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
         .add("Message", message(node, now))
         .add("Maintenance", maintenance(node))
         .add("Ready source", node.ready_source.clone())
-        .add("Rehearsed", if node.rehearsed { "yes: kubeadm was not run" } else { "" })
+        .add("Simulated", if node.simulated { "yes: kubeadm was not run" } else { "" })
         .add("Locked", yes(node.locked))
         .add("Attempt", node.attempt.to_string())
         .add("Assurance", node.assurance.clone())
         .add("Key fingerprint", node.key_fingerprint.clone())
-        .add("Lasting key", node.lasting_key.clone())
+        .add("Device key", node.device_key.clone())
         .add("Certificate", certificate(node))
         .add("Bootstrap token", node.bootstrap_token_id.clone())
         .add("Node uid", node.node_uid.clone())

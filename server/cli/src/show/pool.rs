@@ -1,9 +1,9 @@
-//! Formatting of pools and permits. A node holds a permit during a step that only one node may
+//! Formatting of pools and locks. A node holds a lock during a step that only one node may
 //! perform at a time.
 
 use jiff::Timestamp;
 use muster_cluster::{Admission, Pool};
-use muster_proto::admin::v1::{Cluster, Permit};
+use muster_proto::admin::v1::{Cluster, ClusterLock};
 use serde::Serialize;
 
 use super::Columns;
@@ -69,25 +69,25 @@ pub(crate) fn pool_table(items: &[PoolItem], wide: bool) -> Table {
     table
 }
 
-const PERMIT_COLUMNS: Columns = Columns { all: "CLUSTER KIND HOLDER HELD WAITING GRANTS HOLDER-ID QUEUE", narrow: 6 };
+const LOCK_COLUMNS: Columns = Columns { all: "CLUSTER KIND HOLDER HELD WAITING GRANTS HOLDER-ID QUEUE", narrow: 6 };
 
-/// Builds the table for `get permits`.
-pub(crate) fn permit_table(permits: &[Permit], wide: bool, now: Timestamp) -> Table {
-    let mut table = PERMIT_COLUMNS.table(wide);
-    for permit in permits {
-        let free = permit.holder.is_empty();
-        let holder = if permit.holder_name.is_empty() { &permit.holder } else { &permit.holder_name };
+/// Builds the table for `get locks`.
+pub(crate) fn lock_table(locks: &[ClusterLock], wide: bool, now: Timestamp) -> Table {
+    let mut table = LOCK_COLUMNS.table(wide);
+    for lock in locks {
+        let free = lock.holder.is_empty();
+        let holder = if lock.holder_name.is_empty() { &lock.holder } else { &lock.holder_name };
         let cells = [
-            permit.cluster.clone(),
-            permit.kind.clone(),
+            lock.cluster.clone(),
+            lock.kind.clone(),
             holder.clone(),
-            if free { String::new() } else { age(permit.since.as_ref(), now) },
-            permit.waiting.len().to_string(),
-            permit.grants.to_string(),
-            permit.holder.clone(),
-            permit.waiting.join(","),
+            if free { String::new() } else { age(lock.since.as_ref(), now) },
+            lock.waiting.len().to_string(),
+            lock.grants.to_string(),
+            lock.holder.clone(),
+            lock.waiting.join(","),
         ];
-        table.row(PERMIT_COLUMNS.cut(wide, cells));
+        table.row(LOCK_COLUMNS.cut(wide, cells));
     }
     table
 }

@@ -84,9 +84,9 @@ pub(crate) fn server_fields(server: &Server) -> Fields {
         .add("Term", raft_position(server, server.term))
         .add("Index", raft_position(server, server.index))
         .add("Lag", raft_position(server, server.lag_entries))
-        .add("Answered", server.silence_ms.map(silence).unwrap_or_default())
+        .add("Answered", server.last_contact_age_ms.map(silence).unwrap_or_default())
         .add("Version", server.version.clone())
-        .add("Supports state", server.knows_state.to_string())
+        .add("Supports state", server.max_state_version.to_string())
         .add("Key fingerprint", server.key_fingerprint.clone())
         .add("Data keys", if server.has_data_keys { "yes" } else { "no" })
         .add("Certificate", until(server))
@@ -95,7 +95,7 @@ pub(crate) fn server_fields(server: &Server) -> Fields {
         .add("Seen", format_timestamp(server.seen.as_ref()))
         .add("Starts", if server.generation == 0 { String::new() } else { server.generation.to_string() });
     for (name, urls) in
-        [("Enrolment", &server.enrolment_urls), ("Nodes", &server.node_urls), ("Operators", &server.operator_urls)]
+        [("Enrolment", &server.enrolment_urls), ("Nodes", &server.node_urls), ("Users", &server.user_urls)]
     {
         fields.add(name, urls.join(", "));
     }

@@ -24,7 +24,7 @@ pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Tabl
 }
 
 fn node(snapshot: &EtcdSnapshot) -> String {
-    format!("{}{}", snapshot.node_name, if snapshot.rehearsed { " (rehearsed)" } else { "" })
+    format!("{}{}", snapshot.node_name, if snapshot.simulated { " (simulated)" } else { "" })
 }
 
 fn servers(snapshot: &EtcdSnapshot) -> String {

@@ -75,7 +75,7 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
         let mut table = Table::new(["ROLE", "PHASE", "NODES"]);
         for phase in &status.nodes {
             let name = phase.phase().as_str_name();
-            let name = if phase.away { format!("Away (was {name})") } else { name.to_owned() };
+            let name = if phase.disconnected { format!("Disconnected (was {name})") } else { name.to_owned() };
             table.row([phase.role.clone(), name, phase.count.to_string()]);
         }
         fields.section("Nodes").block(&table.render(false));

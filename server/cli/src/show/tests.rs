@@ -3,7 +3,9 @@
 use jiff::Timestamp;
 use muster_cluster::{Admission, ClusterSpec, Discovery, Kubernetes, Pool, Role};
 use muster_proto::Timestamp as At;
-use muster_proto::admin::v1::{CertificateExpiry, Cluster, Event, Permit, PhaseCount, Status, Token, event, token};
+use muster_proto::admin::v1::{
+    CertificateExpiry, Cluster, ClusterLock, Event, PhaseCount, Status, Token, event, token,
+};
 use muster_proto::enrolment::v1::Phase;
 
 use super::*;
@@ -42,7 +44,7 @@ fn mk_cluster() -> Cluster {
         ca_pins: vec!["sha256:aa".into()],
         created: at(7200),
         control_planes_ready: 2,
-        control_planes_wanted: 3,
+        control_planes_desired: 3,
         workers_ready: 5,
         warnings: vec!["the CA expires soon".into()],
         ..Cluster::default()
@@ -144,8 +146,8 @@ fn token_table_shows_time_left_without_secrets() {
 }
 
 #[test]
-fn permit_table_shows_holder_and_waiting_count() {
-    let held = Permit {
+fn lock_table_shows_holder_and_waiting_count() {
+    let held = ClusterLock {
         cluster: "prod".into(),
         kind: "etcd-join".into(),
         holder: "7f3c".into(),
@@ -154,9 +156,9 @@ fn permit_table_shows_holder_and_waiting_count() {
         waiting: vec!["cp3".into()],
         grants: 1,
     };
-    let free = Permit { cluster: "prod".into(), kind: "init".into(), grants: 1, ..Permit::default() };
+    let free = ClusterLock { cluster: "prod".into(), kind: "init".into(), grants: 1, ..ClusterLock::default() };
     assert_eq!(
-        permit_table(&[held, free], false, now()).render(false),
+        lock_table(&[held, free], false, now()).render(false),
         "CLUSTER   KIND        HOLDER   HELD     WAITING   GRANTS\n\
          prod      etcd-join   cp2      45s      1         1\n\
          prod      init        <none>   <none>   0         1\n"
@@ -169,7 +171,7 @@ fn event_table_shows_node_name_or_id() {
         sequence: 7,
         at: at(90),
         r#type: event::Type::Normal.into(),
-        reason: event::Reason::PermitGranted.into(),
+        reason: event::Reason::LockGranted.into(),
         message: "cp2 may join etcd".into(),
         node_id: "7f3c".into(),
         node_name: name.into(),
@@ -178,8 +180,8 @@ fn event_table_shows_node_name_or_id() {
     assert_eq!(
         event_table(&[event("cp2"), event("")], false, now()).render(false),
         "AGE   TYPE     REASON          NODE   MESSAGE\n\
-         90s   Normal   PermitGranted   cp2    cp2 may join etcd\n\
-         90s   Normal   PermitGranted   7f3c   cp2 may join etcd\n"
+         90s   Normal   LockGranted   cp2    cp2 may join etcd\n\
+         90s   Normal   LockGranted   7f3c   cp2 may join etcd\n"
     );
 }
 
@@ -194,7 +196,7 @@ fn mk_status() -> Status {
         applied_index: 40,
         root_pin: "sha256:aa".into(),
         server_time: at(-30),
-        nodes: vec![PhaseCount { role: "worker".into(), phase: Phase::Ready.into(), count: 8, away: false }],
+        nodes: vec![PhaseCount { role: "worker".into(), phase: Phase::Ready.into(), count: 8, disconnected: false }],
         connected_agents: 8,
         tokens_live: 2,
         certificates: vec![CertificateExpiry { name: "root".into(), not_after: at(-86_400 * 30) }],

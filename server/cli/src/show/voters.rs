@@ -46,7 +46,7 @@ impl Voters {
             (0 | 1, _) => return None,
             (_, None) => (
                 format!("{answering} of {count} voters are reachable, but {} are needed", count / 2 + 1),
-                "if the others are lost for good, stop this server and run there: muster storage lead-alone",
+                "if the others are lost for good, stop this server and run there: muster storage force-new-cluster",
             ),
             (2, _) => ("2 voters are worse than one: if either is lost, the fleet stops".to_owned(), more),
             (_, Some(0)) if answering < count => (
@@ -104,7 +104,7 @@ mod tests {
         assert!(warnings(5, 2).contains("3 of 5"));
         assert!(
             warnings(3, 2).contains("1 of 3 voters are reachable, but 2 are needed")
-                && warnings(2, 1).contains("lead-alone")
+                && warnings(2, 1).contains("force-new-cluster")
         );
     }
 

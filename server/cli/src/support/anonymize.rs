@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use muster_cluster::facts::Identifies;
 use muster_cluster::{Facts, Selector};
-use muster_proto::admin::v1::{Operator, Status, Token};
+use muster_proto::admin::v1::{Status, Token, User};
 
 use super::secrets::{escape, redact, redact_pem};
 use crate::client::address::{self, host_and_port};
@@ -18,18 +18,8 @@ use crate::environment::Environment;
 use crate::show;
 
 /// Common words that are never replaced, even if a resource has such a name.
-const ORDINARY: [&str; 10] = [
-    "muster",
-    "muster-operator",
-    "root",
-    "worker",
-    "control-plane",
-    "localhost",
-    "kubernetes",
-    "etcd",
-    "true",
-    "false",
-];
+const ORDINARY: [&str; 10] =
+    ["muster", "muster-user", "root", "worker", "control-plane", "localhost", "kubernetes", "etcd", "true", "false"];
 /// Maximum number of segments in one name. An IPv6 address has 8, and host names rarely have more.
 const SEGMENTS_MAX: usize = 12;
 
@@ -42,7 +32,7 @@ pub(super) struct Anonymizer {
 
 impl Anonymizer {
     /// Registers the names used in a fleet.
-    pub(super) fn learn(&mut self, fleet: &Fleet, operators: &[Operator]) {
+    pub(super) fn learn(&mut self, fleet: &Fleet, users: &[User]) {
         for cluster in &fleet.clusters {
             let spec = show::spec(cluster);
             self.add("cluster", &spec.name);
@@ -72,8 +62,8 @@ impl Anonymizer {
         }
         fleet.status.iter().for_each(|status| self.add_servers(status));
         fleet.probed.iter().for_each(|probed| self.add_url(&probed.url));
-        let people = operators.iter().filter(|operator| !operator.name.starts_with("server-"));
-        people.for_each(|operator| self.add("operator", &operator.name));
+        let people = users.iter().filter(|user| !user.name.starts_with("server-"));
+        people.for_each(|user| self.add("user", &user.name));
         let of_events = fleet.events.iter().map(|event| &event.user_reason).filter(|reason| !reason.is_empty());
         for reason in of_events.chain(fleet.nodes.iter().flat_map(|node| &node.user_reasons)) {
             // Register each form that the reason can take in text and JSON after secrets are
@@ -123,7 +113,7 @@ impl Anonymizer {
 
     fn add_servers(&mut self, status: &Status) {
         for server in &status.servers {
-            let urls = [&server.enrolment_urls, &server.node_urls, &server.operator_urls];
+            let urls = [&server.enrolment_urls, &server.node_urls, &server.user_urls];
             urls.into_iter().flatten().for_each(|url| self.add_url(url));
             self.add_url(&server.address);
         }

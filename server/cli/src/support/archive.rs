@@ -12,7 +12,7 @@ use crate::exit::{Exit, Failure};
 use crate::new_file;
 
 /// The directory that the archive unpacks into.
-const FOLDER: &str = "muster-support";
+const DIRECTORY: &str = "muster-support";
 
 /// Writes the archive and returns its size in bytes.
 ///
@@ -45,7 +45,7 @@ fn fill(file: NamedTempFile, bundle: &Bundle, now: Timestamp) -> io::Result<Name
         header.set_size(part.text.len() as u64);
         header.set_mode(0o600);
         header.set_mtime(u64::try_from(now.as_second()).unwrap_or_default());
-        archive.append_data(&mut header, format!("{FOLDER}/{}", part.path), part.text.as_bytes())?;
+        archive.append_data(&mut header, format!("{DIRECTORY}/{}", part.path), part.text.as_bytes())?;
     }
     archive.into_inner()?.finish()
 }

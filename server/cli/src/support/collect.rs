@@ -122,7 +122,7 @@ pub(super) async fn fleet(
     bundle: &mut Bundle,
     names: &mut Anonymizer,
 ) -> Result<Vec<&'static str>, Failure> {
-    let mut without = vec!["clusters", "machines", "events", "operators"];
+    let mut without = vec!["clusters", "machines", "events", "users"];
     let fleet = match &measured.fleet {
         Ok(fleet) => fleet,
         Err(no_context) => {
@@ -142,12 +142,12 @@ pub(super) async fn fleet(
     }
     pages(fleet, bundle).await;
     lists(fleet, bundle)?;
-    let operators = match &measured.session {
+    let users = match &measured.session {
         Some(session) => more_lists(session, fleet, bundle, names).await?,
         None => None,
     };
-    names.learn(fleet, operators.as_deref().unwrap_or_default());
-    without.retain(|list| !if *list == "operators" { operators.is_some() } else { fleet.has(list) });
+    names.learn(fleet, users.as_deref().unwrap_or_default());
+    without.retain(|list| !if *list == "users" { users.is_some() } else { fleet.has(list) });
     Ok(without)
 }
 
@@ -159,7 +159,7 @@ fn document<T: Serialize>(kind: &'static str, message: &T) -> Result<String, Fai
 fn server_on(fleet: &Fleet, host: &str) -> String {
     let is_on_host = |url: &String| address::parse(url).is_ok_and(|uri| host_and_port(&uri).0 == host);
     let mut servers = fleet.status.iter().flat_map(|status| &status.servers);
-    let urls = |server: &&Server| server.operator_urls.iter().chain(&server.enrolment_urls).any(is_on_host);
+    let urls = |server: &&Server| server.user_urls.iter().chain(&server.enrolment_urls).any(is_on_host);
     servers.find(urls).map_or_else(|| host.to_owned(), |server| server.id.to_string())
 }
 
@@ -234,7 +234,7 @@ async fn more_lists(
     fleet: &Fleet,
     bundle: &mut Bundle,
     names: &mut Anonymizer,
-) -> Result<Option<Vec<Operator>>, Failure> {
+) -> Result<Option<Vec<User>>, Failure> {
     /// Fetches one list and adds it to the bundle as a file.
     async fn list<T: Serialize>(
         session: &Session,
@@ -258,18 +258,15 @@ async fn more_lists(
         list(session, bundle, tokens, async |mut client| client.list_tokens(ListTokensRequest::default()).await)
             .await?;
     names.learn_tokens(&tokens.unwrap_or_default().items);
-    let permits = ("PermitList", "permits", "permit holders and queues");
-    list(session, bundle, permits, async |mut client| client.list_permits(ListPermitsRequest::default()).await).await?;
+    let locks = ("LockList", "locks", "lock holders and queues");
+    list(session, bundle, locks, async |mut client| client.list_locks(ListLocksRequest::default()).await).await?;
     let seal = ("Seal", "seal", "data key numbers and the servers that hold them");
     list(session, bundle, seal, async |mut client| client.get_seal(GetSealRequest {}).await).await?;
-    let authorities = ("Authorities", "authorities", "the fleet's root CA pin and rotation status");
-    list(session, bundle, authorities, async |mut client| client.get_authorities(GetAuthoritiesRequest {}).await)
-        .await?;
-    let operators = ("OperatorList", "operators", "users, their roles, and hashes of their keys");
-    let operators = list(session, bundle, operators, async |mut client| {
-        client.list_operators(ListOperatorsRequest::default()).await
-    })
-    .await?;
+    let cas = ("CaStatus", "ca", "the fleet's root CA pin and rotation status");
+    list(session, bundle, cas, async |mut client| client.get_ca_status(GetCaStatusRequest {}).await).await?;
+    let users = ("UserList", "users", "users, their roles, and hashes of their keys");
+    let users =
+        list(session, bundle, users, async |mut client| client.list_users(ListUsersRequest::default()).await).await?;
     let failed: Vec<&Node> = fleet.nodes.iter().filter(|node| node.phase() == Phase::Failed).collect();
     for node in failed.iter().take(FAILED_MAX) {
         // Node names can repeat across clusters, so the file is named by ID.
@@ -284,7 +281,7 @@ async fn more_lists(
         bundle
             .add_missing(what, format!("only the first {FAILED_MAX} failed machines are collected; muster logs NAME"));
     }
-    Ok(operators.map(|list| list.items))
+    Ok(users.map(|list| list.items))
 }
 
 async fn fetch_node_log(session: &Session, node: &Node) -> Result<String, Failure> {

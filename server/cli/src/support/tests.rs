@@ -18,10 +18,10 @@ async fn make(args: &SupportArgs) -> (Result<Exit, Failure>, String, String) {
 
 #[tokio::test]
 async fn bundle_without_fleet_lists_missing_parts() {
-    let folder = tempfile::tempdir().unwrap();
-    let log = folder.path().join("log");
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("log");
     std::fs::write(&log, format!("token mst-abcdefgh-{}\n", "k".repeat(43))).unwrap();
-    let args = SupportArgs { log_file: Some(log), ..mk_args(folder.path().join("a.tar.gz")) };
+    let args = SupportArgs { log_file: Some(log), ..mk_args(directory.path().join("a.tar.gz")) };
     let (outcome, printed, stderr) = make(&args).await;
     assert_eq!(outcome, Ok(Exit::Done));
     assert!(printed.contains("the fleet") && printed.contains("HOME is not set"), "{printed}");
@@ -43,19 +43,19 @@ async fn bundle_without_fleet_lists_missing_parts() {
 
 #[tokio::test]
 async fn anonymous_bundle_warns_when_names_are_unavailable() {
-    let folder = tempfile::tempdir().unwrap();
-    let args = SupportArgs { anonymous: true, ..mk_args(folder.path().join("a.tar.gz")) };
+    let directory = tempfile::tempdir().unwrap();
+    let args = SupportArgs { anonymous: true, ..mk_args(directory.path().join("a.tar.gz")) };
     let (outcome, printed, stderr) = make(&args).await;
     assert_eq!(outcome, Ok(Exit::Done));
-    let not_received = "the fleet did not send its clusters, machines, events, operators";
+    let not_received = "the fleet did not send its clusters, machines, events, users";
     assert!(printed.contains("pseudonyms for all names") && printed.contains(not_received), "{printed}");
     assert!(stderr.contains("WARNING: names may still be in ") && stderr.contains(not_received), "{stderr}");
 }
 
 #[test]
 fn truncated_log_keeps_only_whole_lines() {
-    let folder = tempfile::tempdir().unwrap();
-    let log = folder.path().join("log");
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("log");
     let half = "abcdef.0123";
     std::fs::write(&log, format!("{half}\n{}{half}", "a line\n".repeat(700_000))).unwrap();
     let text = collect::read_log_tail(&log).unwrap();
@@ -64,14 +64,14 @@ fn truncated_log_keeps_only_whole_lines() {
 
 #[tokio::test]
 async fn existing_file_is_not_overwritten() {
-    let folder = tempfile::tempdir().unwrap();
-    let args = SupportArgs { anonymous: true, ..mk_args(folder.path().join("a.tar.gz")) };
+    let directory = tempfile::tempdir().unwrap();
+    let args = SupportArgs { anonymous: true, ..mk_args(directory.path().join("a.tar.gz")) };
     for taken in ["a.tar.gz", "a.tar.gz.names"] {
-        let taken = folder.path().join(taken);
+        let taken = directory.path().join(taken);
         std::fs::write(&taken, "mine").unwrap();
         assert_eq!(make(&args).await.0.unwrap_err().exit, Exit::Conflict);
         assert_eq!(std::fs::read_to_string(&taken).unwrap(), "mine");
         std::fs::remove_file(taken).unwrap();
     }
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }

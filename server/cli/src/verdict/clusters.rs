@@ -39,7 +39,7 @@ fn certificates(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     let condition = show::find_condition(&cluster.conditions, kind).filter(|it| show::is_healthy(it))?;
     matches!(condition.reason.as_str(), "RenewalHeld" | "CAExpiresSoon").then(|| {
         let problem = advice::describe(known, cluster, kind, condition);
-        Problem { kind: Kind::CertificatesEnd, severity: Severity::Notice, ..problem }
+        Problem { kind: Kind::CertificatesExpiring, severity: Severity::Notice, ..problem }
     })
 }
 

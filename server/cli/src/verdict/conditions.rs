@@ -3,7 +3,7 @@
 use muster_cluster::Role;
 use muster_cluster::condition::{ClusterCondition as Type, NodeCondition};
 use muster_proto::admin::v1::{
-    Cluster, Condition, Node, condition::Status, control_plane_certificates::Renewal, node::Trouble,
+    Cluster, Condition, Node, condition::Status, control_plane_certificates::Renewal, node::HealthProblem,
     node_maintenance::Step,
 };
 use muster_proto::enrolment::v1::Phase;
@@ -153,8 +153,8 @@ impl Subject<'_> {
             _ if is_unreachable => self.planes.clone(),
             _ => return None,
         };
-        let first = causes.first().filter(|_| causes.iter().all(|node| node.away.is_some()))?;
-        all.iter_mut().find(|problem| problem.kind <= Kind::Away && problem.nodes.contains(&first.id))
+        let first = causes.first().filter(|_| causes.iter().all(|node| node.disconnected.is_some()))?;
+        all.iter_mut().find(|problem| problem.kind <= Kind::Disconnection && problem.nodes.contains(&first.id))
     }
 
     fn severity(&self, (kind, condition): Unhealthy<'_>) -> Severity {
@@ -219,7 +219,7 @@ fn is_joining(known: &FleetView<'_>, node: &Node) -> bool {
     match node.phase() {
         Phase::Initialising | Phase::JoiningEtcd | Phase::Joining => node.connected,
         Phase::WaitingForNodeReady => {
-            let is_new = matches!(node.trouble(), Trouble::NoTrouble | Trouble::NoNetworkPlugin);
+            let is_new = matches!(node.health_problem(), HealthProblem::Healthy | HealthProblem::NoNetworkPlugin);
             is_new && node.connected && known.since(node.phase_since.as_ref()) < START_GRACE_S
         }
         _ => false,

@@ -1,6 +1,6 @@
 //! Problems for machines whose agent is disconnected: one per machine, or one for their pool.
 
-use muster_proto::admin::v1::{Node, away::How};
+use muster_proto::admin::v1::{Node, disconnected::Cause as How};
 
 use super::machines::argument;
 use super::{FleetView, Kind, LISTED_NAMES_MAX, Problem, Severity, control_planes, duration_suffix, truncated_list};
@@ -38,8 +38,8 @@ impl Disconnected<'_> {
 /// Returns the problems for the disconnected machines of one pool.
 pub(super) fn of_pool(known: &FleetView<'_>, pool: &[&Node]) -> Vec<Problem> {
     let missed = pool.iter().filter_map(|node| {
-        let away = node.away.as_ref().filter(|_| !super::maintenance::is_rebooting(known, node))?;
-        Some(Disconnected { node, how: away.how(), seconds: known.since(away.since.as_ref()) })
+        let disconnected = node.disconnected.as_ref().filter(|_| !super::maintenance::is_rebooting(known, node))?;
+        Some(Disconnected { node, how: disconnected.how(), seconds: known.since(disconnected.since.as_ref()) })
     });
     let mut missed: Vec<Disconnected<'_>> = missed.collect();
     missed.sort_by_key(|one| (one.seconds, &one.node.name));
@@ -70,7 +70,7 @@ fn describe_disconnect(how: How) -> (Kind, &'static str, &'static str) {
             "check its power and network cable, and on its console: ip address; ip route",
         ),
         How::Closed => (
-            Kind::AgentGone,
+            Kind::AgentCrashed,
             "its agent closed the connection unexpectedly: it was killed, or crashed",
             "on the machine: systemctl restart muster-agent; journalctl -u muster-agent -n 50",
         ),
@@ -80,7 +80,7 @@ fn describe_disconnect(how: How) -> (Kind, &'static str, &'static str) {
             "switch the machine on, or on the machine: systemctl start muster-agent",
         ),
         How::Unseen => (
-            Kind::Away,
+            Kind::Disconnection,
             "its agent has not reconnected since its server stopped or closed the connection",
             "check that the machine is running, and there: systemctl status muster-agent",
         ),
@@ -138,11 +138,13 @@ fn pool_problem(
         advice(known, latest, describe_disconnect(latest.how).2)
     );
     let nodes = all.iter().map(|one| one.node.id.clone()).collect();
-    Problem { nodes, ..Problem::new(Kind::PoolAway, &subject, &what, &reason, &next) }
+    Problem { nodes, ..Problem::new(Kind::PoolDisconnected, &subject, &what, &reason, &next) }
 }
 
 /// Returns why a machine is disconnected, or `None` if it is not.
 pub(crate) fn reason(node: &Node) -> Option<&'static str> {
-    let reboots = node.maintenance.as_ref().is_some_and(|maintenance| maintenance.back_by.is_some());
-    node.away.as_ref().map(|away| if reboots { "Muster requested a reboot" } else { describe_disconnect(away.how()).1 })
+    let reboots = node.maintenance.as_ref().is_some_and(|maintenance| maintenance.reconnect_deadline.is_some());
+    node.disconnected.as_ref().map(|disconnected| {
+        if reboots { "Muster requested a reboot" } else { describe_disconnect(disconnected.how()).1 }
+    })
 }

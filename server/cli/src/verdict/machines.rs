@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::{claim, condition::NodeCondition};
-use muster_proto::admin::v1::{Node, manifests_status::State as Manifests, node::Trouble, node_maintenance::Step};
+use muster_proto::admin::v1::{
+    Node, manifests_status::State as Manifests, node::HealthProblem, node_maintenance::Step,
+};
 use muster_proto::enrolment::v1::Phase;
 
 use super::{
@@ -30,7 +32,7 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
     for node in &known.nodes {
         let kind = kind(known, node, expecting_plugin.contains(&node.cluster));
         let state = match (kind, node.phase()) {
-            _ if node.away.is_some() => MachineState::Away,
+            _ if node.disconnected.is_some() => MachineState::Disconnection,
             (Some(kind), _) => {
                 kinds.entry(kind).or_default().push(node);
                 MachineState::NeedsAttention
@@ -42,7 +44,8 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
         };
         states.insert(node.id.clone(), state);
     }
-    let is_rejoining = |node: &&Node| node.comes_back && states.get(&node.id) == Some(&MachineState::Joining);
+    let is_rejoining =
+        |node: &&Node| node.rejoins_automatically && states.get(&node.id) == Some(&MachineState::Joining);
     problems.extend(rejoining(&known.nodes.iter().copied().filter(is_rejoining).collect::<Vec<_>>()));
     for (kind, mut nodes) in kinds {
         nodes.sort_by_key(|&node| (-in_phase_s(known, node), &node.name));
@@ -64,7 +67,7 @@ fn rejoining(nodes: &[&Node]) -> Option<Problem> {
     let names: Vec<String> = nodes.iter().map(|node| display_name(node)).collect();
     let names = truncated_list(names.iter().map(String::as_str));
     let reason = format!("{names}: recognized by their device keys, they join as soon as their control plane is up");
-    let problem = Problem::new(Kind::ComingBack, &names, &what, &reason, "to follow them: muster get nodes");
+    let problem = Problem::new(Kind::Rejoining, &names, &what, &reason, "to follow them: muster get nodes");
     Some(Problem { severity: Severity::Notice, nodes: nodes.iter().map(|node| node.id.clone()).collect(), ..problem })
 }
 
@@ -74,17 +77,19 @@ fn in_phase_s(known: &FleetView<'_>, node: &Node) -> i64 {
 
 /// Returns the kind of problem that a machine has, other than being disconnected.
 fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind> {
-    match (node.phase(), node.trouble()) {
-        (Phase::PendingApproval, _) if node.comes_back && in_phase_s(known, node) <= STUCK_S => None,
+    match (node.phase(), node.health_problem()) {
+        (Phase::PendingApproval, _) if node.rejoins_automatically && in_phase_s(known, node) <= STUCK_S => None,
         (Phase::PendingApproval, _) => Some(Kind::Approval),
         (Phase::Locked, _) => Some(Kind::Locked),
         (Phase::Failed, _) => Some(Kind::Failed),
         _ if super::maintenance::is_rebooting(known, node) => None,
-        (Phase::WaitingForNodeReady, _) if is_node_deleted(node) && !node.comes_back => Some(Kind::NodeMissing),
-        (_, Trouble::Unfit) => Some(Kind::Unfit),
-        (_, Trouble::KubeletDown) => Some(Kind::KubeletDown),
-        (_, Trouble::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
-        (_, Trouble::NoNetworkPlugin) => {
+        (Phase::WaitingForNodeReady, _) if is_node_deleted(node) && !node.rejoins_automatically => {
+            Some(Kind::NodeMissing)
+        }
+        (_, HealthProblem::PreflightFailing) => Some(Kind::PreflightFailing),
+        (_, HealthProblem::KubeletDown) => Some(Kind::KubeletDown),
+        (_, HealthProblem::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
+        (_, HealthProblem::NoNetworkPlugin) => {
             let grace_s = if expects_plugin { PLUGIN_START_S } else { API_LAG_S };
             (in_phase_s(known, node) >= grace_s).then_some(Kind::NoNetworkPlugin)
         }
@@ -130,7 +135,7 @@ fn problem_phrases(kind: Kind) -> (&'static str, &'static str) {
         Kind::Approval => ("waits for approval", "wait for approval"),
         Kind::Locked => ("is locked", "are locked"),
         Kind::Failed => ("has failed to join", "have failed to join"),
-        Kind::Unfit => ("fails preflight checks", "fail preflight checks"),
+        Kind::PreflightFailing => ("fails preflight checks", "fail preflight checks"),
         Kind::NodeMissing => ("has no Node: it was deleted", "have no Node: they were deleted"),
         Kind::KubeletDown => ("has no running kubelet", "have no running kubelet"),
         Kind::NotReady => ("is no longer Ready", "are no longer Ready"),
@@ -142,7 +147,7 @@ fn problem_phrases(kind: Kind) -> (&'static str, &'static str) {
 fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> String {
     let name = argument(known, node);
     match kind {
-        Kind::Unfit => {
+        Kind::PreflightFailing => {
             "on the machine: muster-agent preflight, and fix what it reports; the agent checks again within 30 \
              seconds"
                 .to_owned()

@@ -38,10 +38,10 @@ pub(super) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
     if seconds >= STALL_THRESHOLD_S {
         let what = format!("the {work} of {name} has made no progress{}", duration_suffix(seconds));
         let next = format!("resolve what it is waiting for; muster cluster describe {name} shows the current blockers");
-        return Some(Problem::new(Kind::MaintenanceWaits, &name, &what, &maintenance.waits.join("; "), &next));
+        return Some(Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.waits.join("; "), &next));
     }
     let (what, next) = (format!("the {work} of {name} is paused"), format!("muster cluster resume {name}"));
-    let paused = Problem::new(Kind::MaintenanceWaits, &name, &what, "no further machine is taken down", &next);
+    let paused = Problem::new(Kind::MaintenanceWaiting, &name, &what, "no further machine is taken down", &next);
     maintenance.paused.then_some(Problem { severity: Severity::Notice, ..paused })
 }
 
@@ -55,6 +55,6 @@ fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String> {
 
 /// Returns whether the machine was asked to reboot and its deadline to return has not passed.
 pub(super) fn is_rebooting(known: &FleetView<'_>, node: &Node) -> bool {
-    let back_by = node.maintenance.as_ref().and_then(|maintenance| maintenance.back_by.as_ref());
-    known.since(back_by) < 0
+    let reconnect_deadline = node.maintenance.as_ref().and_then(|maintenance| maintenance.reconnect_deadline.as_ref());
+    known.since(reconnect_deadline) < 0
 }

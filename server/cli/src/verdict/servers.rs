@@ -32,14 +32,14 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
             Kind::Refused,
             "the servers reject this user",
             one_line(why),
-            "an administrator can give you access again: muster operator add NAME --role ROLE --to FOLDER",
+            "an administrator can give you access again: muster user add NAME --role ROLE --to FOLDER",
         ),
         Contact::Responding if known.status?.stale => (
-            Kind::NoMajority,
+            Kind::NoQuorum,
             "the servers have no quorum",
             format!("nothing can be changed, and no machine can join{last}; running clusters keep working"),
             "to see which: muster server list --stale; on the host of each that is down: systemctl start muster; \
-             if most are lost for good, on one that is left: muster storage lead-alone \
+             if most are lost for good, on one that is left: muster storage force-new-cluster \
              (docs/troubleshooting/disaster-recovery.md)",
         ),
         Contact::Responding => return None,
@@ -93,7 +93,7 @@ fn rollback(status: &Status) -> Option<Problem> {
     let what = "a snapshot or an old copy of the data is in use";
     let next = "repeat all locks, removals and revocations made since then: \"Server data was rolled back\" in \
          docs/troubleshooting/disaster-recovery.md";
-    (!status.rollback.is_empty()).then(|| Problem::new(Kind::DataWentBack, FLEET, what, &status.rollback, next))
+    (!status.rollback.is_empty()).then(|| Problem::new(Kind::DataRolledBack, FLEET, what, &status.rollback, next))
 }
 
 /// Summarizes how many servers are reachable and which one is the leader.

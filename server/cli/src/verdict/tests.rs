@@ -2,10 +2,10 @@
 
 use muster_cluster::{Facts, condition::ClusterCondition};
 use muster_proto::Timestamp as At;
-use muster_proto::admin::v1::{Away, Server, away::How, node::Trouble, server::State};
 use muster_proto::admin::v1::{
     Condition, ManifestsStatus, condition::Status as ConditionStatus, manifests_status::State as Manifests,
 };
+use muster_proto::admin::v1::{Disconnection, Server, disconnected::Cause as How, node::HealthProblem, server::State};
 use muster_proto::enrolment::v1::Phase;
 use strum::VariantArray as _;
 
@@ -46,15 +46,17 @@ fn mk_status() -> Status {
 }
 
 /// Creates a pool of `size` Ready machines, the first of which are disconnected as described by
-/// `away`.
-fn mk_pool(size: usize, away: &[(How, i64)]) -> Vec<Node> {
+/// `disconnected`.
+fn mk_pool(size: usize, disconnected: &[(How, i64)]) -> Vec<Node> {
     let node = |number: usize| Node {
         id: format!("id-{number}"),
         name: format!("w{number}"),
         cluster: "prod".into(),
         pool: "r7".into(),
         phase: Phase::Ready.into(),
-        away: away.get(number).map(|(how, seconds)| Away { how: (*how).into(), since: ago(*seconds) }),
+        disconnected: disconnected
+            .get(number)
+            .map(|(how, seconds)| Disconnection { how: (*how).into(), since: ago(*seconds) }),
         ..Node::default()
     };
     (0..size).map(node).collect()
@@ -69,8 +71,8 @@ fn evaluate(nodes: &[Node], status: &Status) -> Verdict {
     })
 }
 
-fn summary(size: usize, away: &[(How, i64)]) -> String {
-    evaluate(&mk_pool(size, away), &mk_status()).sentence
+fn summary(size: usize, disconnected: &[(How, i64)]) -> String {
+    evaluate(&mk_pool(size, disconnected), &mk_status()).sentence
 }
 
 #[test]
@@ -106,11 +108,11 @@ fn rejoining_machines_are_grouped_apart_from_pending_approval() {
     let mut nodes = mk_pool(40, &[]);
     let phases = [Phase::PendingApproval, Phase::WaitingForToken, Phase::Joining];
     for (node, phase) in nodes.iter_mut().zip(phases.into_iter().cycle()) {
-        (node.phase, node.comes_back, node.phase_since) = (phase.into(), true, ago(30));
+        (node.phase, node.rejoins_automatically, node.phase_since) = (phase.into(), true, ago(30));
     }
     let sentence = |nodes: &[Node]| evaluate(nodes, &mk_status()).sentence;
     assert_eq!(sentence(&nodes), "No action needed yet, but 40 machines are rejoining automatically.");
-    nodes[0].comes_back = false;
+    nodes[0].rejoins_automatically = false;
     assert_eq!(sentence(&nodes), "1 problem: w0 waits for approval.");
     assert_eq!(evaluate(&nodes, &mk_status()).problems.len(), 2);
     nodes[2].phase_since = ago(3600);
@@ -140,7 +142,7 @@ fn long_disconnected_machine_suggests_removal_first() {
 fn missing_network_plugin_gets_grace_only_if_expected() {
     let summarize = |manifests: Option<Manifests>, seconds| {
         let mut node = Node { phase_since: ago(seconds), ..mk_pool(1, &[]).remove(0) };
-        (node.phase, node.trouble) = (Phase::WaitingForNodeReady.into(), Trouble::NoNetworkPlugin.into());
+        (node.phase, node.health_problem) = (Phase::WaitingForNodeReady.into(), HealthProblem::NoNetworkPlugin.into());
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
         let manifests = manifests.map(|state| ManifestsStatus { state: state.into(), ..Default::default() });
         let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());

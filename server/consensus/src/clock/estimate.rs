@@ -126,9 +126,9 @@ impl ClockEstimate {
     ) -> Option<Origin> {
         let mut clocks: Vec<Origin> = voters.iter().filter_map(|id| self.clocks.get(id).map(of)).collect();
         clocks.sort_unstable();
-        let majority = voters.len() / 2 + 1;
-        let least = clocks.len().checked_sub(majority)?;
-        Some(clock.clamp(clocks[least], clocks[majority - 1]))
+        let quorum = voters.len() / 2 + 1;
+        let least = clocks.len().checked_sub(quorum)?;
+        Some(clock.clamp(clocks[least], clocks[quorum - 1]))
     }
 
     /// Returns the lower bound for timestamps. Time in the state never goes back, and never stops,

@@ -159,9 +159,9 @@ async fn leader_shutdown_under_load_is_prompt_and_lossless() {
 async fn only_leader_reports_peer_liveness() {
     let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
-    let silence = |id| leader.status().members[&id].silence_ms;
+    let silence = |id| leader.status().members[&id].last_contact_age_ms;
     until(|| (silence(1) == Some(0) && silence(2)? < 1_000 && silence(3)? < 1_000).then_some(())).await;
-    assert!(group.server(2).status().members.values().all(|member| member.silence_ms.is_none()));
+    assert!(group.server(2).status().members.values().all(|member| member.last_contact_age_ms.is_none()));
     group.kill(3);
     until(|| (silence(3)? > 1_000 && silence(2)? < 1_000).then_some(())).await;
     group.stop().await;

@@ -108,7 +108,7 @@ mod tests {
         assert_eq!(batch_delay.next_delay(1, true, now), None, "there is no burst");
         batch_delay.record_sent(2, now);
         assert_eq!(batch_delay.next_delay(9, true, now), Some(Delay { until: now + BURST_MIN, is_burst: true }));
-        assert_eq!(batch_delay.next_delay(9, false, now), None, "an operator's command is among them");
+        assert_eq!(batch_delay.next_delay(9, false, now), None, "a user's command is among them");
         assert_eq!(batch_delay.next_delay(9, true, now + BURST_MIN), None);
     }
 

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::*;
 use crate::machine::test_machine::{CAN_WAIT, TestMachine, Write};
 use crate::mesh::{Group, LONG, peer, texts, until, write};
-use crate::{Consensus, Role as Standing};
+use crate::{Consensus, Role as ApprovalStatus};
 
 const MANY: u64 = 1_000_000;
 const SOON: Duration = Duration::from_millis(300);
@@ -191,7 +191,7 @@ async fn partitioned_leader_cannot_apply_fenced_command() {
         async move { old.propose_fenced(Some(term), Write::new("late"), LONG).await }
     });
     leadership.wait_for(Option::is_none).await.unwrap();
-    assert_eq!(old.status().role, Standing::Leader, "as far as it knows");
+    assert_eq!(old.status().role, ApprovalStatus::Leader, "as far as it knows");
     let waits = tokio::spawn({
         let old = old.clone();
         async move { write(&old, "waits").await }

@@ -247,14 +247,14 @@ impl Check<'_> {
         if !external.is_null() && !etcd["local"].is_null() {
             self.problem("cluster.etcd", "local and external are mutually exclusive");
         }
-        let [authority, certificate, key] = ["caFile", "certFile", "keyFile"].map(|file| !external[file].is_null());
+        let [ca, certificate, key] = ["caFile", "certFile", "keyFile"].map(|file| !external[file].is_null());
         if certificate != key {
             self.problem("cluster.etcd.external", "certFile and keyFile must be set together");
-        } else if certificate && !authority {
+        } else if certificate && !ca {
             self.problem("cluster.etcd.external", "certFile and keyFile need caFile");
         }
         let is_plain = |url: &Value| url.as_str().is_some_and(|url| !url.starts_with("https://"));
-        if authority && external["endpoints"].as_array().is_some_and(|urls| urls.iter().any(is_plain)) {
+        if ca && external["endpoints"].as_array().is_some_and(|urls| urls.iter().any(is_plain)) {
             self.problem("cluster.etcd.external.endpoints", "must begin with https://, since there is a caFile");
         }
     }

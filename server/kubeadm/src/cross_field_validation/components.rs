@@ -204,8 +204,9 @@ fn check_runtime_effects(fields: &KubeadmFields, found: &mut Findings) {
     );
     let volumes = at(fields, API_SERVER)["extraVolumes"].as_array().into_iter().flatten();
     let is_written = |file: &str| {
-        let holds =
-            |volume: &&Value| volume["mountPath"].as_str().is_some_and(|folder| Path::new(file).starts_with(folder));
+        let holds = |volume: &&Value| {
+            volume["mountPath"].as_str().is_some_and(|directory| Path::new(file).starts_with(directory))
+        };
         file == "-"
             || file.starts_with("/dev/")
             || volumes.clone().filter(holds).any(|volume| volume["readOnly"] != true)
@@ -234,14 +235,15 @@ fn volumes(fields: &KubeadmFields, found: &mut Findings) {
     }
     let of_etcd = ["caFile", "certFile"].map(|name| fields.cluster["etcd"]["external"][name].as_str());
     for NeededFile { program, flag, file } in needed_files(fields) {
-        let mut folders: Vec<&Path> = of(program).filter_map(|it| it["mountPath"].as_str()).map(Path::new).collect();
+        let mut directories: Vec<&Path> =
+            of(program).filter_map(|it| it["mountPath"].as_str()).map(Path::new).collect();
         if program != SCHEDULER {
-            folders.extend(MOUNTED.map(Path::new));
+            directories.extend(MOUNTED.map(Path::new));
         }
         if program == API_SERVER {
-            folders.extend(of_etcd.iter().filter_map(|file| Path::new((*file)?).parent()));
+            directories.extend(of_etcd.iter().filter_map(|file| Path::new((*file)?).parent()));
         }
-        if !folders.iter().any(|folder| Path::new(&file).starts_with(folder)) {
+        if !directories.iter().any(|directory| Path::new(&file).starts_with(directory)) {
             let problem =
                 format!("{file} is not mounted into the component's container: add it to {program}.extraVolumes");
             found.refuse(&flag, problem);
@@ -257,7 +259,10 @@ fn etcd(fields: &KubeadmFields, found: &mut Findings) {
         let problem = "election-timeout (1000 unless set) must be at least five times heartbeat-interval (100 unless set), and at most 50000";
         found.refuse(&flags.path, problem);
     }
-    if at(fields, ETCD)["dataDir"].as_str().is_some_and(|folder| !folder.is_empty() && !folder.starts_with('/')) {
+    if at(fields, ETCD)["dataDir"]
+        .as_str()
+        .is_some_and(|directory| !directory.is_empty() && !directory.starts_with('/'))
+    {
         found.refuse("cluster.etcd.local.dataDir", "must be an absolute path");
     }
     let endpoints = fields.cluster["etcd"]["external"]["endpoints"].as_array().into_iter().flatten();

@@ -66,12 +66,12 @@ pub(super) fn check_control_plane_compatibility(
              ConfigMap kubeadm-config, and add it to the API server certificates";
         verdict.workers_only.push(why.to_owned());
     }
-    let folder = written.whole["certificatesDir"].as_str().unwrap_or_default().trim_end_matches('/');
-    if !folder.is_empty() && folder != DEFAULT_CERTIFICATES_DIR {
+    let directory = written.whole["certificatesDir"].as_str().unwrap_or_default().trim_end_matches('/');
+    if !directory.is_empty() && directory != DEFAULT_CERTIFICATES_DIR {
         verdict.workers_only.push(format!(
             "its certificatesDir is {}, but Muster only writes control-plane keys to {DEFAULT_CERTIFICATES_DIR} \
              (docs/provisioning/kubespray.md)",
-            word(folder)
+            word(directory)
         ));
     }
     if !survey.nodes.is_empty() && survey.control_planes.as_ref().is_some_and(Vec::is_empty) {

@@ -51,8 +51,8 @@ impl Survey {
         // The kubelet fails to start without the CA file named in `kubelet-config`, but `kubeadm
         // join` writes the CA to the default path. The flag overrides that setting.
         let (kubelet, default_ca) = (self.kubelet_fields(), format!("{DEFAULT_CERTIFICATES_DIR}/ca.crt"));
-        let folder = configuration.whole["certificatesDir"].as_str().unwrap_or(DEFAULT_CERTIFICATES_DIR);
-        let clusters = format!("{}/ca.crt", folder.trim_end_matches('/'));
+        let directory = configuration.whole["certificatesDir"].as_str().unwrap_or(DEFAULT_CERTIFICATES_DIR);
+        let clusters = format!("{}/ca.crt", directory.trim_end_matches('/'));
         let wanted = kubelet["authentication"]["x509"]["clientCAFile"].as_str().unwrap_or(&clusters);
         if wanted == clusters && clusters != default_ca {
             fields.join = json!({ "nodeRegistration": { "kubeletExtraArgs": { CLIENT_CA: default_ca } } });
@@ -117,8 +117,8 @@ pub fn merge_imported_fields(own: &mut KubeadmFields, known: &KubeadmFields, ver
 /// added by patches are not considered.
 fn is_mounted(fields: &KubeadmFields, file: &str) -> bool {
     let volumes = at(fields, API_SERVER)["extraVolumes"].as_array().into_iter().flatten();
-    let folders = volumes.filter_map(|volume| volume["mountPath"].as_str());
-    folders.chain([DEFAULT_CERTIFICATES_DIR]).any(|folder| Path::new(file).starts_with(folder))
+    let directories = volumes.filter_map(|volume| volume["mountPath"].as_str());
+    directories.chain([DEFAULT_CERTIFICATES_DIR]).any(|directory| Path::new(file).starts_with(directory))
 }
 
 fn copy(own: &mut KubeadmFields, known: &KubeadmFields, path: &str) {

@@ -32,11 +32,11 @@ fn real_world_files_convert_or_give_actionable_error() {
 
 #[test]
 fn node_specific_values_are_dropped_with_reason() {
-    let ConvertedConfig { spec, left_out, .. } = read(&text("c-one-nodes-addresses")).unwrap();
+    let ConvertedConfig { spec, excluded, .. } = read(&text("c-one-nodes-addresses")).unwrap();
     assert_eq!(spec.kubeadm, KubeadmFields::default());
-    assert_eq!(left_out.len(), 6, "{left_out:#?}");
-    assert!(left_out.iter().all(|message| message.contains("it differs from node to node")), "{left_out:#?}");
-    assert!(left_out[0].starts_with("init.localAPIEndpoint.advertiseAddress: "), "{left_out:#?}");
+    assert_eq!(excluded.len(), 6, "{excluded:#?}");
+    assert!(excluded.iter().all(|message| message.contains("it differs from node to node")), "{excluded:#?}");
+    assert!(excluded[0].starts_with("init.localAPIEndpoint.advertiseAddress: "), "{excluded:#?}");
 }
 
 #[test]

@@ -68,7 +68,7 @@ impl Archive {
     /// Returns an error if the root CA key is invalid, or the state and audit log exceed 1 GiB.
     pub fn new(recipient: &Recipient, input: ArchiveInput<'_>) -> Result<Self, BackupError> {
         let ArchiveInput { head, root_key, data_keys, state, audit, snapshots } = input;
-        let (data_keys, modified) = (format_data_keys(&data_keys), head.made_ms / 1000);
+        let (data_keys, modified) = (format_data_keys(&data_keys), head.created_ms / 1000);
         let path = |snapshot: &SnapshotInput, name: &str| format!("etcd-snapshots/{}/{name}", snapshot.cluster);
         let identities: Vec<_> = snapshots
             .iter()

@@ -30,7 +30,7 @@ pub struct Head {
     pub fleet: String,
     /// The creation time according to the fleet's clock, in milliseconds since the Unix epoch.
     #[serde(rename = "created_ms")]
-    pub made_ms: u64,
+    pub created_ms: u64,
     /// The index of the last Raft log entry in the backup.
     pub index: u64,
     /// The version of the server that created the backup.

@@ -14,12 +14,12 @@ static ROOT_KEY: LazyLock<KeyPair> = LazyLock::new(|| KeyPair::generate().unwrap
 static DATA_KEY: LazyLock<DataKey> = LazyLock::new(|| DataKey::from_bytes(1, &[7; 32]).unwrap());
 
 /// The creation time of test backups, in milliseconds since the Unix epoch.
-pub const MADE_MS: u64 = 1_795_305_600_000;
+pub const CREATED_MS: u64 = 1_795_305_600_000;
 
 /// Returns the metadata of a test backup.
 #[must_use]
 pub fn mk_head() -> Head {
-    Head { fleet: "fleet".into(), made_ms: MADE_MS, index: 42, version: "0.1.0".into() }
+    Head { fleet: "fleet".into(), created_ms: CREATED_MS, index: 42, version: "0.1.0".into() }
 }
 
 /// Returns a state snapshot that fills approximately `chunks` age chunks.

@@ -19,7 +19,7 @@ pub struct FleetAnchors {
     pin: Pin,
     server: CertificateDer<'static>,
     node: CertificateDer<'static>,
-    operator: CertificateDer<'static>,
+    user: CertificateDer<'static>,
     /// The previous CAs, while certificates issued by them are still accepted.
     former: Option<Arc<FleetAnchors>>,
 }
@@ -79,9 +79,9 @@ impl FleetAnchors {
     ) -> Result<Self, PkiError> {
         SpiffeId::new(fleet, Role::Server, "x")?;
         let of = |role| intermediate(role).ok_or(PkiError::Mismatch { what: "an intermediate is missing" });
-        let (server, node, operator) = (of(Role::Server)?, of(Role::Node)?, of(Role::Operator)?);
+        let (server, node, user) = (of(Role::Server)?, of(Role::Node)?, of(Role::User)?);
         let pin = Pin::of_certificate(&root)?;
-        let anchors = Self { fleet: fleet.to_owned(), root, pin, server, node, operator, former: None };
+        let anchors = Self { fleet: fleet.to_owned(), root, pin, server, node, user, former: None };
         Role::ALL.into_iter().try_for_each(|role| anchors.check(role))?;
         Ok(anchors)
     }
@@ -127,7 +127,7 @@ impl FleetAnchors {
         match role {
             Role::Server => &self.server,
             Role::Node => &self.node,
-            Role::Operator => &self.operator,
+            Role::User => &self.user,
         }
     }
 

@@ -21,8 +21,8 @@ const RENEW_BEFORE_MS: u64 = 366 * 24 * 3600 * 1000;
 
 /// Checks whether a CA certificate needs renewal: it is not valid at `now_ms` (because it has
 /// expired or was issued with a wrong clock), or it expires soon.
-pub(super) fn needs_renewal(authority: &CertificateDer<'_>, now_ms: u64) -> bool {
-    let dates = parse(authority).map(|parsed| dates_ms(&parsed));
+pub(super) fn needs_renewal(ca: &CertificateDer<'_>, now_ms: u64) -> bool {
+    let dates = parse(ca).map(|parsed| dates_ms(&parsed));
     dates.map_or(true, |(from_ms, until_ms)| now_ms < from_ms || until_ms < now_ms.saturating_add(RENEW_BEFORE_MS))
 }
 

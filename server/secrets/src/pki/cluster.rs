@@ -46,7 +46,7 @@ pub mod file {
 
 /// One of the CAs of a Kubernetes cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Authority {
+pub enum CertificateAuthority {
     /// The cluster CA, which signs the certificates of API servers, kubelets and administrators.
     Cluster,
     /// The front-proxy CA, which signs the API server's client certificate for extension API
@@ -56,25 +56,26 @@ pub enum Authority {
     Etcd,
 }
 
-impl Authority {
+impl CertificateAuthority {
     /// All 3 CAs, in kubeadm's order.
-    pub const ALL: [Authority; 3] = [Authority::Cluster, Authority::FrontProxy, Authority::Etcd];
+    pub const ALL: [CertificateAuthority; 3] =
+        [CertificateAuthority::Cluster, CertificateAuthority::FrontProxy, CertificateAuthority::Etcd];
 
     /// Returns the file name of the CA's certificate.
     pub const fn certificate_file(self) -> &'static str {
         match self {
-            Authority::Cluster => file::CA_CRT,
-            Authority::FrontProxy => file::FRONT_PROXY_CA_CRT,
-            Authority::Etcd => file::ETCD_CA_CRT,
+            CertificateAuthority::Cluster => file::CA_CRT,
+            CertificateAuthority::FrontProxy => file::FRONT_PROXY_CA_CRT,
+            CertificateAuthority::Etcd => file::ETCD_CA_CRT,
         }
     }
 
     /// Returns the file name of the CA's private key.
     pub const fn key_file(self) -> &'static str {
         match self {
-            Authority::Cluster => file::CA_KEY,
-            Authority::FrontProxy => file::FRONT_PROXY_CA_KEY,
-            Authority::Etcd => file::ETCD_CA_KEY,
+            CertificateAuthority::Cluster => file::CA_KEY,
+            CertificateAuthority::FrontProxy => file::FRONT_PROXY_CA_KEY,
+            CertificateAuthority::Etcd => file::ETCD_CA_KEY,
         }
     }
 
@@ -82,9 +83,9 @@ impl Authority {
     /// (phases/certs/certlist.go).
     pub const fn common_name(self) -> &'static str {
         match self {
-            Authority::Cluster => "kubernetes",
-            Authority::FrontProxy => "front-proxy-ca",
-            Authority::Etcd => "etcd-ca",
+            CertificateAuthority::Cluster => "kubernetes",
+            CertificateAuthority::FrontProxy => "front-proxy-ca",
+            CertificateAuthority::Etcd => "etcd-ca",
         }
     }
 }
@@ -144,12 +145,12 @@ impl ClusterPki {
     /// certificate.
     pub fn generate_for(algorithm: KeyAlgorithm, now_ms: u64, lifetime_ms: u64) -> Result<Self, PkiError> {
         let mut files = BTreeMap::new();
-        for authority in Authority::ALL {
+        for ca in CertificateAuthority::ALL {
             let key = generate(algorithm)?;
-            let certificate = certify(authority, &key, now_ms, lifetime_ms)?;
+            let certificate = certify(ca, &key, now_ms, lifetime_ms)?;
             let text = pem::encode("CERTIFICATE", &certificate).to_string();
-            files.insert(authority.certificate_file(), PkiFile::Public(text));
-            files.insert(authority.key_file(), private(&key));
+            files.insert(ca.certificate_file(), PkiFile::Public(text));
+            files.insert(ca.key_file(), private(&key));
         }
         let key = generate(algorithm)?;
         let public = pem::encode("PUBLIC KEY", &key.subject_public_key_info());
@@ -163,7 +164,12 @@ impl ClusterPki {
     ///
     /// # Errors
     /// Returns an error if the certificate or the key can't be parsed.
-    pub fn renewed(authority: Authority, present: &str, key: &[u8], now_ms: u64) -> Result<Option<String>, PkiError> {
+    pub fn renewed(
+        ca: CertificateAuthority,
+        present: &str,
+        key: &[u8],
+        now_ms: u64,
+    ) -> Result<Option<String>, PkiError> {
         let present = CertificateDer::from_pem_slice(present.as_bytes()).map_err(|_| muster_trust::NotACertificate)?;
         if !certificate::needs_renewal(&present, now_ms) {
             return Ok(None);
@@ -172,7 +178,7 @@ impl ClusterPki {
             .map_err(|_| PkiError::Mismatch { what: "a cluster's CA key can't be parsed" })?;
         let (from_ms, until_ms) = certificate::dates_ms(&certificate::parse(&present)?);
         let lifetime_ms = until_ms.saturating_sub(from_ms).saturating_sub(BACKDATE_MS);
-        let certificate = certify(authority, &KeyPair::try_from(&key)?, now_ms, lifetime_ms)?;
+        let certificate = certify(ca, &KeyPair::try_from(&key)?, now_ms, lifetime_ms)?;
         Ok(Some(pem::encode("CERTIFICATE", &certificate).to_string()))
     }
 
@@ -198,13 +204,13 @@ fn private(key: &KeyPair) -> PkiFile {
 /// Creates a self-signed CA certificate with the same usages, validity, subject and DNS name as
 /// client-go's `NewSelfSignedCACert`.
 fn certify(
-    authority: Authority,
+    ca: CertificateAuthority,
     key: &KeyPair,
     now_ms: u64,
     lifetime_ms: u64,
 ) -> Result<CertificateDer<'static>, PkiError> {
     let not_after_ms = now_ms.saturating_add(lifetime_ms);
-    let name = authority.common_name();
+    let name = ca.common_name();
     let mut params = certificate::params(name, now_ms.saturating_sub(BACKDATE_MS), not_after_ms)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages =

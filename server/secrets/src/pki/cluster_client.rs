@@ -24,19 +24,14 @@ pub struct ClientTerms<'a> {
     pub group: &'a str,
 }
 
-/// Generates a P-256 key and issues a client certificate for it from a cluster's CA. `authority` is
+/// Generates a P-256 key and issues a client certificate for it from a cluster's CA. `ca` is
 /// `ca.crt`, whose first certificate is the signer, and `key` is `ca.key`.
 ///
 /// # Errors
 /// Returns an error if the CA certificate and key can't be parsed or do not match, or if the CA is
 /// not valid at `now_ms`.
-pub fn issue_for_link(
-    authority: &str,
-    key: &[u8],
-    terms: ClientTerms<'_>,
-    now_ms: u64,
-) -> Result<TlsIdentity, PkiError> {
-    issue_until(authority, key, terms, now_ms, now_ms.saturating_add(LINK_LIFETIME_MS))
+pub fn issue_for_link(ca: &str, key: &[u8], terms: ClientTerms<'_>, now_ms: u64) -> Result<TlsIdentity, PkiError> {
+    issue_until(ca, key, terms, now_ms, now_ms.saturating_add(LINK_LIFETIME_MS))
 }
 
 /// Issues a certificate like [`issue_for_link`] that expires at `until_ms`.
@@ -44,14 +39,14 @@ pub fn issue_for_link(
 /// # Errors
 /// Returns the same errors as [`issue_for_link`].
 pub fn issue_until(
-    authority: &str,
+    ca: &str,
     key: &[u8],
     terms: ClientTerms<'_>,
     now_ms: u64,
     until_ms: u64,
 ) -> Result<TlsIdentity, PkiError> {
     let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
-    let certificate = sign((authority, key), &own, terms, now_ms, until_ms)?;
+    let certificate = sign((ca, key), &own, terms, now_ms, until_ms)?;
     let own = PrivatePkcs8KeyDer::from(own.serialized_der().to_vec());
     Ok(TlsIdentity { chain: vec![certificate], key: PrivateKeyDer::Pkcs8(own) })
 }
@@ -63,23 +58,23 @@ pub fn issue_until(
 /// # Errors
 /// Returns the same errors as [`issue_for_link`].
 pub fn issue_for_request(
-    authority: (&str, &[u8]),
+    ca: (&str, &[u8]),
     request: &CertificateRequest,
     terms: ClientTerms<'_>,
     now_ms: u64,
     until_ms: u64,
 ) -> Result<CertificateDer<'static>, PkiError> {
-    sign(authority, request.public_key(), terms, now_ms, until_ms)
+    sign(ca, request.public_key(), terms, now_ms, until_ms)
 }
 
 fn sign(
-    (authority, key): (&str, &[u8]),
+    (ca, key): (&str, &[u8]),
     holder: &impl PublicKeyData,
     terms: ClientTerms<'_>,
     now_ms: u64,
     requested_until_ms: u64,
 ) -> Result<CertificateDer<'static>, PkiError> {
-    let ca = CertificateDer::from_pem_slice(authority.as_bytes()).map_err(|_| NotACertificate)?;
+    let ca = CertificateDer::from_pem_slice(ca.as_bytes()).map_err(|_| NotACertificate)?;
     let key = PrivateKeyDer::from_pem_slice(key)
         .map_err(|_| PkiError::Mismatch { what: "a cluster's CA key can't be parsed" })?;
     let key = KeyPair::try_from(&key)?;
@@ -108,7 +103,7 @@ mod tests {
     use crate::pki::{ClusterPki, KeyAlgorithm, PkiFile, file};
 
     const NOW_MS: u64 = 1_800_000_000_000;
-    const TERMS: ClientTerms<'_> = ClientTerms { user: "muster:server:1", group: "muster:link" };
+    const TERMS: ClientTerms<'_> = ClientTerms { user: "muster:server:1", group: "muster:controller" };
 
     fn mk_pki(algorithm: KeyAlgorithm) -> (String, String) {
         let pki = ClusterPki::generate(algorithm, NOW_MS).unwrap();
@@ -122,7 +117,7 @@ mod tests {
             let (ca, key) = mk_pki(algorithm);
             let identity = issue_for_link(&ca, key.as_bytes(), TERMS, NOW_MS).unwrap();
             let leaf = certificate::parse(&identity.chain[0]).unwrap();
-            assert_eq!(leaf.subject().to_string(), "CN=muster:server:1, O=muster:link");
+            assert_eq!(leaf.subject().to_string(), "CN=muster:server:1, O=muster:controller");
             let usage = leaf.extended_key_usage().unwrap().unwrap().value;
             assert!(usage.client_auth && !usage.server_auth && !leaf.is_ca());
             let (from_ms, until_ms) = certificate::dates_ms(&leaf);
@@ -147,8 +142,9 @@ mod tests {
 
     #[test]
     fn issuer_name_keeps_repeated_ca_attributes() {
-        let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/ca/domain-components");
-        let [ca, key] = ["ca.crt", "ca.key"].map(|name| std::fs::read_to_string(folder.join(name)).unwrap());
+        let directory =
+            std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/ca/domain-components");
+        let [ca, key] = ["ca.crt", "ca.key"].map(|name| std::fs::read_to_string(directory.join(name)).unwrap());
         let identity = issue_for_link(&ca, key.as_bytes(), TERMS, NOW_MS).unwrap();
         let leaf = certificate::parse(&identity.chain[0]).unwrap();
         assert_eq!(leaf.issuer().to_string(), "DC=com, DC=example, CN=Example Issuing CA");

@@ -36,7 +36,7 @@ pub enum PkiError {
     },
     /// The issuing CA has expired or is not valid yet.
     #[error("the fleet's {role} CA has expired or is not valid yet; check this server's clock")]
-    AuthorityDates {
+    CaDates {
         /// The role of the intermediate CA.
         role: Role,
     },

@@ -14,12 +14,12 @@ use super::issue::usages;
 use crate::seal::SecretBytes;
 
 /// A certificate authority: its certificate and its P-256 key.
-pub struct Authority {
+pub struct CertificateAuthority {
     certificate: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
 }
 
-impl Authority {
+impl CertificateAuthority {
     /// Creates a CA from its certificate and its P-256 key in PKCS#8 DER.
     ///
     /// # Errors
@@ -68,7 +68,7 @@ impl Authority {
     }
 }
 
-impl fmt::Debug for Authority {
+impl fmt::Debug for CertificateAuthority {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Authority").field("key", &"[redacted]").finish_non_exhaustive()
     }
@@ -90,11 +90,11 @@ pub struct FleetParts {
     /// The root certificate.
     pub root: CertificateDer<'static>,
     /// The intermediate CA for server certificates.
-    pub server: Authority,
+    pub server: CertificateAuthority,
     /// The intermediate CA for node certificates.
-    pub node: Authority,
+    pub node: CertificateAuthority,
     /// The intermediate CA for user certificates.
-    pub operator: Authority,
+    pub user: CertificateAuthority,
 }
 
 /// The CAs of a fleet, with the intermediate keys needed to issue certificates.
@@ -135,7 +135,7 @@ impl FleetPki {
     /// # Errors
     /// Returns an error if the fleet ID is not valid in a SPIFFE ID, or if the random number
     /// generator fails.
-    pub fn with_existing_root(root: &Authority, fleet: &str, now_ms: u64) -> Result<Self, PkiError> {
+    pub fn with_existing_root(root: &CertificateAuthority, fleet: &str, now_ms: u64) -> Result<Self, PkiError> {
         SpiffeId::new(fleet, Role::Server, "x")?;
         Self::with_keys(root, fleet, |_| mk_key(), now_ms)
     }
@@ -145,7 +145,7 @@ impl FleetPki {
     pub fn needs_renewal(&self, now_ms: u64) -> bool {
         let parts = &self.parts;
         let certificates =
-            [&parts.root, parts.server.certificate(), parts.node.certificate(), parts.operator.certificate()];
+            [&parts.root, parts.server.certificate(), parts.node.certificate(), parts.user.certificate()];
         certificates.into_iter().any(|der| certificate::needs_renewal(der, now_ms))
     }
 
@@ -156,8 +156,8 @@ impl FleetPki {
     /// Returns an error if `root_key` does not match the root certificate, or if the random number
     /// generator fails.
     pub fn renewed(&self, root_key: &SecretBytes, now_ms: u64) -> Result<Self, PkiError> {
-        let root = Authority::from_parts(self.parts.root.clone(), root_key)?;
-        let renewed = Self::with_keys(&root, &self.fleet, |role| self.authority(role).copy_key(), now_ms)?;
+        let root = CertificateAuthority::from_parts(self.parts.root.clone(), root_key)?;
+        let renewed = Self::with_keys(&root, &self.fleet, |role| self.ca(role).copy_key(), now_ms)?;
         Ok(renewed.with_cross_signed(self.crossing.clone()))
     }
 
@@ -167,13 +167,12 @@ impl FleetPki {
     /// Returns an error if `root_key` does not match the root certificate, or if the random number
     /// generator fails.
     pub fn successor(&self, root_key: &SecretBytes, now_ms: u64) -> Result<Successor, PkiError> {
-        let old = Authority::from_parts(self.parts.root.clone(), root_key)?;
+        let old = CertificateAuthority::from_parts(self.parts.root.clone(), root_key)?;
         let fleet = Self::generate(&self.fleet, now_ms)?;
-        let server = mk_intermediate(&old, Role::Server, fleet.pki.authority(Role::Server).copy_key()?, now_ms)?;
-        let root = Authority::from_parts(fleet.pki.root().clone(), &fleet.root_key)?;
+        let server = mk_intermediate(&old, Role::Server, fleet.pki.ca(Role::Server).copy_key()?, now_ms)?;
+        let root = CertificateAuthority::from_parts(fleet.pki.root().clone(), &fleet.root_key)?;
         let (_, until_ms) = old.dates_ms();
-        let endorsement =
-            authority_params(SUCCESSOR, 0, now_ms, until_ms)?.signed_by(&root.copy_key()?, old.issuer())?;
+        let endorsement = ca_params(SUCCESSOR, 0, now_ms, until_ms)?.signed_by(&root.copy_key()?, old.issuer())?;
         let crossing = vec![server.certificate, endorsement.into()];
         Ok(Successor { fleet, crossing })
     }
@@ -187,11 +186,11 @@ impl FleetPki {
     /// Returns the certificates that holders of `role` present after their leaf certificate.
     pub fn issuer_chain(&self, role: Role) -> Vec<CertificateDer<'static>> {
         let crossing = self.crossing.iter().filter(|_| role == Role::Server);
-        [self.authority(role).certificate(), self.root()].into_iter().chain(crossing).cloned().collect()
+        [self.ca(role).certificate(), self.root()].into_iter().chain(crossing).cloned().collect()
     }
 
     fn with_keys(
-        root: &Authority,
+        root: &CertificateAuthority,
         fleet: &str,
         key: impl Fn(Role) -> Result<KeyPair, PkiError>,
         now_ms: u64,
@@ -201,8 +200,8 @@ impl FleetPki {
             .transpose()?;
         let root = renewed_root.as_ref().unwrap_or(root);
         let of = |role| mk_intermediate(root, role, key(role)?, now_ms);
-        let (server, node, operator) = (of(Role::Server)?, of(Role::Node)?, of(Role::Operator)?);
-        let parts = FleetParts { root: root.certificate.clone(), server, node, operator };
+        let (server, node, user) = (of(Role::Server)?, of(Role::Node)?, of(Role::User)?);
+        let parts = FleetParts { root: root.certificate.clone(), server, node, user };
         Ok(Self { fleet: fleet.to_owned(), parts, crossing: Vec::new() })
     }
 
@@ -222,7 +221,7 @@ impl FleetPki {
     /// # Errors
     /// Returns an error if the CAs are inconsistent, which [`FleetPki::from_parts`] rules out.
     pub fn anchors(&self) -> Result<FleetAnchors, PkiError> {
-        let of = |role| Some(self.authority(role).certificate().clone());
+        let of = |role| Some(self.ca(role).certificate().clone());
         FleetAnchors::new(&self.fleet, self.parts.root.clone(), of)
     }
 
@@ -237,11 +236,11 @@ impl FleetPki {
     }
 
     /// Returns the intermediate CA for `role`.
-    pub const fn authority(&self, role: Role) -> &Authority {
+    pub const fn ca(&self, role: Role) -> &CertificateAuthority {
         match role {
             Role::Server => &self.parts.server,
             Role::Node => &self.parts.node,
-            Role::Operator => &self.parts.operator,
+            Role::User => &self.parts.user,
         }
     }
 }
@@ -250,24 +249,29 @@ fn mk_key() -> Result<KeyPair, PkiError> {
     Ok(KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)
 }
 
-fn mk_root(key: KeyPair, now_ms: u64) -> Result<Authority, PkiError> {
-    let mut params = authority_params("muster fleet root", 1, now_ms, u64::MAX)?;
+fn mk_root(key: KeyPair, now_ms: u64) -> Result<CertificateAuthority, PkiError> {
+    let mut params = ca_params("muster fleet root", 1, now_ms, u64::MAX)?;
     params.use_authority_key_identifier_extension = false;
     let certificate = params.self_signed(&key)?.into();
-    Ok(Authority { certificate, issuer: Issuer::new(params, key) })
+    Ok(CertificateAuthority { certificate, issuer: Issuer::new(params, key) })
 }
 
-fn mk_intermediate(root: &Authority, role: Role, key: KeyPair, now_ms: u64) -> Result<Authority, PkiError> {
+fn mk_intermediate(
+    root: &CertificateAuthority,
+    role: Role,
+    key: KeyPair,
+    now_ms: u64,
+) -> Result<CertificateAuthority, PkiError> {
     let (_, until_ms) = root.dates_ms();
-    let mut params = authority_params(&format!("muster {role} authority"), 0, now_ms, until_ms)?;
+    let mut params = ca_params(&format!("muster {role} authority"), 0, now_ms, until_ms)?;
     params.extended_key_usages = usages(role);
     let certificate = params.signed_by(&key, root.issuer())?.into();
-    Ok(Authority { certificate, issuer: Issuer::new(params, key) })
+    Ok(CertificateAuthority { certificate, issuer: Issuer::new(params, key) })
 }
 
 /// Returns the parameters of a CA certificate that is valid for 10 years, but not beyond
 /// `until_ms`. `below` is its path length constraint.
-fn authority_params(name: &str, below: u8, now_ms: u64, until_ms: u64) -> Result<rcgen::CertificateParams, PkiError> {
+fn ca_params(name: &str, below: u8, now_ms: u64, until_ms: u64) -> Result<rcgen::CertificateParams, PkiError> {
     let not_after_ms = now_ms.saturating_add(CA_LIFETIME_MS).min(until_ms);
     let mut params = certificate::params(name, now_ms.saturating_sub(BACKDATE_MS), not_after_ms)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(below));

@@ -12,7 +12,7 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, SubjectPublicKeyInfoDer};
 use x509_parser::prelude::X509Certificate;
 
-use super::cluster::{Authority, ClusterPki, PkiFile, file};
+use super::cluster::{CertificateAuthority, ClusterPki, PkiFile, file};
 use super::{certificate, pem};
 
 mod directory;
@@ -20,7 +20,7 @@ mod report;
 
 pub use directory::read_dir;
 pub use report::{
-    AuthorityReport, CertificateReport, EXPIRES_SOON_MS, FileProblem, ImportError, ImportReport, KeyReport, Problem,
+    CaReport, CertificateReport, EXPIRES_SOON_MS, FileProblem, ImportError, ImportReport, KeyReport, Problem,
 };
 
 /// The maximum size of a PKI file in bytes. Real kubeadm files are only a few kilobytes.
@@ -74,7 +74,7 @@ pub struct Imported {
 /// Returns an [`ImportError`] with all problems in the files that would be imported.
 pub fn import(files: &BTreeMap<String, Vec<u8>>, now_ms: u64) -> Result<Imported, ImportError> {
     let mut reading = Importer { files, now_ms, accepted: BTreeMap::new(), problems: Vec::new(), missing: Vec::new() };
-    let authorities = Authority::ALL.into_iter().filter_map(|authority| reading.authority(authority)).collect();
+    let cas = CertificateAuthority::ALL.into_iter().filter_map(|ca| reading.ca(ca)).collect();
     let problems = [reading.service_accounts(), reading.etcd_client()];
     reading.problems.extend(problems.into_iter().filter_map(Result::err));
     if !reading.problems.is_empty() {
@@ -85,7 +85,7 @@ pub fn import(files: &BTreeMap<String, Vec<u8>>, now_ms: u64) -> Result<Imported
         .filter(|name| !SHARED_FILES.contains(&name.as_str()) && !reading.accepted.contains_key(name.as_str()))
         .cloned()
         .partition(|name| MACHINE_FILES.contains(&name.as_str()));
-    let report = ImportReport { authorities, missing: reading.missing, machine, unknown };
+    let report = ImportReport { cas, missing: reading.missing, machine, unknown };
     Ok(Imported { pki: ClusterPki { files: reading.accepted }, report })
 }
 
@@ -98,8 +98,8 @@ struct Importer<'a> {
 }
 
 impl Importer<'_> {
-    fn authority(&mut self, authority: Authority) -> Option<AuthorityReport> {
-        let (certificate_file, key_file) = (authority.certificate_file(), authority.key_file());
+    fn ca(&mut self, ca: CertificateAuthority) -> Option<CaReport> {
+        let (certificate_file, key_file) = (ca.certificate_file(), ca.key_file());
         let certificates = self.files.get(certificate_file).map(|bytes| self.bundle(bytes));
         let key = self.files.get(key_file).map(|bytes| private_key(bytes));
         let certificates = match (certificates, &key) {
@@ -108,7 +108,7 @@ impl Importer<'_> {
             (None, Some(_)) => {
                 return self.refuse(key_file, Problem::KeyWithoutCertificate { certificate_file });
             }
-            (None, None) if authority == Authority::Cluster => {
+            (None, None) if ca == CertificateAuthority::Cluster => {
                 return self.refuse(certificate_file, Problem::Missing);
             }
             (None, None) => {
@@ -128,7 +128,7 @@ impl Importer<'_> {
             }
         };
         self.accepted.insert(certificate_file, PkiFile::Public(certificates.text));
-        Some(AuthorityReport { authority, certificates: certificates.reports, key: key_report })
+        Some(CaReport { ca, certificates: certificates.reports, key: key_report })
     }
 
     fn service_accounts(&mut self) -> Result<(), FileProblem> {
@@ -250,7 +250,7 @@ fn client_certificate(bytes: &[u8], key: &KeyPair, now_ms: u64) -> Result<String
 
 fn check_authority(certificate: &X509Certificate<'_>, now_ms: u64) -> Result<(), Problem> {
     if !certificate.is_ca() {
-        return Err(Problem::NotAnAuthority);
+        return Err(Problem::NotACa);
     }
     // Without the extension, usage is unrestricted (RFC 5280, 4.2.1.3). `openssl req -x509` omits
     // it.

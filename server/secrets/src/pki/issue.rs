@@ -22,7 +22,7 @@ pub const NODE_LIFETIME_MS: u64 = 24 * HOUR_MS;
 pub const SERVER_LIFETIME_MS: u64 = 24 * HOUR_MS;
 /// The lifetime of the first user's certificate in milliseconds: 1 year. That certificate is issued
 /// on the server's own machine.
-pub const OPERATOR_LIFETIME_MS: u64 = 365 * 24 * HOUR_MS;
+pub const USER_LIFETIME_MS: u64 = 365 * 24 * HOUR_MS;
 
 /// The parameters of a leaf certificate to be issued by a fleet CA.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,14 +59,8 @@ impl LeafParams {
     }
 
     /// Returns the parameters for a user certificate that is valid for 1 year.
-    pub fn operator(id: &str) -> Self {
-        Self {
-            role: Role::Operator,
-            id: id.to_owned(),
-            names: Vec::new(),
-            votes: false,
-            lifetime_ms: OPERATOR_LIFETIME_MS,
-        }
+    pub fn user(id: &str) -> Self {
+        Self { role: Role::User, id: id.to_owned(), names: Vec::new(), votes: false, lifetime_ms: USER_LIFETIME_MS }
     }
 }
 
@@ -136,18 +130,18 @@ impl FleetPki {
         if terms.lifetime_ms < 1000 {
             return Err(PkiError::Lifetime);
         }
-        let authority = self.authority(terms.role);
-        let (authority_from_ms, authority_until_ms) = authority.dates_ms();
-        if now_ms < authority_from_ms || now_ms >= authority_until_ms {
-            return Err(PkiError::AuthorityDates { role: terms.role });
+        let ca = self.ca(terms.role);
+        let (ca_from_ms, ca_until_ms) = ca.dates_ms();
+        if now_ms < ca_from_ms || now_ms >= ca_until_ms {
+            return Err(PkiError::CaDates { role: terms.role });
         }
-        let not_after_ms = now_ms.saturating_add(terms.lifetime_ms).min(authority_until_ms);
+        let not_after_ms = now_ms.saturating_add(terms.lifetime_ms).min(ca_until_ms);
         // Round down to seconds to match the dates in the certificate.
-        let not_before_ms = now_ms.saturating_sub(BACKDATE_MS).max(authority_from_ms) / 1000 * 1000;
+        let not_before_ms = now_ms.saturating_sub(BACKDATE_MS).max(ca_from_ms) / 1000 * 1000;
         let not_after_ms = not_after_ms / 1000 * 1000;
         let mut params = certificate::params(identity.id(), not_before_ms, not_after_ms)?;
         fill(&mut params, identity, terms)?;
-        let leaf = params.signed_by(key, authority.issuer())?;
+        let leaf = params.signed_by(key, ca.issuer())?;
         let chain = std::iter::once(leaf.into()).chain(self.issuer_chain(terms.role)).collect();
         Ok(IssuedCertificate { chain, not_before_ms, not_after_ms })
     }
@@ -182,7 +176,7 @@ fn fill(params: &mut CertificateParams, identity: &SpiffeId, terms: &LeafParams)
 pub(super) fn usages(role: Role) -> Vec<ExtendedKeyUsagePurpose> {
     match role {
         Role::Server => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],
-        Role::Node | Role::Operator => vec![ExtendedKeyUsagePurpose::ClientAuth],
+        Role::Node | Role::User => vec![ExtendedKeyUsagePurpose::ClientAuth],
     }
 }
 

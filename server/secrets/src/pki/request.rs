@@ -125,7 +125,7 @@ fn only_uri(extension: &X509Extension<'_>) -> Result<String, RequestError> {
             [GeneralName::URI(uri)] => Ok((*uri).to_owned()),
             _ => Err(RequestError::Names),
         },
-        ParsedExtension::BasicConstraints(constraints) if constraints.ca => Err(RequestError::Authority),
+        ParsedExtension::BasicConstraints(constraints) if constraints.ca => Err(RequestError::CertificateAuthority),
         _ => Err(RequestError::Extension { oid: extension.oid.to_id_string() }),
     }
 }
@@ -162,7 +162,7 @@ pub enum RequestError {
     Attribute,
     /// The request is for a CA certificate.
     #[error("the certificate request asks for a certificate authority")]
-    Authority,
+    CertificateAuthority,
     /// The request contains a forbidden extension.
     #[error("the certificate request asks for the extension {oid}, which is not allowed; leave all extensions out")]
     Extension {

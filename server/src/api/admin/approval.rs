@@ -22,11 +22,11 @@ use crate::{
 pub(super) async fn approve(server: &Server, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
     let (request, body) = read_mutation(server, request)?;
-    let command = server.ledger.read(|state| parse(state, body)).map_err(operation_status)?;
+    let command = server.store.read(|state| parse(state, body)).map_err(operation_status)?;
     let (id, key) = (command.node.clone(), command.key);
-    server.ledger.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(propose_status)?;
+    server.store.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(propose_status)?;
     // A machine that is known from a restored backup keeps its previous id.
-    let id = server.ledger.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
+    let id = server.store.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
     Ok(Response::new(render_node(server, &id, None, workers_only)))
 }
 
@@ -40,7 +40,7 @@ fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, Operati
         pool,
         name,
         replace,
-        beside,
+        alongside,
         undo,
         force,
     } = body;
@@ -64,7 +64,7 @@ fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, Operati
         name: (!name.is_empty()).then(node_name).transpose()?,
         pool: (!pool.is_empty()).then_some(pool),
         replace,
-        beside,
+        alongside,
         undo,
         force,
         workers_only: true,

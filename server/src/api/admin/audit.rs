@@ -23,7 +23,7 @@ pub(super) async fn export(
     // Wait for a linearizable read, so that the export includes every write acknowledged before
     // this call.
     server
-        .ledger
+        .store
         .linearizable_read(|_| ())
         .await
         .map_err(|error| operation_status(OperationError::FailedPrecondition(error.to_string())))?;

@@ -1,7 +1,7 @@
 //! Helpers shared by all admin RPCs: caller identity, role checks and idempotency keys.
 
 use muster_proto::admin::v1 as wire;
-use muster_state::{Digest, Request as StateRequest, record::OperatorRole};
+use muster_state::{Digest, Request as StateRequest, record::UserRole};
 use prost::Message;
 use sha2::{Digest as _, Sha256};
 use tonic::{Request, Status};
@@ -37,17 +37,17 @@ macro_rules! read_mutation {
 }
 
 read_mutation!(
-    RotateAuthoritiesRequest,
-    FinishRotationRequest,
-    FinishUpgradeRequest,
+    RotateCaRequest,
+    FinishCaRotationRequest,
+    FinishServerUpgradeRequest,
     CreateClusterRequest,
     ImportClusterRequest,
     SetClusterCredentialsRequest,
     ApplyClusterRequest,
     DeleteClusterRequest,
     RemoveEtcdMemberRequest,
-    FreePermitRequest,
-    OrderJobRequest,
+    ReleaseLockRequest,
+    SubmitJobRequest,
     CancelJobRequest,
     RenewCertificatesRequest,
     UpgradeClusterRequest,
@@ -55,7 +55,7 @@ read_mutation!(
     MaintainNodesRequest,
     ApproveNodeRequest,
     NodeRequest,
-    RemoveWaitingRequest,
+    RemovePendingNodesRequest,
     CreateTokenRequest,
     RevokeTokenRequest,
     RenewTokenRequest,
@@ -66,31 +66,31 @@ read_mutation!(
     RemoveServerRequest,
     TransferLeaderRequest,
     TakeBackupRequest,
-    TakeSnapshotRequest,
+    TakeRaftSnapshotRequest,
     RotateDataKeyRequest,
-    RenewOperatorRequest,
-    AddOperatorRequest,
-    RevokeOperatorRequest,
+    RenewUserRequest,
+    AddUserRequest,
+    RevokeUserRequest,
 );
 
 /// Returns the caller's role, or the least privileged role if the caller is unknown.
-pub(super) fn role<T>(server: &Server, request: &Request<T>) -> OperatorRole {
-    let role = caller::operator_peer(request).ok().and_then(|peer| {
+pub(super) fn role<T>(server: &Server, request: &Request<T>) -> UserRole {
+    let role = caller::user_peer(request).ok().and_then(|peer| {
         let key = Digest(*peer.spki_fingerprint.as_bytes());
-        server.ledger.read(|state| state.role_of_operator(peer.spiffe.id(), &key))
+        server.store.read(|state| state.role_of_user(peer.spiffe.id(), &key))
     });
-    role.unwrap_or(OperatorRole::Look)
+    role.unwrap_or(UserRole::Viewer)
 }
 
 /// Checks whether the caller lacks the administrator role, and so may not approve or unlock a
 /// control-plane node.
 pub(super) fn workers_only<T>(server: &Server, request: &Request<T>) -> bool {
-    role(server, request) < OperatorRole::Administer
+    role(server, request) < UserRole::Admin
 }
 
 /// Authenticates the caller of a read-only RPC and returns the request body.
 pub(super) fn read_request<T>(request: Request<T>) -> Result<T, Status> {
-    caller::operator(&request)?;
+    caller::user(&request)?;
     Ok(request.into_inner())
 }
 
@@ -101,18 +101,18 @@ pub(super) fn read_mutation<T: MutatingRequest>(
     request: Request<T>,
 ) -> Result<(StateRequest, T), Status> {
     let identified = authenticate_mutation(request)?;
-    if !server.ledger.is_voter() {
+    if !server.store.is_voter() {
         return Err(status::operation_status(NotAVoter.into()));
     }
     Ok(identified)
 }
 
 fn authenticate_mutation<T: MutatingRequest>(request: Request<T>) -> Result<(StateRequest, T), Status> {
-    let caller = caller::operator(&request)?.spiffe;
+    let caller = caller::user(&request)?.spiffe;
     let body = request.into_inner();
     let request = idempotency_key(caller, &body).map_err(status::operation_status)?;
     // Debug level is enough: the result is recorded as an event that names the user.
-    tracing::debug!(operator = request.caller, request = request.id, call = T::CALL, "received mutating request");
+    tracing::debug!(user = request.caller, request = request.id, call = T::CALL, "received mutating request");
     Ok((request, body))
 }
 
@@ -134,7 +134,7 @@ pub(super) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Res
     if !workers_only(server, request) {
         return Ok(());
     }
-    let name = caller::operator(request)?.name;
+    let name = caller::user(request)?.name;
     server.audit_rate.take(&name, std::time::Instant::now()).map_err(|wait| {
         let message = format!("user {name} has requested too many certificates: retry in {} s", wait.as_secs() + 1);
         crate::api::status::with_reason(tonic::Code::ResourceExhausted, message, "RateLimited")

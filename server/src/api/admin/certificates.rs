@@ -15,14 +15,14 @@ use crate::{
 
 pub(super) async fn renew(server: &Server, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
     let (request, RenewCertificatesRequest { cluster, force, .. }) = read_mutation(server, request)?;
-    let id = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
+    let id = server.store.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
     let id = id.map_err(operation_status)?;
     server
-        .ledger
+        .store
         .propose_for(request, RenewCertificates { cluster: id.clone(), force })
         .await
         .map_err(propose_status)?;
-    let now_ms = server.ledger.now_ms();
-    let shown = server.ledger.read(|state| state.cluster(&id).map(|found| wire::cluster::render(state, found, now_ms)));
+    let now_ms = server.store.now_ms();
+    let shown = server.store.read(|state| state.cluster(&id).map(|found| wire::cluster::render(state, found, now_ms)));
     shown.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
 }

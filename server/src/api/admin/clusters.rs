@@ -1,9 +1,9 @@
-//! RPCs that create, apply, list and delete clusters, remove etcd members and list permits.
+//! RPCs that create, apply, list and delete clusters, remove etcd members and list locks.
 
 use muster_kubeadm::endpoint::Endpoint;
 use muster_proto::admin::v1::{
     ApplyClusterRequest, ApplyClusterResponse, Cluster, ClusterList, CreateClusterRequest, DeleteClusterRequest,
-    ListClustersRequest, ListPermitsRequest, ManifestFiles, PermitList, RemoveEtcdMemberRequest,
+    ListClustersRequest, ListLocksRequest, LockList, ManifestFiles, RemoveEtcdMemberRequest,
 };
 use muster_state::{
     ClusterId, NodeName, NodeTokens,
@@ -21,16 +21,16 @@ use super::{
 use crate::{
     api::{
         status::{operation_status, propose_status},
-        wire::{self, permit},
+        wire::{self, lock},
     },
     kubernetes,
-    ledger::ProposeError,
     operations::{
         OperationError, Server,
         apply_cluster::{self, Applied, ApplyClusterParams},
         create_cluster::{self, PkiSource},
         manifests::{self, ValidatedManifests},
     },
+    store::ProposeError,
 };
 
 pub(super) async fn create(server: &Server, mut request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
@@ -82,9 +82,9 @@ pub(super) async fn apply(
         manifests.apply(server, request, &mut applied, body.dry_run).await.map_err(operation_status)?;
     }
     let Applied { cluster, outcome, changes, notes } = applied;
-    let now_ms = server.ledger.now_ms();
+    let now_ms = server.store.now_ms();
     let live = cluster.as_ref().filter(|_| !nodes.is_empty());
-    let live = live.map(|id| server.ledger.read(|state| state.live_node_tokens(id, now_ms))).unwrap_or_default();
+    let live = live.map(|id| server.store.read(|state| state.live_node_tokens(id, now_ms))).unwrap_or_default();
     let live = live.into_iter().filter(|(node, _)| nodes.contains(node));
     let live_tokens = live.map(|(node, tokens)| (node.to_string(), tokens[0].to_string())).collect();
     // A cluster created in a dry run has no id and no pins.
@@ -107,7 +107,7 @@ async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<
     // An invalid endpoint is rejected later, when the whole spec is validated.
     let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };
     let is_other = |cluster: &&Record| cluster.initialised && cluster.spec.kubernetes.endpoint != endpoint.to_string();
-    let found = server.ledger.read(|state| state.cluster_named(&spec.name).filter(is_other).cloned());
+    let found = server.store.read(|state| state.cluster_named(&spec.name).filter(is_other).cloned());
     let Some(cluster) = found else { return Ok(false) };
     let confirmed = Box::pin(kubernetes::confirm_endpoint(server, &cluster, &endpoint)).await;
     let was = &cluster.spec.kubernetes.endpoint;
@@ -122,7 +122,7 @@ async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<
 
 pub(super) fn list(server: &Server, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
     let cluster_filter = read_request(request)?.cluster;
-    let ids = server.ledger.read(|state| match cluster_filter.as_str() {
+    let ids = server.store.read(|state| match cluster_filter.as_str() {
         "" => Ok(state.clusters.keys().cloned().collect::<Vec<_>>()),
         text => {
             Ok(resolve::find_cluster(state, "cluster", text)?.map(|cluster| cluster.id.clone()).into_iter().collect())
@@ -136,7 +136,7 @@ pub(super) fn list(server: &Server, request: Request<ListClustersRequest>) -> Rp
 
 pub(super) async fn delete(server: &Server, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
     let (request, DeleteClusterRequest { request_id: _, cluster, reason, force }) = read_mutation(server, request)?;
-    let id = server.ledger.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(operation_status)?;
+    let id = server.store.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(operation_status)?;
     let before = view(server, &id);
     let renewals_restored =
         delete_record(server, request, DeleteCluster { id, force, reason }).await.map_err(propose_status)?;
@@ -145,9 +145,9 @@ pub(super) async fn delete(server: &Server, request: Request<DeleteClusterReques
 
 /// Renders the cluster's current state, or only its id if the cluster no longer exists.
 pub(super) fn view(server: &Server, id: &ClusterId) -> Cluster {
-    let now_ms = server.ledger.now_ms();
+    let now_ms = server.store.now_ms();
     let found =
-        server.ledger.read(|state| state.clusters.get(id).map(|cluster| wire::cluster::render(state, cluster, now_ms)));
+        server.store.read(|state| state.clusters.get(id).map(|cluster| wire::cluster::render(state, cluster, now_ms)));
     found.unwrap_or_else(|| Cluster { id: id.to_string(), ..Cluster::default() })
 }
 
@@ -156,28 +156,28 @@ pub(super) async fn remove_etcd_member(
     request: Request<RemoveEtcdMemberRequest>,
 ) -> RpcResult<Cluster> {
     let (request, RemoveEtcdMemberRequest { request_id: _, cluster, member, reason }) = read_mutation(server, request)?;
-    let found = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
+    let found = server.store.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
     let cluster = found.map_err(operation_status)?;
     let member = wire::etcd::parse_id("member", &member).map_err(operation_status)?;
     let command = RemoveEtcdMember { cluster: cluster.clone(), member, reason };
-    server.ledger.propose_for(request, command).await.map_err(propose_status)?;
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &cluster)))
 }
 
-pub(super) fn list_permits(server: &Server, request: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
-    let ListPermitsRequest { cluster } = read_request(request)?;
-    let ids = server.ledger.read(|state| match cluster.as_str() {
+pub(super) fn list_locks(server: &Server, request: Request<ListLocksRequest>) -> RpcResult<LockList> {
+    let ListLocksRequest { cluster } = read_request(request)?;
+    let ids = server.store.read(|state| match cluster.as_str() {
         "" => Ok(state.clusters.keys().cloned().collect::<Vec<ClusterId>>()),
         text => Ok(vec![resolve::cluster(state, "cluster", text)?.id.clone()]),
     });
     let of_cluster = |id: &ClusterId| {
-        server.ledger.read(|state| {
+        server.store.read(|state| {
             let cluster = state.clusters.get(id)?;
-            Some(permit::KINDS.map(|kind| permit::render(state, cluster, kind)))
+            Some(lock::KINDS.map(|kind| lock::render(state, cluster, kind)))
         })
     };
     let items = ids.map_err(operation_status)?.iter().filter_map(of_cluster).flatten().collect();
-    Ok(Response::new(PermitList { items }))
+    Ok(Response::new(LockList { items }))
 }
 
 /// Deletes a cluster's record and leaves the cluster running.
@@ -189,7 +189,7 @@ async fn delete_record(
     request: muster_state::Request,
     command: DeleteCluster,
 ) -> Result<bool, ProposeError> {
-    let due = server.ledger.read(|state| {
+    let due = server.store.read(|state| {
         command.check(state).ok()?;
         state.clusters.get(&command.id).filter(|cluster| cluster.needs_muster_for_renewals()).cloned().map(Box::new)
     });
@@ -202,7 +202,7 @@ async fn delete_record(
             }
         }
     }
-    server.ledger.propose_for(request, command).await?;
+    server.store.propose_for(request, command).await?;
     Ok(is_restored)
 }
 

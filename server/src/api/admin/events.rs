@@ -23,20 +23,20 @@ pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -
     let mut items = Vec::new();
     // Without `since`, only the events in the state are returned. With it, older events are also
     // read from the history.
-    let first = server.ledger.read(|state| state.events.front().map_or(u64::MAX, |event| event.sequence));
+    let first = server.store.read(|state| state.events.front().map_or(u64::MAX, |event| event.sequence));
     while filter.since_ms > 0 && after + 1 < first {
         let mut old = server.history.after(after, PAGE_SIZE).await;
         old.retain(|event| event.sequence < first);
         let Some(last) = old.last() else { break };
         after = last.sequence;
         old.retain(|event| filter.matches(event));
-        items.extend(server.ledger.read(|state| {
+        items.extend(server.store.read(|state| {
             let events = old.iter().map(|event| wire::event::render(state, event));
             events.collect::<Vec<_>>()
         }));
     }
     loop {
-        let page = server.ledger.read(|state| Page::of(state, &filter, after));
+        let page = server.store.read(|state| Page::of(state, &filter, after));
         items.extend(page.events);
         if page.is_last {
             return Ok(Response::new(EventList { items }));
@@ -58,7 +58,7 @@ impl Filter {
     /// Parses a request into a filter and the sequence number to resume after.
     pub(super) fn parse(server: &Server, list_request: ListEventsRequest) -> Result<(Self, u64), Status> {
         let after = list_request.after;
-        let filter = server.ledger.read(|state| Self::of(state, list_request)).map_err(operation_status)?;
+        let filter = server.store.read(|state| Self::of(state, list_request)).map_err(operation_status)?;
         Ok((filter, after))
     }
 

@@ -49,8 +49,7 @@ pub(super) async fn cluster(server: &Server, request: Request<ImportClusterReque
 pub(super) async fn credentials(server: &Server, request: Request<SetClusterCredentialsRequest>) -> RpcResult<Cluster> {
     let (request, mut body) = read_mutation(server, request)?;
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
-    let id =
-        server.ledger.read(|state| resolve::cluster(state, "cluster", &body.cluster).map(|found| found.id.clone()));
+    let id = server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).map(|found| found.id.clone()));
     let id = id.map_err(operation_status)?;
     let kubeconfig = kubeconfig(&text).map_err(operation_status)?;
     let kubeconfig =

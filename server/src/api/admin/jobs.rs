@@ -1,11 +1,11 @@
-//! RPCs that create, list and cancel jobs, and force-release permits.
+//! RPCs that create, list and cancel jobs, and force-release locks.
 
 use muster_proto::admin::v1::{
-    CancelJobRequest, FreePermitRequest, FreePermitResponse, Job, JobList, ListJobsRequest, OrderJobRequest,
+    CancelJobRequest, Job, JobList, ListJobsRequest, ReleaseLockRequest, ReleaseLockResponse, SubmitJobRequest,
 };
 use muster_state::{
     JobId, NodeId, State,
-    command::{CancelJob, FreePermit, OrderJob},
+    command::{CancelJob, ReleaseLock, SubmitJob},
     record::{self, JobKind, Node},
 };
 use tonic::{Request, Response, Status};
@@ -26,14 +26,14 @@ use crate::{
 /// The maximum number of jobs in a list. The jobs and their evidence must fit in one gRPC message.
 const LISTED_MAX: usize = 1_000;
 
-pub(super) async fn order(server: &Server, request: Request<OrderJobRequest>) -> RpcResult<Job> {
+pub(super) async fn order(server: &Server, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
     let by_administrator = !workers_only(server, &request);
-    let (request, OrderJobRequest { node, kind, argument, after, .. }) = read_mutation(server, request)?;
-    let node = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
+    let (request, SubmitJobRequest { node, kind, argument, after, .. }) = read_mutation(server, request)?;
+    let node = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
     let kind: JobKind = kind.parse().map_err(|_| invalid("kind", "is not known to this server"))?;
     let after = (!after.is_empty()).then_some(JobId(after));
-    let command = OrderJob { node, kind, argument, after, by_administrator };
-    let number = server.ledger.propose_for(request, command).await.map_err(propose_status)?;
+    let command = SubmitJob { node, kind, argument, after, by_administrator };
+    let number = server.store.propose_for(request, command).await.map_err(propose_status)?;
     Ok(view(server, &JobId::numbered(number)))
 }
 
@@ -42,7 +42,7 @@ pub(super) async fn cancel(server: &Server, request: Request<CancelJobRequest>) 
     let (request, body) = read_mutation(server, request)?;
     let job = JobId(body.job);
     server
-        .ledger
+        .store
         .propose_for(request, CancelJob { job: job.clone(), by_administrator })
         .await
         .map_err(propose_status)?;
@@ -51,13 +51,13 @@ pub(super) async fn cancel(server: &Server, request: Request<CancelJobRequest>) 
 
 /// Renders the job's current state, or only its id if the job has been pruned.
 fn view(server: &Server, id: &JobId) -> Response<Job> {
-    let found = server.ledger.read(|state| state.job(id).map(|job| wire::job::render(state, job)));
+    let found = server.store.read(|state| state.job(id).map(|job| wire::job::render(state, job)));
     Response::new(found.unwrap_or_else(|| Job { id: id.to_string(), ..Job::default() }))
 }
 
 pub(super) fn list(server: &Server, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
     let list_request = read_request(request)?;
-    let items = server.ledger.read(|state| matching_jobs(state, &list_request)).map_err(operation_status)?;
+    let items = server.store.read(|state| matching_jobs(state, &list_request)).map_err(operation_status)?;
     Ok(Response::new(JobList { items }))
 }
 
@@ -74,22 +74,25 @@ fn matching_jobs(state: &State, list_request: &ListJobsRequest) -> Result<Vec<Jo
     Ok(jobs.into_iter().skip(too_old).map(|job| wire::job::render(state, job)).collect())
 }
 
-pub(super) async fn free_permit(server: &Server, request: Request<FreePermitRequest>) -> RpcResult<FreePermitResponse> {
-    let (request, FreePermitRequest { cluster, kind, holder, reason, dry_run, .. }) = read_mutation(server, request)?;
+pub(super) async fn release_lock(
+    server: &Server,
+    request: Request<ReleaseLockRequest>,
+) -> RpcResult<ReleaseLockResponse> {
+    let (request, ReleaseLockRequest { cluster, kind, holder, reason, dry_run, .. }) = read_mutation(server, request)?;
     let kind = kind.parse().map_err(|_| invalid("kind", "must be init, etcd-join or control-plane"))?;
-    let (command, before) = server.ledger.read(|state| {
+    let (command, before) = server.store.read(|state| {
         let cluster = resolve::cluster(state, "cluster", &cluster).map_err(operation_status)?;
-        let holder = if dry_run { state.permit(cluster, kind).holder } else { Some(NodeId::from(holder)) };
-        let holder = holder.ok_or_else(|| invalid("kind", "that permit is not held"))?;
-        let command = FreePermit { cluster: cluster.id.clone(), kind, holder, reason };
+        let holder = if dry_run { state.lock(cluster, kind).holder } else { Some(NodeId::from(holder)) };
+        let holder = holder.ok_or_else(|| invalid("kind", "that lock is not held"))?;
+        let command = ReleaseLock { cluster: cluster.id.clone(), kind, holder, reason };
         if dry_run {
             command.check(state).map_err(|refusal| propose_status(refusal.into()))?;
         }
-        let permit = Some(wire::permit::render(state, cluster, kind));
-        Ok::<_, Status>((command, FreePermitResponse { permit, etcd: wire::etcd::last_seen(state, cluster) }))
+        let lock = Some(wire::lock::render(state, cluster, kind));
+        Ok::<_, Status>((command, ReleaseLockResponse { lock, etcd: wire::etcd::last_seen(state, cluster) }))
     })?;
     if !dry_run {
-        server.ledger.propose_for(request, command).await.map_err(propose_status)?;
+        server.store.propose_for(request, command).await.map_err(propose_status)?;
     }
     Ok(Response::new(before))
 }

@@ -18,13 +18,13 @@ use super::{
 };
 use crate::{
     api::{status::operation_status, wire::time::timestamp},
-    ledger::Ledger,
     operations::Server,
     peers::{
         Client, Peer, TransportError,
         agent_logs::{self, Cursor, LogPart, LogRequest, WAIT_MAX},
     },
     sessions::{OutputLine, Sessions},
+    store::StateStore,
 };
 
 /// The delay before retrying a server that did not respond.
@@ -36,10 +36,10 @@ const LINE_BUFFER_SIZE: usize = 64;
 
 pub(super) fn follow(server: &Server, request: Request<FollowLogsRequest>) -> RpcResult<ResponseStream<LogLine>> {
     let FollowLogsRequest { node, no_follow } = read_request(request)?;
-    let id = server.ledger.read(|state| resolve::node(state, "node", &node).map(|node| node.id.clone()));
+    let id = server.store.read(|state| resolve::node(state, "node", &node).map(|node| node.id.clone()));
     let id = id.map_err(operation_status)?;
-    let (ledger, sessions, client) = (server.ledger.clone(), server.sessions.clone(), server.peers.clone());
-    let sources = move || log_sources(&ledger, &sessions, &client);
+    let (store, sessions, client) = (server.store.clone(), server.sessions.clone(), server.peers.clone());
+    let sources = move || log_sources(&store, &sessions, &client);
     Ok(stream::start(&server.stopping, move |reader| feed(sources, id, !no_follow, reader)))
 }
 
@@ -53,8 +53,8 @@ enum LogSource {
 /// The log sources, keyed by server id.
 type LogSources = BTreeMap<u64, LogSource>;
 
-fn log_sources(ledger: &Ledger, sessions: &Sessions, client: &Client) -> LogSources {
-    let status = ledger.status();
+fn log_sources(store: &StateStore, sessions: &Sessions, client: &Client) -> LogSources {
+    let status = store.status();
     let others = status.members.into_iter().filter(|(id, _)| *id != status.id);
     let others = others.map(|(id, member)| (id, LogSource::Remote { client: client.clone(), id, peer: member.peer }));
     others.chain([(status.id, LogSource::Local(sessions.clone()))]).collect()

@@ -9,7 +9,7 @@ use muster_proto::admin::v1::{
 };
 use muster_state::{
     ClusterId, State,
-    command::{MaintainNodes, MaintenanceAction, NodeAction, SteerMaintenance, UpgradeCluster},
+    command::{ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction, UpgradeCluster},
 };
 use tonic::{Request, Response, Status};
 
@@ -32,7 +32,7 @@ pub(super) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> 
     server.keys().map_err(|error| operation_status(error.into()))?;
     let (upgrade_command, own) = (parse(server, read_request(request)?)?, server.clone());
     server
-        .ledger
+        .store
         .read(|state| state.check_version(&upgrade_command.clone().into()))
         .map_err(|it| propose_status(it.into()))?;
     Ok(stream::start(&server.stopping, move |reader| async move {
@@ -53,12 +53,12 @@ pub(super) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequ
     let (id, plan) = (upgrade_command.cluster.clone(), build_plan(server, &upgrade_command)?);
     // If maintenance is already running, this request may be a retry. The state machine returns the
     // original result for a retry and rejects any other request.
-    let runs = server.ledger.read(|state| state.clusters.get(&id).is_some_and(|it| it.maintenance.running().is_some()));
+    let runs = server.store.read(|state| state.clusters.get(&id).is_some_and(|it| it.maintenance.running().is_some()));
     if !runs && !plan.blockers.is_empty() {
         return Err(operation_status(OperationError::FailedPrecondition(plan.blockers.join("; "))));
     }
     server
-        .ledger
+        .store
         .propose_for(request, UpgradeCluster { from: plan.from, ..upgrade_command })
         .await
         .map_err(propose_status)?;
@@ -69,13 +69,13 @@ pub(super) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequ
 pub(super) async fn control(
     server: &Server,
     request: Request<MaintenanceRequest>,
-    steering: MaintenanceAction,
+    action: MaintenanceAction,
 ) -> RpcResult<Cluster> {
     let (request, body) = read_mutation(server, request)?;
     let id = cluster(server, &body.cluster)?;
     server
-        .ledger
-        .propose_for(request, SteerMaintenance { cluster: id.clone(), steering })
+        .store
+        .propose_for(request, ControlMaintenance { cluster: id.clone(), action })
         .await
         .map_err(propose_status)?;
     cluster_response(server, &id)
@@ -90,10 +90,10 @@ pub(super) async fn nodes(server: &Server, request: Request<MaintainNodesRequest
         Action::Skip => NodeAction::Skip,
         Action::Unspecified => return Err(unknown_action()),
     };
-    let find = |text: &String| server.ledger.read(|state| resolve::node_id(state, "nodes", text));
+    let find = |text: &String| server.store.read(|state| resolve::node_id(state, "nodes", text));
     let nodes = body.nodes.iter().map(find).collect::<Result<BTreeSet<_>, _>>().map_err(operation_status)?;
     let command = MaintainNodes { nodes, action, force: body.force, now: body.now };
-    server.ledger.propose_for(request, command).await.map_err(propose_status)?;
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
     Ok(Response::new(MaintainNodesResponse {}))
 }
 
@@ -103,7 +103,7 @@ fn unknown_action() -> Status {
 
 fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
     server
-        .ledger
+        .store
         .read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone()))
         .map_err(operation_status)
 }
@@ -125,11 +125,11 @@ fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<UpgradeCluster,
 }
 
 fn build_plan(server: &Server, upgrade_command: &UpgradeCluster) -> Result<upgrade_plan::UpgradePlan, Status> {
-    let now_ms = server.ledger.now_ms();
+    let now_ms = server.store.now_ms();
     let plan = |state: &State| {
         state.cluster(&upgrade_command.cluster).map(|it| upgrade_plan::plan(state, it, upgrade_command, now_ms))
     };
-    server.ledger.read(plan).map_err(|refusal| propose_status(refusal.into()))
+    server.store.read(plan).map_err(|refusal| propose_status(refusal.into()))
 }
 
 fn render(plan: upgrade_plan::UpgradePlan, upgrade_command: &UpgradeCluster) -> UpgradePlan {
@@ -141,13 +141,13 @@ fn render(plan: upgrade_plan::UpgradePlan, upgrade_command: &UpgradeCluster) -> 
         seconds: plan.steps.iter().map(|step| step.2).sum(),
         steps: plan.steps.into_iter().map(|(version, text, seconds)| Step { version, text, seconds }).collect(),
         warnings: plan.warnings,
-        reasons_against: plan.blockers,
+        blockers: plan.blockers,
     }
 }
 
 fn cluster_response(server: &Server, id: &ClusterId) -> RpcResult<Cluster> {
-    let now_ms = server.ledger.now_ms();
+    let now_ms = server.store.now_ms();
     let rendered =
-        server.ledger.read(|state| state.cluster(id).map(|found| wire::cluster::render(state, found, now_ms)));
+        server.store.read(|state| state.cluster(id).map(|found| wire::cluster::render(state, found, now_ms)));
     rendered.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
 }

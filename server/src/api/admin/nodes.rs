@@ -1,12 +1,12 @@
 //! RPCs that list, deny, retry, remove, lock, unlock and adopt nodes.
 
 use muster_proto::admin::v1::{
-    ListNodesRequest, Node, NodeList, NodeRequest, RemoveWaitingRequest, RemoveWaitingResponse,
+    ListNodesRequest, Node, NodeList, NodeRequest, RemovePendingNodesRequest, RemovePendingNodesResponse,
 };
 use muster_proto::enrolment::v1::Phase;
 use muster_state::{
     ClusterId, NodeId, Refusal, State,
-    command::{DenyNode, LockNode, RemoveNode, RemoveWaiting, RetryNode, UnlockNode},
+    command::{DenyNode, LockNode, RemoveNode, RemovePendingNodes, RetryNode, UnlockNode},
     record::{Node as Record, Role},
 };
 use tonic::{Request, Response};
@@ -38,28 +38,28 @@ pub(super) enum NodeOperation {
 pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decision: NodeOperation) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
     let (request, NodeRequest { node, reason, force, .. }) = read_mutation(server, request)?;
-    let id = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
+    let id = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
     let may_go = matches!(decision, NodeOperation::Deny | NodeOperation::Remove);
     let before = may_go.then(|| Filter::default().view(server, &id)).flatten();
-    let (node, ledger) = (id.clone(), &server.ledger);
+    let (node, store) = (id.clone(), &server.store);
     let decided = match decision {
-        NodeOperation::Deny => ledger.propose_for(request, DenyNode { node, reason }).await,
+        NodeOperation::Deny => store.propose_for(request, DenyNode { node, reason }).await,
         NodeOperation::Retry if workers_only && may_stop_control_plane(server, &id).await => {
             Err(Refusal::NeedsAdministrator("the upgrade or reboot of a control plane would run again".into()).into())
         }
-        NodeOperation::Retry => ledger.propose_for(request, RetryNode { node, automatic: false }).await,
-        NodeOperation::Remove => ledger.propose_for(request, RemoveNode { node, reason, force }).await,
-        NodeOperation::Adopt => ledger.propose_for(request, muster_state::command::AdoptNode { node }).await,
+        NodeOperation::Retry => store.propose_for(request, RetryNode { node, automatic: false }).await,
+        NodeOperation::Remove => store.propose_for(request, RemoveNode { node, reason, force }).await,
+        NodeOperation::Adopt => store.propose_for(request, muster_state::command::AdoptNode { node }).await,
         NodeOperation::Lock if workers_only && !is_confirmed_worker(server, &id).await => {
             Err(Refusal::NeedsAdministrator("a locked control plane cannot take etcd snapshots or serve joins".into())
                 .into())
         }
-        NodeOperation::Lock => ledger.propose_for(request, LockNode { node, reason }).await,
+        NodeOperation::Lock => store.propose_for(request, LockNode { node, reason }).await,
         // The node may be locked because its key was copied.
         NodeOperation::Unlock if workers_only && !is_confirmed_worker(server, &id).await => {
             Err(Refusal::NeedsAdministrator("an unlocked control plane receives its cluster's secrets".into()).into())
         }
-        NodeOperation::Unlock => ledger.propose_for(request, UnlockNode { node }).await,
+        NodeOperation::Unlock => store.propose_for(request, UnlockNode { node }).await,
     };
     decided.map_err(propose_status)?;
     Ok(Response::new(render_node(server, &id, before, workers_only)))
@@ -69,24 +69,24 @@ pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decis
 /// linearizable read fails.
 async fn may_stop_control_plane(server: &Server, id: &NodeId) -> bool {
     let is_joined = |node: &Record| node.is_control_plane() && node.has_joined() && node.failure.is_none();
-    server.ledger.linearizable_read(|state: &State| state.nodes.get(id).is_some_and(is_joined)).await.unwrap_or(true)
+    server.store.linearizable_read(|state: &State| state.nodes.get(id).is_some_and(is_joined)).await.unwrap_or(true)
 }
 
 /// Checks with a linearizable read that the node is not a control-plane node. Returns `false` if
 /// the read fails.
 async fn is_confirmed_worker(server: &Server, id: &NodeId) -> bool {
     let is_worker = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
-    server.ledger.linearizable_read(is_worker).await.unwrap_or_default()
+    server.store.linearizable_read(is_worker).await.unwrap_or_default()
 }
 
-pub(super) async fn remove_waiting(
+pub(super) async fn remove_pending_nodes(
     server: &Server,
-    request: Request<RemoveWaitingRequest>,
-) -> RpcResult<RemoveWaitingResponse> {
+    request: Request<RemovePendingNodesRequest>,
+) -> RpcResult<RemovePendingNodesResponse> {
     let (request, body) = read_mutation(server, request)?;
-    let command = RemoveWaiting { nodes: body.nodes.into_iter().map(NodeId::from).collect() };
-    let removed = server.ledger.propose_for(request, command).await.map_err(propose_status)?;
-    Ok(Response::new(RemoveWaitingResponse { removed }))
+    let command = RemovePendingNodes { nodes: body.nodes.into_iter().map(NodeId::from).collect() };
+    let removed = server.store.propose_for(request, command).await.map_err(propose_status)?;
+    Ok(Response::new(RemovePendingNodesResponse { removed }))
 }
 
 /// Renders the node's current state. If the node no longer exists, returns `before`, or only the id
@@ -100,7 +100,7 @@ pub(super) fn render_node(server: &Server, id: &NodeId, before: Option<Node>, wo
 
 pub(super) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
     let (workers_only, list_request) = (workers_only(server, &request), read_request(request)?);
-    let filter = server.ledger.read(|state| Filter::of(state, list_request, workers_only)).map_err(operation_status)?;
+    let filter = server.store.read(|state| Filter::of(state, list_request, workers_only)).map_err(operation_status)?;
     let ids = filter.ids(server);
     Ok(Response::new(NodeList { items: ids.iter().filter_map(|id| filter.view(server, id)).collect() }))
 }
@@ -114,7 +114,7 @@ pub(super) struct Filter {
     pool: String,
     role: Option<Role>,
     /// The cluster and pool for which to suggest node names.
-    offer_for: Option<(ClusterId, String)>,
+    suggest_name_for: Option<(ClusterId, String)>,
     /// Whether the caller lacks the administrator role.
     workers_only: bool,
 }
@@ -127,9 +127,9 @@ impl Filter {
         list_request: ListNodesRequest,
         workers_only: bool,
     ) -> Result<Self, OperationError> {
-        let ListNodesRequest { node, cluster, phase, pool, role, offer_for } = list_request;
+        let ListNodesRequest { node, cluster, phase, pool, role, suggest_name_for } = list_request;
         let resolve_pool = |(cluster, pool): (&str, &str)| {
-            resolve::cluster(state, "offer_for", cluster).map(|cluster| (cluster.id.clone(), pool.to_owned()))
+            resolve::cluster(state, "suggest_name_for", cluster).map(|cluster| (cluster.id.clone(), pool.to_owned()))
         };
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
@@ -137,7 +137,7 @@ impl Filter {
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
             phase: Phase::try_from(phase).map_err(|err| OperationError::invalid("phase", err))?,
             pool,
-            offer_for: offer_for.split_once('/').map(resolve_pool).transpose()?,
+            suggest_name_for: suggest_name_for.split_once('/').map(resolve_pool).transpose()?,
             workers_only,
             role: (!role.is_empty())
                 .then(|| role.parse().map_err(|err| OperationError::invalid("role", err)))
@@ -149,7 +149,7 @@ impl Filter {
     pub(super) fn ids(&self, server: &Server) -> Vec<NodeId> {
         match &self.selector {
             Some(NodeSelector::Known(ids)) => ids.clone(),
-            Some(NodeSelector::Unknown(_)) | None => server.ledger.read(|state| state.nodes.keys().cloned().collect()),
+            Some(NodeSelector::Unknown(_)) | None => server.store.read(|state| state.nodes.keys().cloned().collect()),
         }
     }
 
@@ -158,10 +158,10 @@ impl Filter {
     /// Each node uses its own short read, because reads block the state machine and a list may have
     /// 10,000 nodes.
     pub(super) fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
-        server.ledger.read(|state| {
+        server.store.read(|state| {
             let node = state.nodes.get(id).filter(|node| self.matches(state, node))?;
             let mut rendered = wire::node::render(state, node);
-            if let Some((cluster, pool)) = self.offer_for.as_ref().filter(|_| rendered.offer.is_some()) {
+            if let Some((cluster, pool)) = self.suggest_name_for.as_ref().filter(|_| rendered.offer.is_some()) {
                 rendered.offer = state.clusters.get(cluster).map(|it| wire::node::offer(state, node, Some((it, pool))));
             }
             Some(if self.workers_only { wire::node::for_non_administrator(rendered, node) } else { rendered })

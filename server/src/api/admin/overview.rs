@@ -9,12 +9,12 @@ use muster_proto::admin::v1::{
 use muster_secrets::pki::{certificates_to_pem, not_after_ms};
 use muster_state::{
     Phase, State,
-    record::{Node, OperatorRole, Role, TokenStatus},
+    record::{Node, Role, TokenStatus, UserRole},
 };
 use rustls_pki_types::CertificateDer;
 use tonic::{Request, Response, Status};
 
-use super::{RpcResult, call::role, operators::wire_role};
+use super::{RpcResult, call::role, users::wire_role};
 use crate::{
     api::{
         caller,
@@ -25,9 +25,9 @@ use crate::{
             time::timestamp,
         },
     },
-    ledger::Status as Group,
     operations::{Server, group},
     releases::{Release, ReleaseFile},
+    store::Status as Group,
 };
 
 /// The maximum number of networks with a full approval queue to report. A flood may come from
@@ -35,7 +35,7 @@ use crate::{
 const LISTED_FULL_NETWORKS_MAX: usize = 16;
 
 pub(super) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
-    caller::operator(request)?;
+    caller::user(request)?;
     let (seen, confirmed) = group::best_effort_status(server).await;
     if let Err(error) = &confirmed
         && request.get_ref().confirmed
@@ -51,12 +51,12 @@ pub(super) fn render(
     server: &Server,
     (seen, stale): (&Group, bool),
     cluster: &str,
-    role: OperatorRole,
+    role: UserRole,
 ) -> Result<Overview, Status> {
-    let (raft, now_ms) = (server.ledger.status(), server.ledger.now_ms());
+    let (raft, now_ms) = (server.store.status(), server.store.now_ms());
     let pin = server.anchors.get().pin();
     let (of_state, servers) = server
-        .ledger
+        .store
         .read(|state| (from_state(state, now_ms, cluster), wire::items(state, seen, ServerSelection::Present)));
     Ok(Overview {
         fleet: server.fleet.to_string(),
@@ -72,7 +72,7 @@ pub(super) fn render(
         boot: server.releases.find("current").map(boot_release),
         servers,
         role: wire_role(role).into(),
-        server_time: timestamp(server.ledger.clock_ms()),
+        server_time: timestamp(server.store.clock_ms()),
         ..of_state
     })
 }
@@ -114,18 +114,18 @@ fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
             .entry((node.placement().map(|placement| placement.role), node.phase, node.disconnection().is_some()))
             .or_default() += 1;
     }
-    let line = |((role, phase, away), total): ((Option<Role>, Phase, bool), usize)| PhaseCount {
+    let line = |((role, phase, disconnected), total): ((Option<Role>, Phase, bool), usize)| PhaseCount {
         role: role.map(|role| role.to_string()).unwrap_or_default(),
         phase: node::phase(phase).into(),
         count: count(total),
-        away,
+        disconnected,
     };
     counts.into_iter().map(line).collect()
 }
 
 /// Counts the enrolment and bootstrap tokens that are currently valid.
 fn tokens_live(state: &State, now_ms: u64) -> u32 {
-    let enrolment = state.enrolment_tokens.values().filter(|token| token.standing(now_ms) == TokenStatus::Live);
+    let enrolment = state.enrolment_tokens.values().filter(|token| token.approval_status(now_ms) == TokenStatus::Live);
     let bootstrap = state.bootstrap_tokens.values().filter(|token| token.is_live(now_ms));
     count(enrolment.count() + bootstrap.count())
 }

@@ -15,13 +15,13 @@ use crate::{
 
 pub(super) fn get(server: &Server, request: Request<GetSealRequest>) -> RpcResult<Seal> {
     let GetSealRequest {} = read_request(request)?;
-    Ok(Response::new(server.ledger.read(render_seal)))
+    Ok(Response::new(server.store.read(render_seal)))
 }
 
 pub(super) async fn rotate(server: &Server, request: Request<RotateDataKeyRequest>) -> RpcResult<Seal> {
     let (request, RotateDataKeyRequest { request_id: _ }) = read_mutation(server, request)?;
     start_epoch::run(server, Some(request)).await.map_err(operation_status)?;
-    Ok(Response::new(server.ledger.read(render_seal)))
+    Ok(Response::new(server.store.read(render_seal)))
 }
 
 /// Renders metadata about the data keys. The result never contains key material.

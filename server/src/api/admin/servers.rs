@@ -2,12 +2,12 @@
 //! backups.
 
 use muster_proto::admin::v1::{
-    ApproveServerRequest, BackupPart, CreateServerTokenRequest, FinishUpgradeRequest, ListServersRequest,
-    RemoveServerRequest, Server as ServerView, ServerList, ServerRequest, TakeBackupRequest, TakeSnapshotRequest,
-    TakeSnapshotResponse, Token, TransferLeaderRequest, TransferLeaderResponse, backup_part::Part,
+    ApproveServerRequest, BackupPart, CreateServerTokenRequest, FinishServerUpgradeRequest, ListServersRequest,
+    RemoveServerRequest, Server as ServerView, ServerList, ServerRequest, TakeBackupRequest, TakeRaftSnapshotRequest,
+    TakeRaftSnapshotResponse, Token, TransferLeaderRequest, TransferLeaderResponse, backup_part::Part,
 };
 use muster_secrets::backup::Recipient;
-use muster_state::command::{ApproveServer, FinishUpgrade, PromoteServer, RemoveServer};
+use muster_state::command::{ApproveServer, FinishServerUpgrade, PromoteServer, RemoveServer};
 use tonic::{Request, Response};
 
 use super::{
@@ -25,8 +25,8 @@ use crate::{
             token,
         },
     },
-    ledger::Status,
     operations::{OperationError, Server, group, remove_server, take_backup, transfer_leader},
+    store::Status,
 };
 
 pub(super) async fn list(server: &Server, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
@@ -36,14 +36,14 @@ pub(super) async fn list(server: &Server, request: Request<ListServersRequest>) 
         (0, true) => ServerSelection::All,
         (id, _) => ServerSelection::One(id),
     };
-    let ledger = &server.ledger;
+    let store = &server.store;
     let found = if stale {
-        let own = ledger.status();
-        ledger.read(|state| wire::list(state, &own, &own, which, true))
+        let own = store.status();
+        store.read(|state| wire::list(state, &own, &own, which, true))
     } else {
         let (seen, confirmed) = group::best_effort_status(server).await;
         confirmed.map_err(|error| read_status(&error))?;
-        ledger.read(|state| wire::list(state, &ledger.status(), &seen, which, false))
+        store.read(|state| wire::list(state, &store.status(), &seen, which, false))
     };
     if id != 0 && found.items.is_empty() {
         let why = format!("there is no server {id}; see `muster server list`");
@@ -56,10 +56,9 @@ pub(super) async fn create_token(server: &Server, request: Request<CreateServerT
     let (request, body) = read_mutation(server, request)?;
     let command = token::parse_create_server(body).map_err(operation_status)?;
     let id = command.id.clone();
-    server.ledger.propose_for(request, command).await.map_err(propose_status)?;
-    let now_ms = server.ledger.now_ms();
-    let created =
-        server.ledger.read(|state| state.server_tokens.get(&id).map(|created| token::server(created, now_ms)));
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    let now_ms = server.store.now_ms();
+    let created = server.store.read(|state| state.server_tokens.get(&id).map(|created| token::server(created, now_ms)));
     Ok(Response::new(created.unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })))
 }
 
@@ -72,27 +71,27 @@ pub(super) async fn approve(server: &Server, request: Request<ApproveServerReque
         return Err(operation_status(OperationError::invalid("key_fingerprint", problem)));
     }
     let fingerprint = parse_fingerprint("key_fingerprint", &key_fingerprint).map_err(operation_status)?;
-    server.ledger.propose_for(request, ApproveServer { server: id, fingerprint }).await.map_err(propose_status)?;
+    server.store.propose_for(request, ApproveServer { server: id, fingerprint }).await.map_err(propose_status)?;
     Ok(Response::new(render_server(server, id)))
 }
 
 pub(super) async fn promote(server: &Server, request: Request<ServerRequest>) -> RpcResult<ServerView> {
     let (request, ServerRequest { request_id: _, server: id }) = read_mutation(server, request)?;
-    server.ledger.propose_for(request, PromoteServer { server: id }).await.map_err(propose_status)?;
+    server.store.propose_for(request, PromoteServer { server: id }).await.map_err(propose_status)?;
     Ok(Response::new(render_server(server, id)))
 }
 
 pub(super) async fn remove(server: &Server, request: Request<RemoveServerRequest>) -> RpcResult<ServerView> {
-    let operator = caller::operator(&request)?.name;
+    let user = caller::user(&request)?.name;
     let (request, RemoveServerRequest { request_id: _, server: id, reason, force }) = read_mutation(server, request)?;
     let command = RemoveServer { server: id, force, reason };
     // A forced removal ignores which servers are reachable, so the leader is not queried.
     let seen = if force {
-        server.ledger.status()
+        server.store.status()
     } else {
         group::view(server).await.map_err(|why| operation_status(why.into()))?
     };
-    remove_server::run(server, &seen, (&operator, request), command).await.map_err(operation_status)?;
+    remove_server::run(server, &seen, (&user, request), command).await.map_err(operation_status)?;
     Ok(Response::new(render_server(server, id)))
 }
 
@@ -111,31 +110,34 @@ pub(super) async fn transfer(
     if transfer_leader::is_done(&seen, some(from), some(to)) {
         return done(seen);
     }
-    let to = server.ledger.read(|state| transfer_leader::choose(state, &seen, some(to))).map_err(operation_status)?;
+    let to = server.store.read(|state| transfer_leader::choose(state, &seen, some(to))).map_err(operation_status)?;
     group::transfer_leadership(server, to).await.map_err(operation_status)?;
     // This server may not have observed the new leader yet.
-    done(Status { leader: Some(to), term: server.ledger.status().term.max(seen.term + 1), ..seen })
+    done(Status { leader: Some(to), term: server.store.status().term.max(seen.term + 1), ..seen })
 }
 
-pub(super) async fn finish_upgrade(server: &Server, request: Request<FinishUpgradeRequest>) -> RpcResult<ServerList> {
-    let (request, FinishUpgradeRequest { request_id: _ }) = read_mutation(server, request)?;
-    server.ledger.propose_for(request, FinishUpgrade {}).await.map_err(propose_status)?;
-    let own = server.ledger.status();
-    Ok(Response::new(server.ledger.read(|state| wire::list(state, &own, &own, ServerSelection::Present, false))))
+pub(super) async fn finish_server_upgrade(
+    server: &Server,
+    request: Request<FinishServerUpgradeRequest>,
+) -> RpcResult<ServerList> {
+    let (request, FinishServerUpgradeRequest { request_id: _ }) = read_mutation(server, request)?;
+    server.store.propose_for(request, FinishServerUpgrade {}).await.map_err(propose_status)?;
+    let own = server.store.status();
+    Ok(Response::new(server.store.read(|state| wire::list(state, &own, &own, ServerSelection::Present, false))))
 }
 
 pub(super) async fn snapshot(
     server: &Server,
-    request: Request<TakeSnapshotRequest>,
-) -> RpcResult<TakeSnapshotResponse> {
+    request: Request<TakeRaftSnapshotRequest>,
+) -> RpcResult<TakeRaftSnapshotResponse> {
     read_mutation(server, request)?;
     let snapshot_index = group::take_snapshot(server).await.map_err(operation_status)?;
-    Ok(Response::new(TakeSnapshotResponse { server_id: server.ledger.status().id, snapshot_index }))
+    Ok(Response::new(TakeRaftSnapshotResponse { server_id: server.store.status().id, snapshot_index }))
 }
 
 /// Renders the current state of server `id`.
 fn render_server(server: &Server, id: u64) -> ServerView {
-    server.ledger.read(|state| wire::render(state, &server.ledger.status(), id))
+    server.store.read(|state| wire::render(state, &server.store.status(), id))
 }
 
 /// Commits a record of the backup to the Raft log, then streams the backup in chunks.

@@ -36,7 +36,7 @@ pub(super) fn export(
     server: &Server,
     request: Request<ExportEtcdSnapshotRequest>,
 ) -> RpcResult<ResponseStream<EtcdSnapshotPart>> {
-    let (caller, body) = (caller::operator(&request)?.spiffe, read_request(request)?);
+    let (caller, body) = (caller::user(&request)?.spiffe, read_request(request)?);
     let (id, own) = (cluster(server, &body.cluster)?, server.clone());
     Ok(stream::start(&server.stopping, move |reader| async move {
         let mut export = match Box::pin(Export::begin(&own, &id, body.number, caller)).await {
@@ -67,11 +67,11 @@ pub(super) async fn or_fail<T: Send + 'static>(
 fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
     server.keys().map_err(|error| operation_status(error.into()))?;
     server
-        .ledger
+        .store
         .read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone()))
         .map_err(operation_status)
 }
 
 fn render_snapshot(server: &Server, snapshot: &Snapshot) -> EtcdSnapshot {
-    server.ledger.read(|state| wire::snapshot::render(state, snapshot))
+    server.store.read(|state| wire::snapshot::render(state, snapshot))
 }

@@ -35,14 +35,14 @@ pub(super) async fn create(server: &Server, request: Request<CreateTokenRequest>
     let cluster = cluster_id(server, &body.cluster).map_err(operation_status)?;
     let command = token::parse_create(body, cluster).map_err(operation_status)?;
     let id = command.id.clone();
-    server.ledger.propose_for(request, command).await.map_err(propose_status)?;
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &id)))
 }
 
 pub(super) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
     let ListTokensRequest { cluster } = read_request(request)?;
     let cluster = (!cluster.is_empty()).then(|| cluster_id(server, &cluster)).transpose().map_err(operation_status)?;
-    let ids = server.ledger.read(|state| ids(state, cluster.as_ref()));
+    let ids = server.store.read(|state| ids(state, cluster.as_ref()));
     Ok(Response::new(TokenList { items: ids.iter().filter_map(|id| find(server, id)).collect() }))
 }
 
@@ -60,7 +60,7 @@ pub(super) fn ids(state: &State, cluster: Option<&ClusterId>) -> Vec<TokenId> {
 pub(super) async fn revoke(server: &Server, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
     let (request, body) = read_mutation(server, request)?;
     let id = TokenId(body.id);
-    server.ledger.propose_for(request, RevokeToken { id: id.clone() }).await.map_err(propose_status)?;
+    server.store.propose_for(request, RevokeToken { id: id.clone() }).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &id)))
 }
 
@@ -68,7 +68,7 @@ pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) 
     let (request, body) = read_mutation(server, request)?;
     let id = TokenId(body.id);
     let ttl_ms = token::parse_ttl(body.ttl_seconds).map_err(operation_status)?;
-    let bootstrap = server.ledger.read(|state| state.bootstrap_tokens.contains_key(&id));
+    let bootstrap = server.store.read(|state| state.bootstrap_tokens.contains_key(&id));
     if bootstrap {
         let why = format!(
             "{id} is a bootstrap token and cannot be renewed: Muster creates one when a node needs it; for a \
@@ -76,7 +76,7 @@ pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) 
         );
         return Err(operation_status(OperationError::FailedPrecondition(why)));
     }
-    server.ledger.propose_for(request, RenewEnrolmentToken { id: id.clone(), ttl_ms }).await.map_err(propose_status)?;
+    server.store.propose_for(request, RenewEnrolmentToken { id: id.clone(), ttl_ms }).await.map_err(propose_status)?;
     Ok(Response::new(view(server, &id)))
 }
 
@@ -96,7 +96,7 @@ pub(super) async fn join_command(
         token_id: line.token.to_string(),
         approval: line.approval.to_string(),
         ttl_seconds: line.ttl_ms / 1000,
-        brings_root: line.brings_root,
+        embeds_root_ca: line.embeds_root_ca,
         replaced_token_ids: line.replaced.iter().map(ToString::to_string).collect(),
     }))
 }
@@ -131,7 +131,7 @@ fn join_ttl(seconds: u64) -> Result<u64, OperationError> {
 }
 
 fn cluster_id(server: &Server, text: &str) -> Result<ClusterId, OperationError> {
-    server.ledger.read(|state| resolve::cluster(state, "cluster", text).map(|cluster| cluster.id.clone()))
+    server.store.read(|state| resolve::cluster(state, "cluster", text).map(|cluster| cluster.id.clone()))
 }
 
 /// Renders the token's current state, or only its id if the token no longer exists.
@@ -142,8 +142,8 @@ fn view(server: &Server, id: &TokenId) -> Token {
 /// Renders the token with this id, if it exists. Each token uses its own short read, because there
 /// may be 100,000 of them.
 pub(super) fn find(server: &Server, id: &TokenId) -> Option<Token> {
-    let now_ms = server.ledger.now_ms();
-    server.ledger.read(|state| {
+    let now_ms = server.store.now_ms();
+    server.store.read(|state| {
         let enrolment = state.enrolment_tokens.get(id).map(|found| token::enrolment(state, found, now_ms));
         let bootstrap = || Some(token::bootstrap(state, state.bootstrap_tokens.get(id)?, now_ms));
         let server = || Some(token::server(state.server_tokens.get(id)?, now_ms));

@@ -29,8 +29,8 @@ use super::{
 };
 use crate::{
     api::status::operation_status,
-    ledger::Revision,
     operations::{OperationError, Server, group},
+    store::Revision,
 };
 use scope::{Group, Scope};
 
@@ -69,18 +69,18 @@ async fn feed(
     reader: StreamSender<WatchResponse>,
 ) -> Result<(), StreamClosed> {
     let server = scope.server.clone();
-    if revision.is_some() && server.ledger.journal().since(revision).1.is_none() {
+    if revision.is_some() && server.store.journal().since(revision).1.is_none() {
         // The revision may come from a server that is ahead of this one, so try to catch up.
         // Without a quorum, the full list is sent again.
-        let _ = server.ledger.confirm().await;
+        let _ = server.store.confirm().await;
         sleep(ROUND_INTERVAL_MIN).await;
     }
     let shows_servers = scope.kinds.contains(&Kind::Server) || scope.kinds.contains(&Kind::Status);
     let group_status = async || match timeout(QUORUM_TIMEOUT, group::best_effort_status(&server)).await {
         Ok((seen, confirmed)) => (seen, confirmed.is_err()),
-        Err(_) => (server.ledger.status(), true),
+        Err(_) => (server.store.status(), true),
     };
-    let group = watch::Sender::new(if shows_servers { group_status().await } else { (server.ledger.status(), false) });
+    let group = watch::Sender::new(if shows_servers { group_status().await } else { (server.store.status(), false) });
     let known_absent = revision.map(|_| BTreeSet::new());
     let feed =
         Feed { scope, reader, revision, sent: BTreeMap::new(), known_absent, next_scan: BTreeMap::new(), synced: None };
@@ -118,7 +118,7 @@ struct Feed {
 impl Feed {
     async fn run(mut self, group: &watch::Sender<Group>) -> Result<(), StreamClosed> {
         loop {
-            let mut changes = self.scope.server.ledger.watch(|_| true);
+            let mut changes = self.scope.server.store.watch(|_| true);
             // Sleep after subscribing, so that an entry which the subscription missed has time to
             // reach the journal.
             if !self.next_scan.is_empty() {
@@ -134,7 +134,7 @@ impl Feed {
 
     async fn round(&mut self, group: &Group) -> Result<(), StreamClosed> {
         // Read the revision first, so that the state is at least as new as the revision.
-        let (revision, entries) = self.scope.server.ledger.journal().since(self.revision);
+        let (revision, entries) = self.scope.server.store.journal().since(self.revision);
         let is_reset = entries.is_none();
         if is_reset {
             (self.sent, self.known_absent, self.next_scan) = Default::default();
@@ -161,7 +161,7 @@ impl Feed {
         }
         self.revision = Some(revision);
         if self.synced.is_none_or(|at| at.elapsed() >= HEARTBEAT) {
-            let stale = self.scope.server.ledger.unconfirmed_for().is_some();
+            let stale = self.scope.server.store.unconfirmed_for().is_some();
             self.send(Change::Synced(Synced { revision: revision.to_string(), stale })).await?;
             self.synced = Some(Instant::now());
         }

@@ -20,11 +20,11 @@ pub(super) fn start(server: &Server, request: Request<ListEventsRequest>) -> Rpc
 
 async fn feed(server: Server, filter: Filter, mut after: u64, reader: StreamSender<Event>) -> Result<(), StreamClosed> {
     // Subscribe before the first read, so that no event is missed between the two.
-    let mut watch = server.ledger.watch(|change| matches!(change, Change::Event(_)));
+    let mut watch = server.store.watch(|change| matches!(change, Change::Event(_)));
     // A gap before the first page is not an error: those events were pruned before the watch began.
     let mut promised = false;
     loop {
-        let page = server.ledger.read(|state| Page::of(state, &filter, after));
+        let page = server.store.read(|state| Page::of(state, &filter, after));
         if page.is_gap && promised {
             let lost = format!("events after {after} are no longer kept: the client was too slow; watch again");
             return Err(reader.fail(Status::data_loss(lost)).await);

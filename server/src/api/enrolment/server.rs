@@ -4,7 +4,7 @@
 use muster_proto::enrolment::v1::{
     EnrolRequest, JoinServerResponse, Refused, ServerPending, join_server_response::Message as ResponseMessage,
 };
-use muster_state::{Change, Refusal, record::ServerStanding};
+use muster_state::{Change, Refusal, record::ServerStatus};
 use tokio::{sync::mpsc, time::Instant};
 use tonic::{Status, Streaming};
 
@@ -32,15 +32,15 @@ pub(super) async fn run_join(
     let requested = admit_server::request(server, &nonce, claims, statement::proof(proof, from)).await?;
     let (id, closing) = (requested.server, Instant::now() + PENDING_TIMEOUT);
     let _stream =
-        unapproved_limits.reserve_stream(server.ledger.read(|state| state.server(id).map(|record| record.key))?)?;
-    let mut watch = server.ledger.watch(move |change| *change == Change::Server(id));
+        unapproved_limits.reserve_stream(server.store.read(|state| state.server(id).map(|record| record.key))?)?;
+    let mut watch = server.store.watch(move |change| *change == Change::Server(id));
     while let Some(key_fingerprint) = pending_fingerprint(server, id)? {
         let pending = ServerPending { server_id: id, key_fingerprint };
         responses.send(Ok(answer(ResponseMessage::Pending(pending)))).await.map_err(|_| EnrolError::Disconnected)?;
         wait_for_change(server, responses, closing, watch.changed()).await?;
     }
     let certificate = admit_server::certificate(server, id).await?;
-    server.ledger.read(|state| {
+    server.store.read(|state| {
         let fleet = state.fleet.as_ref().ok_or_else(|| EnrolError::Broken(Status::internal("no fleet")))?;
         Ok(answer(ResponseMessage::Admitted(statement::admitted(state, fleet, id, certificate))))
     })
@@ -49,11 +49,11 @@ pub(super) async fn run_join(
 /// Returns the key fingerprint for the user to verify while the server is pending, or `None` once
 /// it is approved. Fails if the server was removed.
 fn pending_fingerprint(server: &Server, id: u64) -> Result<Option<String>, EnrolError> {
-    let record = server.ledger.read(|state| state.server(id).cloned())?;
-    match record.standing {
-        ServerStanding::Pending => Ok(Some(record.key.to_string())),
-        ServerStanding::Learner | ServerStanding::Voter => Ok(None),
-        ServerStanding::Removed { .. } => Err(Refusal::ServerRemoved(id).into()),
+    let record = server.store.read(|state| state.server(id).cloned())?;
+    match record.approval_status {
+        ServerStatus::Pending => Ok(Some(record.key.to_string())),
+        ServerStatus::Learner | ServerStatus::Voter => Ok(None),
+        ServerStatus::Removed { .. } => Err(Refusal::ServerRemoved(id).into()),
     }
 }
 

@@ -84,7 +84,7 @@ impl UnapprovedLimits {
         id: &NodeId,
     ) -> Result<Option<ConnectionSlot<(), Digest>>, EnrolError> {
         let key = server
-            .ledger
+            .store
             .read(|state| state.nodes.get(id).filter(|node| node.placement().is_none()).map(|node| node.identity.key));
         key.map(|key| self.reserve_stream(key)).transpose()
     }
@@ -104,10 +104,10 @@ fn retry_later(message: &str) -> EnrolError {
 
 fn presents_valid_token(server: &Server, proof: &Proof) -> bool {
     let Some(token) = &proof.token else { return false };
-    let (id, key, now_ms) = (TokenId(token.id.clone()), digest(&SHA256, &token.public_key), server.ledger.now_ms());
-    server.ledger.read(|state| {
+    let (id, key, now_ms) = (TokenId(token.id.clone()), digest(&SHA256, &token.public_key), server.store.now_ms());
+    server.store.read(|state| {
         let known = state.enrolment_tokens.get(&id).filter(|known| known.key_sha256.0 == key.as_ref());
-        known.is_some_and(|known| known.standing(now_ms) == TokenStatus::Live)
+        known.is_some_and(|known| known.approval_status(now_ms) == TokenStatus::Live)
     })
 }
 
@@ -118,10 +118,10 @@ pub(super) fn key_of(csr: &[u8]) -> Option<Digest> {
 
 fn presents_node_key(server: &Server, claims: &Claims) -> bool {
     let Some(key) = key_of(&claims.csr_der) else { return false };
-    let lasting_key = claims.lasting_key.as_ref().map(|proof| Digest(*proof.fingerprint().as_bytes()));
-    server.ledger.read(|state| {
+    let device_key = claims.device_key.as_ref().map(|proof| Digest(*proof.fingerprint().as_bytes()));
+    server.store.read(|state| {
         let node = state.node_of_key(&key).filter(|node| node.placement().is_some());
-        node.or_else(|| state.worker_of(&lasting_key?, &claims.facts)).is_some_and(|node| node.locked.is_none())
+        node.or_else(|| state.worker_of(&device_key?, &claims.facts)).is_some_and(|node| node.locked.is_none())
     })
 }
 

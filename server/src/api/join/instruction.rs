@@ -7,13 +7,13 @@ use muster_trust::sealing::SealedToNode;
 
 use crate::{
     api::wire,
-    ledger::ProposeError,
     operations::{
         Server,
         instruction::{self, Instruction, InstructionJob},
         signing,
     },
     peers::backend::SignError,
+    store::ProposeError,
 };
 
 /// A node's current instruction, and the data needed to build its wire message.
@@ -67,7 +67,7 @@ async fn release_payload(
     sealing_key: &Bytes,
 ) -> Result<Option<SealedToNode>, SignError> {
     let release = Release { node: node.clone(), attempt, job: step.id.clone(), key, caller: server.spiffe.clone() };
-    match server.ledger.propose(release).await {
+    match server.store.propose(release).await {
         Ok(()) => signing::payload(server, node, (attempt, step), sealing_key).await,
         Err(ProposeError::Refused(refusal)) => {
             tracing::info!(%node, step = %step.id, why = %refusal, "payload release refused");

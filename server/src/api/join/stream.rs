@@ -14,7 +14,7 @@ use muster_proto::join::v1::{
 };
 use muster_state::{
     Refusal,
-    command::{JobOutcome, RecordDetached, RecordHello},
+    command::{JobOutcome, RecordDisconnection, RecordHello},
     facts::Preflight,
     limits::{CLAIM_MAX, PROBE_MS, clip_to},
     record::{Attachment, JobKind, StreamEnd},
@@ -29,10 +29,10 @@ use super::instruction;
 use crate::{
     api::{caller::NodeCaller, listener::LastActivity, status, wire},
     clock::now_ms,
-    ledger::ProposeError,
     operations::{Server, instruction::Instruction, urls::Urls},
     peers::backend::SignError,
     sessions::Session,
+    store::ProposeError,
     web::metrics::{self, AuthenticationFailure},
 };
 
@@ -61,22 +61,22 @@ impl NodeStream {
     async fn attach(&self, hello: Hello) -> Result<(), Status> {
         safety::check_position(self, &hello.log_position).await?;
         let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.hello_command(hello)? };
-        self.server.ledger.propose(command).await.map_err(|error| super::identity_status(error.into()))?;
+        self.server.store.propose(command).await.map_err(|error| super::identity_status(error.into()))?;
         // Recording the hello may have detected a copied key and locked the node.
-        let locked = self.server.ledger.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
+        let locked = self.server.store.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
         locked.map_or(Ok(()), |reason| Err(status::propose_status(Refusal::Locked(reason).into())))
     }
 
     fn hello_command(&self, hello: Hello) -> Result<RecordHello, Status> {
         let facts = hello.facts.unwrap_or_default().0.accepted().map_err(Status::invalid_argument)?;
-        let preflight = hello.preflight.unwrap_or_default().0.accepted(self.server.ledger.clock_ms());
+        let preflight = hello.preflight.unwrap_or_default().0.accepted(self.server.store.clock_ms());
         Ok(RecordHello {
             node: self.node.id.clone(),
             boot_id: hello.boot_id,
             agent_version: hello.agent_version,
             facts,
             preflight,
-            rehearsed: hello.rehearsed,
+            simulated: hello.simulated,
             // A newer agent may support job kinds that this server does not.
             job_kinds: hello.job_kinds.iter().filter_map(|word| word.parse::<JobKind>().ok()).collect(),
             stream: Some(self.attachment()),
@@ -87,7 +87,7 @@ impl NodeStream {
 
     /// Checks whether the state records this stream as the agent's current connection.
     fn is_recorded(&self) -> bool {
-        let at = self.server.ledger.read(|state| state.nodes.get(&self.node.id)?.attached);
+        let at = self.server.store.read(|state| state.nodes.get(&self.node.id)?.attached);
         at == Some(self.attachment())
     }
 
@@ -130,8 +130,8 @@ pub(super) async fn run(
     // A stopping server skips this. It marks all its streams as ended at its next start, when most
     // of its agents have moved to other servers.
     if stream.is_recorded() && !stream.server.stopping.is_cancelled() {
-        let ended = RecordDetached { node: stream.node.id.clone(), stream: stream.attachment(), how };
-        if let Err(err) = Box::pin(stream.server.ledger.propose(ended)).await {
+        let ended = RecordDisconnection { node: stream.node.id.clone(), stream: stream.attachment(), how };
+        if let Err(err) = Box::pin(stream.server.store.propose(ended)).await {
             tracing::debug!(node = %stream.node.id, %err, "failed to record the end of an agent stream");
         }
     }
@@ -141,7 +141,7 @@ pub(super) async fn run(
 /// node's identity is no longer accepted.
 async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) -> StreamEnd {
     let NodeStream { server, node, session, out, .. } = stream;
-    let mut watch = server.ledger.watch_node(&node.id);
+    let mut watch = server.store.watch_node(&node.id);
     let (mut welcome_hash, mut sent, mut probe) = (None, None, SentProbe::default());
     loop {
         let up_to_date = Box::pin(async {
@@ -198,7 +198,7 @@ struct SentProbe {
 impl SentProbe {
     /// Forwards a liveness probe recorded in the state to the agent, once per probe.
     async fn forward(&mut self, stream: &NodeStream) -> Result<(), Status> {
-        let probed_ms = stream.server.ledger.read(|state| state.nodes.get(&stream.node.id)?.probed_ms);
+        let probed_ms = stream.server.store.read(|state| state.nodes.get(&stream.node.id)?.probed_ms);
         if std::mem::replace(&mut self.probed_ms, probed_ms) == probed_ms || probed_ms.is_none() {
             return Ok(());
         }
@@ -224,14 +224,14 @@ async fn welcome(stream: &NodeStream, welcome_hash: &mut Option<u64>) -> Result<
     if welcome_hash.replace(now) == Some(now) {
         return Ok(());
     }
-    let server_unix_ms = server.ledger.clock_ms();
+    let server_unix_ms = server.store.clock_ms();
     stream.send(ToAgent::Welcome(Welcome { server_unix_ms, node_urls, enrolment_urls, root_pin })).await
 }
 
 /// Sends the current instruction if it differs from the one sent last.
 async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result<(), Status> {
     let NodeStream { server, node, .. } = stream;
-    let found = server.ledger.read(|state| {
+    let found = server.store.read(|state| {
         let instances = &state.nodes.get(&node.id)?.instances;
         let is_superseded = !instances.is_empty() && instances.last != stream.instance;
         Some((instruction::current(state, &node.id, &node.key)?, is_superseded))
@@ -265,11 +265,11 @@ async fn handle_message(stream: &NodeStream, message: FromAgent) -> Result<(), S
     let NodeStream { server, node, .. } = stream;
     match message {
         FromAgent::Hello(hello) => {
-            server.ledger.propose(stream.hello_command(hello)?).await.map_err(status::propose_status)
+            server.store.propose(stream.hello_command(hello)?).await.map_err(status::propose_status)
         }
         FromAgent::Preflight(preflight) => fresh_preflight(stream, preflight.0).await,
         FromAgent::Probe(Probe {}) => match last_hello(stream) {
-            Some(known) => server.ledger.propose(known).await.map_err(status::propose_status),
+            Some(known) => server.store.propose(known).await.map_err(status::propose_status),
             None => Ok(()),
         },
         FromAgent::ClockUnixMs(agent_unix_ms) => safety::compare_clock(stream, agent_unix_ms).await,
@@ -290,24 +290,24 @@ async fn handle_message(stream: &NodeStream, message: FromAgent) -> Result<(), S
 
 async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<(), Status> {
     let Some(mut command) = last_hello(stream) else { return Ok(()) };
-    command.preflight = preflight.accepted(stream.server.ledger.clock_ms());
-    stream.server.ledger.propose(command).await.map_err(status::propose_status)
+    command.preflight = preflight.accepted(stream.server.store.clock_ms());
+    stream.server.store.propose(command).await.map_err(status::propose_status)
 }
 
 /// Records the connection again if the state has lost it. This happens when the hello of an earlier
 /// stream to another server is applied late, followed by that stream's end.
 async fn reattach_if_lost(stream: &NodeStream) -> Result<(), Status> {
-    let is_forgotten = stream.server.ledger.read(|state| {
+    let is_forgotten = stream.server.store.read(|state| {
         let node = state.nodes.get(&stream.node.id);
         node.is_some_and(|node| node.attached.is_none() && node.locked.is_none())
     });
     let Some(known) = is_forgotten.then(|| last_hello(stream)).flatten() else { return Ok(()) };
-    stream.server.ledger.propose(known).await.map_err(status::propose_status)
+    stream.server.store.propose(known).await.map_err(status::propose_status)
 }
 
 /// Builds a hello command for this stream from the agent's last recorded hello.
 fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
-    stream.server.ledger.read(|state| {
+    stream.server.store.read(|state| {
         // Ignore a stream whose key was replaced when the machine re-enrolled.
         let node = state.nodes.get(&stream.node.id).filter(|node| node.owns_key(&stream.node.key))?;
         Some(RecordHello {
@@ -316,7 +316,7 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
             agent_version: node.agent_version.clone(),
             facts: node.facts.clone(),
             preflight: node.preflight.clone().unwrap_or_default(),
-            rehearsed: node.rehearsed,
+            simulated: node.simulated,
             job_kinds: node.job_kinds,
             stream: Some(stream.attachment()),
             key: None,
@@ -333,11 +333,11 @@ async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Re
     let report = wire::report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
     let job = report.job.clone();
     // Only a task's final report is written to the Raft log.
-    let is_task = || server.ledger.read(|state| state.nodes.get(&node.id)?.job(&job)?.task().map(drop)).is_some();
+    let is_task = || server.store.read(|state| state.nodes.get(&node.id)?.job(&job)?.task().map(drop)).is_some();
     if matches!(report.outcome, JobOutcome::Running { .. }) && is_task() {
         return Ok(());
     }
-    match server.ledger.propose(report).await {
+    match server.store.propose(report).await {
         Err(ProposeError::Refused(refusal)) if !matches!(refusal, Refusal::Locked(_)) => {
             tracing::warn!(node = %node.id, job = job.as_str(), why = %refusal, "agent report refused");
             Ok(())

@@ -1,7 +1,7 @@
 //! Tests of enrolment, renewal and other node requests against a real server.
 
+mod device_keys;
 mod kubelet_certificates;
-mod lasting_keys;
 mod snapshots;
 mod tunnels;
 
@@ -65,7 +65,7 @@ impl Machine {
             csr_der: self.request(),
             sealing_public_key: self.sealing.public().as_bytes().to_vec(),
             facts: None,
-            lasting_key: None,
+            device_key: None,
         }
         .encode_to_vec()
     }
@@ -83,7 +83,7 @@ impl Machine {
 
 /// Builds the first hello of a node's agent.
 fn hello(server: &Server, node: &NodeId) -> RecordHello {
-    let key = server.ledger.read(|state| state.nodes[node].identity.key);
+    let key = server.store.read(|state| state.nodes[node].identity.key);
     let at = Attachment { server: 1, start: 1, stream: 1 };
     RecordHello { key: Some(key), instance: 9, ..mk_hello(node, Facts::default(), Some(at)) }
 }
@@ -108,7 +108,7 @@ async fn fleet_with_a_token() -> TestServer {
         ttl_ms: 3_600_000,
         uses: 10,
     };
-    server.ledger.propose(create).await.unwrap();
+    server.store.propose(create).await.unwrap();
     test_server
 }
 
@@ -143,13 +143,13 @@ async fn certificate_renewal_requires_current_node_key() {
     let proof = machine.proof(server, |statement| TokenProof::new(TOKEN, Purpose::Machine, statement));
     let node = enrol(server, proof).await.unwrap().node;
     let renew = |key| {
-        let renewal = Renewal { key, generation: 1, csr: Bytes(next.request()), lasting_key: None };
+        let renewal = Renewal { key, generation: 1, csr: Bytes(next.request()), device_key: None };
         signing::certify(server, node.clone(), Some(renewal))
     };
     let refused = renew(Digest([9; 32])).await;
-    assert!(matches!(refused, Err(SignError::Refused(Refusal::SeenDiffers { .. }))), "{refused:?}");
-    assert_eq!(server.ledger.read(|state| state.nodes[&node].identity.next.clone()), None);
-    assert_eq!(renew(server.ledger.read(|state| state.nodes[&node].identity.key)).await.unwrap().0, 2);
+    assert!(matches!(refused, Err(SignError::Refused(Refusal::FactsChanged { .. }))), "{refused:?}");
+    assert_eq!(server.store.read(|state| state.nodes[&node].identity.next.clone()), None);
+    assert_eq!(renew(server.store.read(|state| state.nodes[&node].identity.key)).await.unwrap().0, 2);
     test_server.stop().await;
 }
 

@@ -43,7 +43,7 @@ impl Accepted {
 impl<S: AsyncWrite + Unpin> Accepted<S> {
     pub(super) fn new(stream: S, connection: Connection) -> Self {
         let role = connection.peer.as_ref().map(|peer| peer.spiffe.role());
-        let close_signal = matches!(role, Some(Role::Operator | Role::Server)).then(|| Box::pin(connection.closed()));
+        let close_signal = matches!(role, Some(Role::User | Role::Server)).then(|| Box::pin(connection.closed()));
         let _close_guard = connection.close_signal.clone().drop_guard();
         Self {
             stream: Box::new(stream),

@@ -5,21 +5,21 @@ use std::io;
 use muster_state::{Bytes, record::AuditRecord};
 
 use crate::{
-    ledger::MembershipError,
     operations::{Server, audit_log, snapshots},
     peers::{
         backend::{Backend, ServerInfo, SignError, SnapshotRequest},
         leader::{Progress, has_known_leader},
     },
+    store::MembershipError,
 };
 
 #[async_trait::async_trait]
 impl Backend for Server {
-    fn standing(&self, id: u64) -> ServerInfo {
-        let member = self.ledger.status().members.get(&id).map(|member| member.voter);
-        self.ledger.read(|state| {
+    fn approval_status(&self, id: u64) -> ServerInfo {
+        let member = self.store.status().members.get(&id).map(|member| member.voter);
+        self.store.read(|state| {
             let (removed, generation) = match state.servers.get(&id) {
-                Some(server) => (server.standing.is_removed(), server.generation),
+                Some(server) => (server.approval_status.is_removed(), server.generation),
                 // The id was assigned but has no record, so the server was removed and its record
                 // has been pruned.
                 None => (member.is_none() && id <= state.last_server, 0),
@@ -30,16 +30,16 @@ impl Backend for Server {
     }
 
     fn has_known_leader(&self) -> bool {
-        has_known_leader(&self.ledger.status())
+        has_known_leader(&self.store.status())
     }
 
     fn progress(&self) -> Result<Progress, Option<u64>> {
-        let status = self.ledger.status();
+        let status = self.store.status();
         Progress::from_status(&status).ok_or(status.leader)
     }
 
     async fn request_leader_transfer(&self, to: u64) -> Result<(), MembershipError> {
-        self.ledger.transfer_leadership(to).await
+        self.store.transfer_leadership(to).await
     }
 
     async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>> {

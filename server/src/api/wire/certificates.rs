@@ -26,7 +26,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
             next,
             first_external: node.first_to_expire(CertificateKind::External).map(expiry),
             external_due: node.certificates_due_ms(CertificateKind::External).and_then(timestamp),
-            authorities: node.certificates(CertificateKind::Authority).map(expiry).collect(),
+            cas: node.certificates(CertificateKind::CertificateAuthority).map(expiry).collect(),
         }
     };
     let mut all: Vec<Wire> = state.control_planes(&cluster.id).filter(|node| node.has_joined()).map(one).collect();

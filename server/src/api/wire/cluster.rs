@@ -68,11 +68,11 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         api_server_versions: cluster.health.api_server_versions.clone(),
         initialised: cluster.initialised,
         control_planes_ready: nodes(state, cluster, Role::ControlPlane, Node::counts_as_ready),
-        control_planes_away: nodes(state, cluster, Role::ControlPlane, |node| node.disconnection().is_some()),
-        control_planes_wanted: desired_count(&cluster.spec, Role::ControlPlane),
+        control_planes_disconnected: nodes(state, cluster, Role::ControlPlane, |node| node.disconnection().is_some()),
+        control_planes_desired: desired_count(&cluster.spec, Role::ControlPlane),
         workers_ready: nodes(state, cluster, Role::Worker, Node::counts_as_ready),
-        workers_away: nodes(state, cluster, Role::Worker, |node| node.disconnection().is_some()),
-        workers_wanted: desired_count(&cluster.spec, Role::Worker),
+        workers_disconnected: nodes(state, cluster, Role::Worker, |node| node.disconnection().is_some()),
+        workers_desired: desired_count(&cluster.spec, Role::Worker),
         warnings: warnings
             .chain(cluster_version::spec_lag_warning(cluster))
             .chain(super::maintenance::skipped(state, cluster))

@@ -100,7 +100,7 @@ fn certificates(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Conditi
     let planes = super::certificates::render(state, cluster, now_ms);
     // The CAs reported by the nodes reflect manual rotations, so they take precedence over the
     // stored ones.
-    let on_machines = || planes.iter().flat_map(|plane| &plane.authorities);
+    let on_machines = || planes.iter().flat_map(|plane| &plane.cas);
     let stored = cluster.certificates.iter().filter(|stored| on_machines().all(|it| it.name != stored.name));
     let stored = stored.map(|it| (it.not_after_ms, it.name.as_str()));
     let first_ca = on_machines().map(|it| (millis(it.not_after), it.name.as_str())).chain(stored).min();
@@ -151,7 +151,7 @@ fn evaluate_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms
 fn reported_condition(state: &State, cluster: &Cluster, since_ms: u64) -> Condition {
     let joined = || state.control_planes(&cluster.id).filter(|node| node.has_joined());
     let has_reported = |node: &Node| node.preflight.as_ref().is_some_and(|report| !report.certificates.is_empty());
-    let silent: Vec<String> = joined().filter(|node| !node.rehearsed && !has_reported(node)).map(Node::label).collect();
+    let silent: Vec<String> = joined().filter(|node| !node.simulated && !has_reported(node)).map(Node::label).collect();
     if !silent.is_empty() {
         let condition = Condition::new(Unknown, "NotReported", "the agent has reported no certificates");
         return Condition { since_ms, ..condition.on_nodes(silent) };
@@ -163,18 +163,18 @@ fn reported_condition(state: &State, cluster: &Cluster, since_ms: u64) -> Condit
 }
 
 fn snapshot(state: &State, cluster: &Cluster, now_ms: u64) -> Condition {
-    let Some(waited_since_ms) = state.snapshot_waited_since(cluster) else {
+    let Some(pending_since_ms) = state.snapshot_pending_since(cluster) else {
         return match cluster.spec.etcd_snapshots {
             Some(false) => Condition::new(NotApplicable, "Disabled", "switched off by etcdSnapshots: false"),
             _ if cluster.spec.has_external_etcd() => Condition::new(NotApplicable, "ExternalEtcd", "etcd is external"),
             _ => Condition::new(NotApplicable, "NoControlPlane", "Muster manages no control plane"),
         };
     };
-    let since_ms = waited_since_ms.saturating_add(SNAPSHOT_AGE_MAX_MS);
+    let since_ms = pending_since_ms.saturating_add(SNAPSHOT_AGE_MAX_MS);
     if now_ms < since_ms {
         return match cluster.snapshots.kept.is_empty() {
             true => Condition::new(True, "NewCluster", "the first snapshot is not overdue"),
-            false => Condition::new(True, "Recent", format!("taken {}", date(waited_since_ms))),
+            false => Condition::new(True, "Recent", format!("taken {}", date(pending_since_ms))),
         };
     }
     let problem = cluster.snapshots.problem.to_string();
@@ -182,7 +182,7 @@ fn snapshot(state: &State, cluster: &Cluster, now_ms: u64) -> Condition {
         "" => ("Overdue", "the next one is pending"),
         problem => ("Failing", problem),
     };
-    Condition { since_ms, ..Condition::new(False, reason, format!("none since {}: {why}", date(waited_since_ms))) }
+    Condition { since_ms, ..Condition::new(False, reason, format!("none since {}: {why}", date(pending_since_ms))) }
 }
 
 #[cfg(test)]

@@ -80,7 +80,7 @@ mod tests {
             members: vec![mk_member("a", "cp1", false, true), mk_member("f", "", true, false)],
             since_ms: 1_000,
             problem: Some(EtcdProblem { message: "refused".into(), since_ms: 2_000 }),
-            removals: vec![EtcdRemoval { member: "f".into(), by_operator: false, since_ms: 3_000 }],
+            removals: vec![EtcdRemoval { member: "f".into(), by_user: false, since_ms: 3_000 }],
         };
         let rendered = render(&view);
         let [one, two] = &rendered.members[..] else { panic!("{rendered:?}") };

@@ -30,7 +30,7 @@ fn step(job: &InstructionJob) -> WireStep {
         JobInput::Step => String::new(),
         JobInput::Task(task) => match &**task {
             Task::TakeSnapshot(id) => id.clone(),
-            Task::KeepMachine(settings) => serde_json::json!(settings).to_string(),
+            Task::ReconcileMachine(settings) => serde_json::json!(settings).to_string(),
         },
         JobInput::Order(argument) | JobInput::Maintenance(argument) => argument.clone(),
     };

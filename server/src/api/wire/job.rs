@@ -17,7 +17,7 @@ pub fn render(state: &State, job: &Job) -> Wire {
         JobState::Failed => WireState::Failed,
         JobState::Cancelled => WireState::Cancelled,
     };
-    let permit = job.kind.permit().filter(|_| state.nodes.get(&job.node).is_some_and(Node::is_control_plane));
+    let lock = job.kind.lock().filter(|_| state.nodes.get(&job.node).is_some_and(Node::is_control_plane));
     Wire {
         id: job.id.to_string(),
         node: job.node.to_string(),
@@ -25,7 +25,7 @@ pub fn render(state: &State, job: &Job) -> Wire {
         kind: job.kind.to_string(),
         argument: if let JobInput::Order(argument) = &job.input { argument.clone() } else { String::new() },
         after: job.after.as_ref().map(ToString::to_string).unwrap_or_default(),
-        permit: permit.map(|permit| permit.to_string()).unwrap_or_default(),
+        lock: lock.map(|lock| lock.to_string()).unwrap_or_default(),
         state: progress.into(),
         evidence: job.evidence.message.to_string(),
         created: timestamp(job.created_ms),

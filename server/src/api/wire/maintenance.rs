@@ -72,7 +72,7 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
             PauseReason::ClockMismatch => {
                 format!("correct the wrong clock, which ends the pause; to continue with the servers' clock: {resume}")
             }
-            PauseReason::ClockWentBack => format!(
+            PauseReason::ClockMovedBackwards => format!(
                 "check the servers' clock; if it is correct now: {resume}; otherwise correct it. Without either, the pause ends in {} h",
                 // The state's time runs at half speed until the clock has caught up.
                 state.clock_lead_ms.saturating_mul(2).div_ceil(3_600_000)
@@ -289,6 +289,6 @@ pub fn of_node(node: &Node) -> Option<NodeMaintenance> {
         began: rendered.and_then(|turn| timestamp(turn.began_ms)),
         drained: rendered.and_then(|turn| timestamp(turn.drained_ms)),
         ended: last.and_then(|turn| timestamp(turn.round_ms)),
-        back_by: node.back_by_ms().and_then(timestamp),
+        reconnect_deadline: node.reconnect_deadline_ms().and_then(timestamp),
     })
 }

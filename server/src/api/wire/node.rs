@@ -5,8 +5,8 @@ mod network;
 mod waiting;
 
 use muster_proto::admin::v1::{
-    Away, JudgedRequest, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus, away::How,
-    node::Trouble as WireTrouble, step_status::State as StepState,
+    CsrRecord, Disconnection as WireDisconnected, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus,
+    disconnected::Cause as How, node::HealthProblem as WireProblem, step_status::State as StepState,
 };
 use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
@@ -45,9 +45,9 @@ pub fn render(state: &State, node: &Node) -> Wire {
         facts: Some(node.facts.clone().into()),
         preflight: preflight(state, node).map(Into::into),
         connected: node.attached.is_some(),
-        away: node.disconnection().map(away),
-        trouble: state.node_problem(node).map_or(WireTrouble::NoTrouble, trouble).into(),
-        rehearsed: node.rehearsed,
+        disconnected: node.disconnection().map(disconnected),
+        health_problem: state.node_problem(node).map_or(WireProblem::Healthy, health_problem).into(),
+        simulated: node.simulated,
         conditions: super::condition::of_node(state, node),
         locked: node.locked.is_some(),
         attempt: node.attempt,
@@ -68,8 +68,8 @@ pub fn render(state: &State, node: &Node) -> Wire {
         maintenance: super::maintenance::of_node(node),
         probed: node.probed_ms.is_some(),
         only_control_plane: state.is_only_control_plane(node),
-        lasting_key: lasting_key(state, node),
-        comes_back: node.is_returning(),
+        device_key: device_key(state, node),
+        rejoins_automatically: node.is_returning(),
         user_reasons: user_reasons(state, node),
         ..Wire::default()
     };
@@ -93,15 +93,15 @@ fn user_reasons(state: &State, node: &Node) -> Vec<String> {
     reasons
 }
 
-fn lasting_key(state: &State, node: &Node) -> String {
-    let Some(lasting) = node.identity.lasting_key else { return String::new() };
-    let location = if lasting.proved.in_firmware { "firmware" } else { "TPM" };
-    let note = match (lasting.copied, node.placement().is_some() && state.device_key_of(node).is_none()) {
+fn device_key(state: &State, node: &Node) -> String {
+    let Some(device) = node.identity.device_key else { return String::new() };
+    let location = if device.proved.in_firmware { "firmware" } else { "TPM" };
+    let note = match (device.copied, node.placement().is_some() && state.device_key_of(node).is_none()) {
         (true, _) => "; it was copied and is no longer accepted",
         (false, true) => "; its pool does not allow that, so it is ignored",
         (false, false) => "",
     };
-    format!("{} in its {location}{note}", lasting.proved.key)
+    format!("{} in its {location}{note}", device.proved.key)
 }
 
 /// Returns the node's preflight report, with an added warning if another node has the same machine
@@ -122,21 +122,21 @@ pub fn phase(phase: Phase) -> WirePhase {
     WirePhase::from_str_name(phase.into()).unwrap_or_default()
 }
 
-fn away(Disconnection { how, at_ms }: Disconnection) -> Away {
+fn disconnected(Disconnection { how, at_ms }: Disconnection) -> WireDisconnected {
     let how = match how {
         StreamEnd::Unseen => How::Unseen,
         StreamEnd::Silent => How::Silent,
         StreamEnd::Closed => How::Closed,
         StreamEnd::Stopped | StreamEnd::Finished => How::Stopped,
     };
-    Away { how: how.into(), since: timestamp(at_ms) }
+    WireDisconnected { how: how.into(), since: timestamp(at_ms) }
 }
 
-fn trouble(trouble: NodeProblem) -> WireTrouble {
-    match trouble {
-        NodeProblem::Unfit => WireTrouble::Unfit,
-        NodeProblem::KubeletDown => WireTrouble::KubeletDown,
-        NodeProblem::NotReady => WireTrouble::NotReady,
+fn health_problem(health_problem: NodeProblem) -> WireProblem {
+    match health_problem {
+        NodeProblem::PreflightFailing => WireProblem::PreflightFailing,
+        NodeProblem::KubeletDown => WireProblem::KubeletDown,
+        NodeProblem::NotReady => WireProblem::NotReady,
     }
 }
 
@@ -154,7 +154,7 @@ pub fn for_non_administrator(mut rendered: Wire, node: &Node) -> Wire {
     let is_decision = matches!(node.phase, Phase::PendingApproval | Phase::Locked);
     if is_decision && rendered.role == Role::ControlPlane.word() {
         rendered.next.clear();
-        rendered.message.push_str(". For a control plane, this requires a user with the role administer");
+        rendered.message.push_str(". For a control plane, this requires a user with the role admin");
     }
     rendered
 }
@@ -184,7 +184,7 @@ struct PoolView<'a> {
 impl<'a> PoolView<'a> {
     fn of(state: &'a State, node: &'a Node) -> Self {
         let spec = |cluster| state.clusters.get(cluster).map(|cluster| &cluster.spec);
-        match &state.undoable(node).unwrap_or(node).standing {
+        match &state.undoable(node).unwrap_or(node).approval_status {
             ApprovalStatus::Admitted(placement) => {
                 Self { spec: spec(&placement.cluster), pool: &placement.pool, role: Some(placement.role) }
             }
@@ -200,7 +200,7 @@ impl<'a> PoolView<'a> {
 
 /// Returns the node's cluster, or the suggested cluster while the node awaits approval.
 pub fn cluster_of(node: &Node) -> Option<&ClusterId> {
-    match &node.standing {
+    match &node.approval_status {
         ApprovalStatus::Admitted(placement) => Some(&placement.cluster),
         ApprovalStatus::Pending { suggested, .. } => suggested.as_ref().map(|to| &to.cluster),
         ApprovalStatus::Denied(_) => None,
@@ -245,10 +245,10 @@ fn node_uid(node: &Node) -> String {
     seen.map(|seen| seen.uid.clone()).unwrap_or_default()
 }
 
-fn render_csr(state: &State, request: &record::JudgedRequest) -> JudgedRequest {
+fn render_csr(state: &State, request: &record::CsrRecord) -> CsrRecord {
     let held = request.hold.is_waiting();
     let token = request.token.as_ref().filter(|_| held).and_then(|token| state.bootstrap_tokens.get(token));
-    JudgedRequest {
+    CsrRecord {
         held,
         held_until: token.and_then(|token| timestamp(token.forgotten_at_ms()?)),
         name: request.name.clone(),
@@ -300,7 +300,7 @@ fn next(node: &Node) -> String {
         | Phase::Initialising
         | Phase::WaitingForToken
         | Phase::Preparing
-        | Phase::WaitingForEtcdPermit
+        | Phase::WaitingForEtcdLock
         | Phase::JoiningEtcd
         | Phase::Joining
         | Phase::WaitingForNodeReady

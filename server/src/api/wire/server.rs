@@ -4,12 +4,12 @@
 use muster_proto::admin::v1::{Server as Wire, ServerList, server::State as ServerState};
 use muster_state::{
     State,
-    record::{ServerRecord, ServerStanding},
+    record::{ServerRecord, ServerStatus},
     version::Upgrade,
 };
 
 use super::time::{format_duration, timestamp};
-use crate::ledger::{Member, Role, Status};
+use crate::store::{Member, Role, Status};
 
 /// The time without a response to the leader after which a member is shown as unreachable.
 const UNREACHABLE_AFTER_MS: u64 = 3_000;
@@ -73,7 +73,7 @@ pub fn items(state: &State, status: &Status, which: ServerSelection) -> Vec<Wire
         ServerSelection::One(one) => *id == one,
         ServerSelection::All => true,
         ServerSelection::Present => {
-            let was_removed = state.servers.get(id).is_some_and(|server| server.standing.is_removed());
+            let was_removed = state.servers.get(id).is_some_and(|server| server.approval_status.is_removed());
             !was_removed || status.members.contains_key(id)
         }
     };
@@ -83,7 +83,7 @@ pub fn items(state: &State, status: &Status, which: ServerSelection) -> Vec<Wire
 /// Renders one server. Only the id is set if the server is unknown.
 pub fn render(state: &State, status: &Status, id: u64) -> Wire {
     let (record, member) = (state.servers.get(&id), status.members.get(&id));
-    let (server_state, message) = standing(status, id, record, member);
+    let (server_state, message) = approval_status(status, id, record, member);
     let clock_offset_ms = member.and_then(|member| member.clock_offset_ms);
     let message = if message.is_empty() { clock_warning(clock_offset_ms.unwrap_or(0)) } else { message };
     let role = member.map(|member| if member.voter { "voter" } else { "learner" });
@@ -97,7 +97,7 @@ pub fn render(state: &State, status: &Status, id: u64) -> Wire {
         term: position.term,
         index: position.index,
         lag_entries: position.lag,
-        silence_ms: member.and_then(|member| member.silence_ms),
+        last_contact_age_ms: member.and_then(|member| member.last_contact_age_ms),
         clock_offset_ms,
         has_data_keys: state.holds_data_keys(id),
         ..Wire::default()
@@ -110,15 +110,15 @@ pub fn render(state: &State, status: &Status, id: u64) -> Wire {
 
 fn with_record(of_group: Wire, record: &ServerRecord) -> Wire {
     let fingerprint = record.key.to_string();
-    let next = match record.standing {
-        ServerStanding::Pending => format!("muster server approve {} --fingerprint {fingerprint}", record.id),
-        ServerStanding::Learner | ServerStanding::Voter | ServerStanding::Removed { .. } => String::new(),
+    let next = match record.approval_status {
+        ServerStatus::Pending => format!("muster server approve {} --fingerprint {fingerprint}", record.id),
+        ServerStatus::Learner | ServerStatus::Voter | ServerStatus::Removed { .. } => String::new(),
     };
     Wire {
         address: record.address.clone(),
-        wanted: record.standing.to_string(),
+        wanted: record.approval_status.to_string(),
         version: record.version.clone(),
-        knows_state: record.knows.0.into(),
+        max_state_version: record.knows.0.into(),
         key_fingerprint: fingerprint,
         generation: record.generation,
         requested_from: record.from.clone(),
@@ -128,29 +128,34 @@ fn with_record(of_group: Wire, record: &ServerRecord) -> Wire {
         certificate_not_after: record.certificate.as_ref().and_then(|issued| timestamp(issued.not_after_ms)),
         enrolment_urls: record.urls.enrolment.clone(),
         node_urls: record.urls.nodes.clone(),
-        operator_urls: record.urls.operators.clone(),
+        user_urls: record.urls.users.clone(),
         next,
         ..of_group
     }
 }
 
 /// Returns the server's state, and an explanation if that is not its desired state.
-fn standing(status: &Status, id: u64, record: Option<&ServerRecord>, member: Option<&Member>) -> (ServerState, String) {
-    let desired = record.map(|record| record.standing);
+fn approval_status(
+    status: &Status,
+    id: u64,
+    record: Option<&ServerRecord>,
+    member: Option<&Member>,
+) -> (ServerState, String) {
+    let desired = record.map(|record| record.approval_status);
     match (desired, member) {
-        (Some(ServerStanding::Removed { .. }), Some(_)) => {
+        (Some(ServerStatus::Removed { .. }), Some(_)) => {
             (ServerState::Removing, "the leader removes it from the Raft group as soon as that is safe".into())
         }
-        (Some(ServerStanding::Removed { .. }), None) => (
+        (Some(ServerStatus::Removed { .. }), None) => (
             ServerState::Removed,
             "its id is never used again; a new `muster server join` gives its machine another one".into(),
         ),
-        (Some(ServerStanding::Pending), _) => {
+        (Some(ServerStatus::Pending), _) => {
             (ServerState::Pending, "compare its key fingerprint with its own console, then approve it".into())
         }
-        (Some(ServerStanding::Learner | ServerStanding::Voter), None) => approved(record),
+        (Some(ServerStatus::Learner | ServerStatus::Voter), None) => approved(record),
         (Some(_), Some(member))
-            if member.silence_ms.is_none() && record.is_some_and(|record| record.generation == 0) =>
+            if member.last_contact_age_ms.is_none() && record.is_some_and(|record| record.generation == 0) =>
         {
             approved(record)
         }
@@ -170,7 +175,7 @@ fn approved(record: Option<&ServerRecord>) -> (ServerState, String) {
     (ServerState::Approved, message.into())
 }
 
-fn in_group(status: &Status, id: u64, desired: Option<ServerStanding>, member: &Member) -> (ServerState, String) {
+fn in_group(status: &Status, id: u64, desired: Option<ServerStatus>, member: &Member) -> (ServerState, String) {
     let leads = status.role == Role::Leader;
     if status.leader == Some(id) {
         let lacks_quorum = leads && !status.has_quorum(UNREACHABLE_AFTER_MS);
@@ -178,7 +183,7 @@ fn in_group(status: &Status, id: u64, desired: Option<ServerStanding>, member: &
         return (ServerState::Leader, why.into());
     }
     // Only the leader tracks which members are reachable.
-    if leads && member.silence_ms.is_none_or(|ms| ms > UNREACHABLE_AFTER_MS) {
+    if leads && member.last_contact_age_ms.is_none_or(|ms| ms > UNREACHABLE_AFTER_MS) {
         return (ServerState::Unreachable, silence(member));
     }
     if !leads && id != status.id {
@@ -192,7 +197,7 @@ fn in_group(status: &Status, id: u64, desired: Option<ServerStanding>, member: &
             (ServerState::Candidate, "it is requesting votes".into())
         }
         (true, _) => (ServerState::Follower, String::new()),
-        (false, Some(ServerStanding::Voter)) => (ServerState::Promoting, promoting(member)),
+        (false, Some(ServerStatus::Voter)) => (ServerState::Promoting, promoting(member)),
         (false, _) => (ServerState::Learner, String::new()),
     }
 }
@@ -206,11 +211,11 @@ fn clock_warning(offset_ms: i64) -> String {
 }
 
 fn silence(member: &Member) -> String {
-    let since = match member.silence_ms {
+    let since = match member.last_contact_age_ms {
         Some(ms) => format!("it has not answered the leader for {} s", ms / 1_000),
         None => "it has not answered since this leader was elected".into(),
     };
-    match &member.trouble {
+    match &member.health_problem {
         Some(why) => format!("{since}: {why}"),
         None => since,
     }
@@ -240,7 +245,7 @@ impl LogPosition {
         let Some(member) = member.filter(|_| leads) else { return Self::default() };
         let index = status.last_log_index.zip(member.lag_entries).map(|(last, lag)| last.saturating_sub(lag));
         // A member that responds to the leader is in the leader's term.
-        let is_responsive = member.silence_ms.is_some_and(|ms| ms <= UNREACHABLE_AFTER_MS);
+        let is_responsive = member.last_contact_age_ms.is_some_and(|ms| ms <= UNREACHABLE_AFTER_MS);
         Self { term: is_responsive.then_some(status.term), index, lag: member.lag_entries }
     }
 }

@@ -2,7 +2,7 @@
 
 use muster_proto::{
     admin::v1::{EtcdSnapshot, EtcdSnapshots},
-    join::v1::SnapshotPiece as WirePiece,
+    join::v1::SnapshotChunk as WirePiece,
 };
 use muster_state::{
     Bytes, State,
@@ -10,13 +10,13 @@ use muster_state::{
 };
 
 use super::time::timestamp;
-use crate::{api::caller::NodeCaller, operations::snapshots::SnapshotPiece};
+use crate::{api::caller::NodeCaller, operations::snapshots::SnapshotChunk};
 
 /// Converts an uploaded snapshot piece, adding the identity of the node that sent it.
-pub fn parse_piece(NodeCaller { id: node, key }: NodeCaller, wire: WirePiece) -> SnapshotPiece {
-    let WirePiece { id, offset, total_bytes, data, revision, rehearsed } = wire;
+pub fn parse_piece(NodeCaller { id: node, key }: NodeCaller, wire: WirePiece) -> SnapshotChunk {
+    let WirePiece { id, offset, total_bytes, data, revision, simulated } = wire;
     let data = Bytes(data);
-    SnapshotPiece { node, key, id, offset, total_bytes, data, revision, rehearsed }
+    SnapshotChunk { node, key, id, offset, total_bytes, data, revision, simulated }
 }
 
 /// Renders an etcd snapshot's metadata, without its key.
@@ -28,7 +28,7 @@ pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
         revision: snapshot.content.revision,
         bytes: snapshot.content.bytes,
         servers: state.holders(snapshot).collect(),
-        rehearsed: snapshot.content.rehearsed,
+        simulated: snapshot.content.simulated,
         stale_pki: snapshot.content.stale_pki.clone(),
     }
 }
@@ -43,7 +43,7 @@ pub fn render_all(state: &State, cluster: &Cluster) -> Option<EtcdSnapshots> {
     };
     cluster.initialised.then(|| EtcdSnapshots {
         items: cluster.snapshots.kept.iter().map(|snapshot| render(state, snapshot)).collect(),
-        waited_since: state.snapshot_waited_since(cluster).and_then(timestamp),
+        pending_since: state.snapshot_pending_since(cluster).and_then(timestamp),
         problem: problem.to_owned(),
     })
 }

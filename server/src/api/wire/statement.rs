@@ -2,7 +2,7 @@
 //! an approved server.
 
 use muster_proto::enrolment::v1::{
-    KnownServer, LastingKeyProof, Proof, ServerAdmitted, ServerStatement, Statement, TokenProof,
+    DeviceKeyProof, KnownServer, Proof, ServerAdmitted, ServerStatement, Statement, TokenProof,
 };
 use muster_state::{
     Bytes, State,
@@ -31,14 +31,14 @@ pub fn parse_server(signed: &[u8]) -> Result<admit_server::Claims, String> {
         peer_address,
         enrolment_urls,
         node_urls,
-        operator_urls,
+        user_urls,
         version,
-        knows_state,
+        max_state_version,
     }) = ServerStatement::decode(signed)
     else {
         return Err("the statement is not a valid server statement".to_owned());
     };
-    let urls = ServerUrls { enrolment: enrolment_urls, nodes: node_urls, operators: operator_urls };
+    let urls = ServerUrls { enrolment: enrolment_urls, nodes: node_urls, users: user_urls };
     Ok(admit_server::Claims {
         nonce,
         fleet,
@@ -47,13 +47,13 @@ pub fn parse_server(signed: &[u8]) -> Result<admit_server::Claims, String> {
         address: peer_address,
         urls,
         version,
-        knows: Version(u8::try_from(knows_state).unwrap_or(u8::MAX)),
+        knows: Version(u8::try_from(max_state_version).unwrap_or(u8::MAX)),
     })
 }
 
 /// Builds the response with everything that the approved server `id` needs to run as a member.
 pub fn admitted(state: &State, fleet: &Fleet, id: u64, certificate: Certificate) -> ServerAdmitted {
-    let others = state.servers.values().filter(|server| server.id != id && server.standing.is_member());
+    let others = state.servers.values().filter(|server| server.id != id && server.approval_status.is_member());
     let known = |server: &muster_state::record::ServerRecord| KnownServer {
         id: server.id,
         peer_address: server.address.clone(),
@@ -71,18 +71,18 @@ pub fn admitted(state: &State, fleet: &Fleet, id: u64, certificate: Certificate)
 
 /// Parses a machine's signed enrolment statement. Does not verify it.
 pub fn parse_machine(signed: &[u8]) -> Result<enrol_machine::Claims, String> {
-    let Ok(Statement { nonce, fleet, csr_der, sealing_public_key, facts, certificate, lasting_key }) =
+    let Ok(Statement { nonce, fleet, csr_der, sealing_public_key, facts, certificate, device_key }) =
         Statement::decode(signed)
     else {
         return Err("the statement is not a valid enrolment statement".to_owned());
     };
     let facts = facts.unwrap_or_default().0.accepted()?;
-    let (sealing_key, lasting_key) = (sealing_public_key, lasting_key.map(lasting_key_proof));
-    Ok(enrol_machine::Claims { nonce, fleet, csr_der, sealing_key, facts, certificate, lasting_key })
+    let (sealing_key, device_key) = (sealing_public_key, device_key.map(device_key_proof));
+    Ok(enrol_machine::Claims { nonce, fleet, csr_der, sealing_key, facts, certificate, device_key })
 }
 
 /// Converts a device key proof from its protobuf form. Does not verify it.
-pub fn lasting_key_proof(wire: LastingKeyProof) -> muster_trust::device_key::LastingKeyProof {
-    let LastingKeyProof { public_key, signature, in_firmware } = wire;
-    muster_trust::device_key::LastingKeyProof { public_key, signature, in_firmware }
+pub fn device_key_proof(wire: DeviceKeyProof) -> muster_trust::device_key::DeviceKeyProof {
+    let DeviceKeyProof { public_key, signature, in_firmware } = wire;
+    muster_trust::device_key::DeviceKeyProof { public_key, signature, in_firmware }
 }

@@ -125,7 +125,7 @@ pub fn enrolment(state: &State, token: &EnrolmentToken, now_ms: u64) -> Wire {
         expires: timestamp(token.expires_ms),
         uses_left: token.uses.saturating_sub(used),
         uses: token.uses,
-        state: match token.standing(now_ms) {
+        state: match token.approval_status(now_ms) {
             TokenStatus::Live => TokenState::Live,
             TokenStatus::Spent => TokenState::Spent,
             TokenStatus::Expired => TokenState::Expired,

@@ -9,7 +9,7 @@ use muster_state::limits::STATE_BYTES_MAX;
 
 use super::{
     BROWSERS, DISCOVERY, ENROLMENT, ENROLMENT_CALLS, ENROLMENT_MESSAGE_MAX, FROM_AGENTS_MAX, HEADERS_MAX,
-    MACHINES_CALLS, MACHINES_WINDOW_BYTES, NODES, OPERATORS,
+    MACHINES_CALLS, MACHINES_WINDOW_BYTES, NODES, USERS,
 };
 use crate::{
     api::{
@@ -47,7 +47,7 @@ const fn machine_connection_bytes(calls: u32, message: usize) -> usize {
 /// Returns each memory consumer and its size in bytes when all limits are reached at once.
 #[must_use]
 pub fn shares() -> Vec<(&'static str, u64)> {
-    let with_tls = [ENROLMENT, NODES, OPERATORS, PEERS, DISCOVERY, BROWSERS];
+    let with_tls = [ENROLMENT, NODES, USERS, PEERS, DISCOVERY, BROWSERS];
     let https = AT_REST + FRAME + TLS_BUFFER + HEADER_BYTES_MAX;
     let rows = [
         ("handshakes", with_tls.len() * ARRIVING_MAX, SOCKET + CLIENT_HELLO_MAX as usize + FRAME + TLS_BUFFER),
@@ -57,7 +57,7 @@ pub fn shares() -> Vec<(&'static str, u64)> {
         ("downloads", web::CONNECTIONS_MAX, SOCKET + HEADER_BYTES_MAX + 2 * CHUNK_BYTES),
         ("discovery", DISCOVERY.connections, https),
         ("browsers", BROWSERS.connections, https + SIGN_IN_BYTES_MAX),
-        ("nodes, operators and servers", NODES.connections + OPERATORS.connections + PEERS.connections, ATTACHED),
+        ("nodes, users and servers", NODES.connections + USERS.connections + PEERS.connections, ATTACHED),
         ("hostile nodes", HOSTILE_NODES * PER_NODE_MAX, machine_connection_bytes(MACHINES_CALLS, FROM_AGENTS_MAX)),
         ("the state and a snapshot of it", 2, STATE_BYTES_MAX as usize),
     ];

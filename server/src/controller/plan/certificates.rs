@@ -2,7 +2,7 @@
 
 use muster_cluster::certificates::CertificateKind;
 use muster_state::{
-    command::OrderJob,
+    command::SubmitJob,
     record::{Cluster, JobKind, Node},
 };
 
@@ -21,5 +21,5 @@ pub(super) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedActi
     let ends_ms = |node: &&Node| node.first_to_expire(CertificateKind::Renewable).map(|first| first.ends_ms);
     let node = state.control_planes(&cluster.id).filter(may_begin).min_by_key(ends_ms)?.id.clone();
     let kind = JobKind::RenewCertificates;
-    Some(PlannedAction::propose(OrderJob { node, kind, argument: String::new(), after: None, by_administrator: true }))
+    Some(PlannedAction::propose(SubmitJob { node, kind, argument: String::new(), after: None, by_administrator: true }))
 }

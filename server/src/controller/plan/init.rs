@@ -3,8 +3,8 @@
 
 use muster_state::{
     PauseReason,
-    command::{GrantPermit, Instruct},
-    record::{Cluster, JobKind, Node, Origin, PermitKind, Role},
+    command::{GrantLock, Instruct},
+    record::{Cluster, JobKind, LockKind, Node, Origin, Role},
 };
 
 use super::{PlanInput, PlannedAction};
@@ -13,16 +13,16 @@ pub(super) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedActi
     if cluster.initialised || cluster.origin == Origin::Imported || cluster.is_paused_for(PauseReason::MayExist) {
         return None;
     }
-    let permit = cluster.permit(PermitKind::Init);
-    let Some(holder) = &permit.holder else {
+    let lock = cluster.lock(LockKind::Init);
+    let Some(holder) = &lock.holder else {
         let node = candidate(view, cluster)?.id.clone();
-        return Some(PlannedAction::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
+        return Some(PlannedAction::propose(GrantLock { cluster: cluster.id.clone(), kind: LockKind::Init, node }));
     };
     let node = view.state.nodes.get(holder).filter(|node| node.may_begin())?;
-    if permit.attempt != node.attempt + 1 {
-        // A user requested a retry: grant the permit to the same holder for the new attempt.
+    if lock.attempt != node.attempt + 1 {
+        // A user requested a retry: grant the lock to the same holder for the new attempt.
         let node = node.id.clone();
-        return Some(PlannedAction::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
+        return Some(PlannedAction::propose(GrantLock { cluster: cluster.id.clone(), kind: LockKind::Init, node }));
     }
     let steps = vec![JobKind::Init, JobKind::WaitReady];
     Some(PlannedAction::propose(Instruct { node: node.id.clone(), steps, token: None, certify_kubelet: false }))
@@ -32,7 +32,7 @@ pub(super) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedActi
 ///
 /// If the cluster file names a node with the endpoint's address, waits for that node. Otherwise
 /// prefers a node that reports that address, and then the connected node with the lowest id, so
-/// that a freed permit does not return to a dead machine.
+/// that a freed lock does not return to a dead machine.
 fn candidate<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let ready = || view.state.control_planes(&cluster.id).filter(|node| node.may_begin());
     let named = |name: &muster_state::NodeName| {

@@ -10,7 +10,7 @@ use muster_state::{
 use super::{PlanInput, PlannedAction};
 
 /// The `kubeadm join` phase that must run on one node at a time. If kubeadm can run it separately,
-/// the rest of the join needs no permit.
+/// the rest of the join needs no lock.
 const ETCD_PHASE: &str = "etcd-join";
 /// The kubeadm feature gate without which the `etcd-join` phase does nothing (kubeadm
 /// cmd/phases/join/controlplanejoin.go).

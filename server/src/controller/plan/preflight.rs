@@ -1,7 +1,7 @@
 //! Evaluates new preflight reports.
 
 use muster_cluster::requirements::NOT_CHECKED;
-use muster_state::command::JudgePreflight;
+use muster_state::command::EvaluatePreflight;
 
 use super::{PlanInput, PlannedAction};
 use crate::operations::server_preflight::{address_problem, problem};
@@ -18,7 +18,11 @@ pub(super) fn plan(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
                 let attached = view.state.nodes_of(&cluster.id).filter(|other| (view.is_attached)(other));
                 problem = address_problem(cluster, node, attached).unwrap_or_default();
             }
-            PlannedAction::propose(JudgePreflight { node: node.id.clone(), revision: node.preflight_revision, problem })
+            PlannedAction::propose(EvaluatePreflight {
+                node: node.id.clone(),
+                revision: node.preflight_revision,
+                problem,
+            })
         })
     })
 }

@@ -9,8 +9,8 @@ use muster_state::{
     facts::{Facts, Preflight},
     fixture::done,
     record::{
-        Admission, CaCertificate, ClusterSpec, CsrApproval, EtcdMember, JobKind, JobState, Kubernetes, NamedNode, Node,
-        Observation, Origin, PermitKind, Pool, Purpose, Role, SealedSecret,
+        Admission, CaCertificate, ClusterSpec, CsrApproval, EtcdMember, JobKind, JobState, Kubernetes, LockKind,
+        NamedNode, Node, Observation, Origin, Pool, Purpose, Role, SealedSecret,
     },
 };
 
@@ -136,7 +136,7 @@ impl World {
             sealing_key: Bytes(vec![2]),
             facts: facts.clone(),
             from: "192.0.2.1".into(),
-            lasting_key: None,
+            device_key: None,
         };
         let node = self.state.apply_command(self.now_ms, enrol).expect("enrolled").node;
         let preflight = Preflight {
@@ -151,7 +151,7 @@ impl World {
             agent_version: "0".into(),
             facts,
             preflight,
-            rehearsed: true,
+            simulated: true,
             job_kinds: muster_cluster::JobKinds::EVERY,
             stream: None,
             key: None,
@@ -279,8 +279,8 @@ fn fleet_becomes_ready_with_single_init_and_serial_etcd_joins() {
     let mut world = World::new("v1.36.2", 3, 8);
     world.run(30);
     assert!(world.all_ready(), "{:?}", world.state.nodes.values().map(|n| (n.label(), n.phase)).collect::<Vec<_>>());
-    let permit = world.state.clusters[&world.cluster].permit(PermitKind::EtcdJoin);
-    assert_eq!((permit.holder, permit.grants), (None, 2));
+    let lock = world.state.clusters[&world.cluster].lock(LockKind::EtcdJoin);
+    assert_eq!((lock.holder, lock.grants), (None, 2));
     // Every token that was created for a node has been deleted from the cluster.
     assert!(world.state.bootstrap_tokens.values().all(|token| {
         token.id.as_str() == "first0" || token.state == muster_state::record::BootstrapTokenState::Deleted
@@ -294,7 +294,7 @@ fn init_moves_to_another_node_after_clean_failure() {
     world.run(30);
     assert!(world.all_ready());
     let cluster = &world.state.clusters[&world.cluster];
-    assert_eq!(cluster.permit(PermitKind::Init).grants, 2);
+    assert_eq!(cluster.lock(LockKind::Init).grants, 2);
 }
 
 #[test]
@@ -363,7 +363,7 @@ fn failure_after_init_is_retried_without_second_init() {
     world.run(60);
     assert!(world.all_ready());
     assert_eq!(world.node("cp0").attempt, 2);
-    assert_eq!(world.state.clusters[&world.cluster].permit(PermitKind::Init).grants, 1);
+    assert_eq!(world.state.clusters[&world.cluster].lock(LockKind::Init).grants, 1);
 }
 
 #[test]
@@ -377,7 +377,8 @@ fn unverified_nodes_get_no_actions_after_restore() {
         let is_attached = |node: &Node| world.attached.contains(&node.id);
         let view = PlanInput { state: &world.state, now_ms: world.now_ms, is_attached: &is_attached, sweeps: true };
         let planned = plan(view);
-        let idle = |one: &PlannedAction| matches!(command(one), Some(Command::Sweep(_) | Command::JudgePreflight(_)));
+        let idle =
+            |one: &PlannedAction| matches!(command(one), Some(Command::Sweep(_) | Command::EvaluatePreflight(_)));
         assert!(planned.iter().all(idle), "after {rounds} rounds: {planned:?}");
     }
 }

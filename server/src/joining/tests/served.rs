@@ -55,7 +55,7 @@ impl TestFleet {
     async fn token(&self, id: &str) -> Zeroizing<String> {
         let text = format!("mst-{id}-{}", "a".repeat(32));
         let key_sha256 = Digest(token_key_sha256(&text));
-        self.server.ledger.propose(CreateServerToken { id: id.into(), key_sha256, ttl_ms: 60_000 }).await.unwrap();
+        self.server.store.propose(CreateServerToken { id: id.into(), key_sha256, ttl_ms: 60_000 }).await.unwrap();
         Zeroizing::new(text)
     }
 }
@@ -101,19 +101,19 @@ impl Host {
             urls: muster_state::record::ServerUrls {
                 enrolment: vec!["https://192.0.2.7:9443".into()],
                 nodes: Vec::new(),
-                operators: Vec::new(),
+                users: Vec::new(),
             },
         }
     }
 
     /// Requests to join and approves the request once it is pending.
     async fn join(&self, served: &TestFleet, token: Option<&Zeroizing<String>>) -> Result<Membership, JoinError> {
-        let (ledger, key) = (served.server.ledger.clone(), self.key.fingerprint());
+        let (store, key) = (served.server.store.clone(), self.key.fingerprint());
         let mut approve = |seen: Pending| {
             assert_eq!(seen.fingerprint, key.to_string());
-            let ledger = ledger.clone();
+            let store = store.clone();
             tokio::spawn(async move {
-                ledger.propose(ApproveServer { server: seen.server, fingerprint: key }).await.unwrap();
+                store.propose(ApproveServer { server: seen.server, fingerprint: key }).await.unwrap();
             });
         };
         let candidate = self.applicant(served, token);
@@ -137,7 +137,7 @@ async fn approved_server_gets_certificate_and_retry_is_idempotent() {
     let membership = host.join(&served, Some(&token)).await.unwrap();
     assert_eq!((membership.server, membership.fleet.as_str()), (2, served.server.fleet.as_str()));
     assert_eq!(membership.anchors().unwrap(), *served.server.anchors.get());
-    let record = served.server.ledger.read(|state| state.server(2).cloned()).unwrap();
+    let record = served.server.store.read(|state| state.server(2).cloned()).unwrap();
     assert_eq!(record.sealing_key.0, host.sealing.public().as_bytes());
     assert_eq!((record.address.as_str(), record.key), ("192.0.2.7:9446", host.key.fingerprint()));
     // No token is needed: it is spent, and the keys identify the server.
@@ -155,7 +155,7 @@ async fn server_token_is_single_use_and_reuse_raises_event() {
     assert_eq!(reason(Host::new().join(&served, Some(&token)).await), "ServerTokenSpent");
     let alarms = served
         .server
-        .ledger
+        .store
         .read(|state| state.events.iter().filter(|event| event.reason == Reason::TokenMisused).count());
     assert_eq!(alarms, 1);
     served.stop().await;
@@ -165,7 +165,7 @@ async fn server_token_is_single_use_and_reuse_raises_event() {
 async fn missing_or_guessed_token_writes_no_log_entry() {
     let served = TestFleet::start().await;
     served.token("aaaaaaaa").await;
-    let last_index = async || served.server.ledger.peer().last_index_and_vote().await.unwrap().0;
+    let last_index = async || served.server.store.peer().last_index_and_vote().await.unwrap().0;
     let before = last_index().await;
     let guessed = Zeroizing::new(format!("mst-aaaaaaaa-{}", "b".repeat(32)));
     for token in [None, Some(&guessed)] {
@@ -181,7 +181,7 @@ async fn join_fails_for_removed_server_and_wrong_pin() {
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     host.join(&served, Some(&token)).await.unwrap();
     let remove = RemoveServer { server: 2, force: false, reason: String::new() };
-    served.server.ledger.propose(remove).await.unwrap();
+    served.server.store.propose(remove).await.unwrap();
     assert_eq!(reason(host.join(&served, None).await), "ServerRemoved");
     let other_host = Host::new();
     let mut applicant = other_host.applicant(&served, Some(&token));

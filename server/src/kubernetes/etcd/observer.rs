@@ -63,7 +63,7 @@ impl<'a> Observer<'a> {
     /// Returns an error if etcd is unreachable or has no quorum.
     pub(in crate::kubernetes) async fn members_with_quorum(&mut self) -> Result<Vec<MemberReport>, LinkError> {
         let is_external = |state: &State| state.clusters.get(self.id).is_some_and(|it| it.spec.has_external_etcd());
-        if self.server.ledger.read(is_external) {
+        if self.server.store.read(is_external) {
             return Ok(Vec::new());
         }
         match self.observe().await {
@@ -74,7 +74,7 @@ impl<'a> Observer<'a> {
 
     /// Fetches etcd's members and their status.
     pub(super) async fn observe(&mut self) -> Observed {
-        let found = self.server.ledger.read(|state| {
+        let found = self.server.store.read(|state| {
             let cluster = state.clusters.get(self.id).filter(|cluster| !cluster.spec.has_external_etcd())?;
             let simulated = is_simulated(state, cluster).then(|| self.server.simulator.etcd_report(state, cluster));
             Some((simulated, seeds(state, cluster), link_identity::has_etcd_key(cluster)))
@@ -159,10 +159,10 @@ impl<'a> Observer<'a> {
         let client = match self.client.take().filter(|(_, since)| since.elapsed() < RENEW_AFTER) {
             Some(client) => client,
             None => {
-                let cluster = self.server.ledger.read(|state| state.cluster(self.id).cloned())?;
+                let cluster = self.server.store.read(|state| state.cluster(self.id).cloned())?;
                 let identity = link_identity::issue_for_etcd(self.server, &cluster)?;
                 let tls = transport::tls(
-                    link_identity::etcd_authority(&cluster).unwrap_or_default(),
+                    link_identity::etcd_ca(&cluster).unwrap_or_default(),
                     identity,
                     &[muster_trust::ALPN_H2],
                 );

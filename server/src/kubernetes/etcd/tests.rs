@@ -37,8 +37,8 @@ use crate::{
     },
 };
 
-fn dialer(authority: &str, identity: TlsIdentity) -> Dialer {
-    let tls = transport::tls(authority, Some(identity), &[muster_trust::ALPN_H2]).unwrap();
+fn dialer(ca: &str, identity: TlsIdentity) -> Dialer {
+    let tls = transport::tls(ca, Some(identity), &[muster_trust::ALPN_H2]).unwrap();
     Dialer { tls: TlsConnector::from(Arc::new(tls)), server: None }
 }
 
@@ -49,8 +49,8 @@ struct Client {
 }
 
 impl Client {
-    fn new(seeds: Vec<Target>, authority: &str, identity: TlsIdentity) -> Self {
-        let inner = client::Client::new(dialer(authority, identity));
+    fn new(seeds: Vec<Target>, ca: &str, identity: TlsIdentity) -> Self {
+        let inner = client::Client::new(dialer(ca, identity));
         Self { inner, seeds: seeds.into_iter().map(Destination::at).collect() }
     }
 
@@ -146,7 +146,7 @@ async fn certificates_from_another_ca_are_rejected() {
     let other = mk_pki();
     let text = |pki: &ClusterPki, name| pki.files.get(name).map(PkiFile::expose).unwrap().to_owned();
     let identity = |pki: &ClusterPki, crt, key| {
-        let terms = ClientTerms { user: "muster:server:1", group: "muster:link" };
+        let terms = ClientTerms { user: "muster:server:1", group: "muster:controller" };
         issue_for_link(&text(pki, crt), text(pki, key).as_bytes(), terms, now_ms()).unwrap()
     };
     let (crt, key) = (file::ETCD_CA_CRT, file::ETCD_CA_KEY);
@@ -211,7 +211,7 @@ async fn oversized_member_list_is_rejected_without_dialling() {
         let _ = served.serve_connection(TokioIo::new(stream), TowerToHyperService::new(crowded)).await;
     });
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
-    let terms = ClientTerms { user: "muster:server:1", group: "muster:link" };
+    let terms = ClientTerms { user: "muster:server:1", group: "muster:controller" };
     let identity = issue_for_link(text(file::CA_CRT), text(file::CA_KEY).as_bytes(), terms, now_ms()).unwrap();
     let mut client = Client::new(vec![target], text(file::CA_CRT), identity);
     tokio::select! {

@@ -56,7 +56,7 @@ struct Probe {
 impl ApiServers {
     /// Probes the API servers on Muster's control planes, and any others found in `pods`.
     pub(super) async fn probe(&mut self, shared: &Shared, pods: &[StaticPod]) -> ClusterHealth {
-        let found = shared.server.ledger.read(|state| {
+        let found = shared.server.store.read(|state| {
             let cluster = state.clusters.get(&shared.id)?;
             let routes = (servers(state, cluster, pods), endpoints(state, cluster), agent_reports(state, cluster));
             Some((Box::new(cluster.clone()), access::inputs(state, cluster), routes))

@@ -15,7 +15,7 @@ use muster_cluster::{
         ClusterCondition::{self, ControllerManagerReady, DnsReady, NodesReady, SchedulerReady},
         ConditionStatus::{False, NotApplicable, True, Unknown},
     },
-    upkeep::Addon,
+    drift::Addon,
 };
 use muster_state::{
     State, limits,
@@ -114,7 +114,7 @@ impl Components {
         if self.dns.is_none() {
             // Before this leader overwrites it with an `Unknown` of its own.
             let recorded = |state: &State| state.clusters.get(&shared.id)?.health.conditions.get(&DnsReady).cloned();
-            self.dns = shared.server.ledger.read(recorded);
+            self.dns = shared.server.store.read(recorded);
         }
         let client = shared.client.lock().clone();
         let read = async { timeout(TIMEOUT, Box::pin(self.read(shared, client.as_ref()?))).await.ok() };
@@ -127,8 +127,8 @@ impl Components {
         // Watches and cached lists keep working while etcd is down, but return stale data.
         let outage = leases.iter().filter_map(|lease| lease.as_ref().err()).find(|error| !error.is_forbidden());
         self.static_pods.iter_mut().for_each(|pod| pod.is_current &= outage.is_none());
-        let (cache, now_ms) = (shared.nodes.lock(), shared.server.ledger.clock_ms());
-        let evaluated = shared.server.ledger.read(|state| {
+        let (cache, now_ms) = (shared.nodes.lock(), shared.server.store.clock_ms());
+        let evaluated = shared.server.store.read(|state| {
             let cluster = state.clusters.get(&shared.id)?;
             let not_watching = || Condition::new(Unknown, "APIUnavailable", "the Node watch is down");
             let mut all = Conditions::from([
@@ -240,7 +240,7 @@ fn nodes_condition(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition
     for (node, name) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?.name.as_str()))) {
         if node.current_step().is_some() {
             joining.insert(name);
-        } else if node.has_joined() && !nodes.contains_key(name) && (node.api.is_some() || !node.rehearsed) {
+        } else if node.has_joined() && !nodes.contains_key(name) && (node.api.is_some() || !node.simulated) {
             missing.push((name.to_owned(), format!("the Node of {name} was deleted")));
         }
     }
@@ -263,7 +263,7 @@ fn dns_condition(cluster: &Cluster, known: Option<&Condition>, slices: &[Value])
         return Condition::new(True, "Ready", "Service kube-dns has a ready endpoint");
     }
     let was_present = known.is_some_and(was_observed);
-    let is_optional = cluster.spec.left_out().contains(&Addon::Dns) || cluster.origin == Origin::Imported;
+    let is_optional = cluster.spec.excluded().contains(&Addon::Dns) || cluster.origin == Origin::Imported;
     if slices.is_empty() && is_optional && !was_present {
         return Condition::new(NotApplicable, "Disabled", "the cluster has no Service kube-dns");
     }

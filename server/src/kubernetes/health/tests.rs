@@ -12,7 +12,7 @@ pub(super) fn mk_cluster() -> (State, Cluster) {
         let id = fixture::control_plane(&mut state, name, name);
         let node = state.nodes.get_mut(&id).unwrap();
         node.steps = vec![Job { state: JobState::Done, ..Job::steps(&id, &[JobKind::Init], 0).remove(0) }];
-        (node.rehearsed, node.identity.generation) = (false, 1);
+        (node.simulated, node.identity.generation) = (false, 1);
     }
     let cluster = state.clusters[&fixture::CLUSTER.into()].clone();
     (state, cluster)

@@ -1,7 +1,7 @@
 //! Tests the health probes against the fake API server.
 
 use muster_cluster::condition::ClusterCondition::{self, ApiServersReady, EndpointReady, SchedulerReady};
-use muster_state::{Reason, command::RecordLink, fixture::CLUSTER, record::LinkCondition};
+use muster_state::{Reason, command::RecordApiAccess, fixture::CLUSTER, record::LinkCondition};
 use strum::VariantArray as _;
 
 use super::{
@@ -17,8 +17,8 @@ async fn probe(fake_api: &FakeApiServer, world: &World, rounds: u64) {
     for _ in 0..rounds {
         let (before, condition) = (probes(), LinkCondition::Connected);
         let unchanged =
-            RecordLink { cluster: CLUSTER.into(), condition, message: String::new(), cluster_info_public: None };
-        world.server.ledger.propose(unchanged).await.unwrap();
+            RecordApiAccess { cluster: CLUSTER.into(), condition, message: String::new(), cluster_info_public: None };
+        world.server.store.propose(unchanged).await.unwrap();
         until("a probe", async || if probes() > before { Ok(()) } else { Err(before) }).await;
     }
 }
@@ -39,7 +39,7 @@ async fn healthy_cluster_produces_no_log_entries() {
     assert_eq!(world.cluster().health.api_server_versions["cp1"], "v1.36.2");
     // The controllers record their first round meanwhile.
     probe(&fake_api, &world, 2).await;
-    let last_index = || world.server.ledger.status().last_log_index.unwrap();
+    let last_index = || world.server.store.status().last_log_index.unwrap();
     let before = last_index();
     probe(&fake_api, &world, 4).await;
     assert_eq!(last_index() - before, 4);
@@ -55,7 +55,8 @@ async fn etcd_outage_marks_api_server_unready_without_link_flapping() {
     fake_api.fault(Fault::EtcdDown);
     world.worker("machine-w1", "w1").await;
     world.until_condition(LinkCondition::Failing).await;
-    let connects = || world.state(|state| state.events.iter().filter(|event| event.reason == Reason::LinkUp).count());
+    let connects =
+        || world.state(|state| state.events.iter().filter(|event| event.reason == Reason::ApiAvailable).count());
     let before = connects();
     world.until_reason(ApiServersReady, "NotReady").await;
     world.until_reason(EndpointReady, "EndpointNotReady").await;

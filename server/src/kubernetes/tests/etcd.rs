@@ -3,8 +3,8 @@
 use muster_state::fixture::CLUSTER;
 use muster_state::{
     ClusterId, NodeId, Phase,
-    command::{DropEtcdLearner, GrantPermit, RemoveEtcdMember},
-    record::{EtcdView, Permit, PermitKind},
+    command::{DropEtcdLearner, GrantLock, RemoveEtcdMember},
+    record::{ClusterLock, EtcdView, LockKind},
 };
 
 use super::{
@@ -26,8 +26,8 @@ impl World {
         self.state(|state| state.clusters[&ClusterId::from(CLUSTER)].etcd.clone().unwrap_or_default())
     }
 
-    fn permit(&self) -> Permit {
-        self.state(|state| state.clusters[&ClusterId::from(CLUSTER)].permit(PermitKind::EtcdJoin))
+    fn lock(&self) -> ClusterLock {
+        self.state(|state| state.clusters[&ClusterId::from(CLUSTER)].lock(LockKind::EtcdJoin))
     }
 
     async fn until_etcd(&self, what: &str, holds: impl Fn(&EtcdView) -> bool) {
@@ -38,15 +38,15 @@ impl World {
         .await;
     }
 
-    async fn grants(&self, node: &NodeId) -> Result<(), crate::ledger::ProposeError> {
-        let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::EtcdJoin, node: node.clone() };
-        self.server.ledger.propose(grant).await
+    async fn grants(&self, node: &NodeId) -> Result<(), crate::store::ProposeError> {
+        let grant = GrantLock { cluster: CLUSTER.into(), kind: LockKind::EtcdJoin, node: node.clone() };
+        self.server.store.propose(grant).await
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn learner_of_failed_join_is_removed_and_permit_released() {
+async fn learner_of_failed_join_is_removed_and_lock_released() {
     let (etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.iter().filter(|one| one.healthy).count() == 3).await;
     let holder = world.advance_to_etcd_join("machine-cp4", "cp4", &etcd.address(4)).await;
@@ -54,12 +54,12 @@ async fn learner_of_failed_join_is_removed_and_permit_released() {
     let id = etcd.add(4, true).await;
     world.until_etcd("the learner", |seen| seen.member(&id).is_some()).await;
     let drop = DropEtcdLearner { cluster: CLUSTER.into(), member: id.clone(), peer_url: etcd.peer_url(4) };
-    world.server.ledger.propose(drop.clone()).await.expect_err("it may still start");
+    world.server.store.propose(drop.clone()).await.expect_err("it may still start");
     world.fails(&holder).await;
-    assert_eq!(world.permit().holder, Some(holder));
-    world.server.ledger.propose(drop).await.unwrap();
+    assert_eq!(world.lock().holder, Some(holder));
+    world.server.store.propose(drop).await.unwrap();
     world.until_etcd("its end", |seen| seen.member(&id).is_none() && seen.removals.is_empty()).await;
-    until("the permit", async || if world.permit().holder.is_none() { Ok(()) } else { Err(world.permit()) }).await;
+    until("the lock", async || if world.lock().holder.is_none() { Ok(()) } else { Err(world.lock()) }).await;
     assert_eq!(etcd.count().await, 3);
     world.stop().await;
 }
@@ -74,15 +74,15 @@ async fn replacement_machine_waits_for_old_member_removal() {
     let seen = world.etcd();
     let named = |name: &str| seen.members.iter().find(|one| one.member.name == name).unwrap().member.id.clone();
     let node = world.advance_to_etcd_join("machine-new", "cp3", &etcd.address(3)).await;
-    assert_eq!(world.node(&node).phase, Phase::WaitingForEtcdPermit);
+    assert_eq!(world.node(&node).phase, Phase::WaitingForEtcdLock);
     let message = world.node(&node).message;
     assert!(message.to_string().contains(&format!("`muster etcd remove prod {}`", named("cp3"))), "{message}");
     world.grants(&node).await.expect_err("it would take the old member's place");
 
     let remove = |member| RemoveEtcdMember { cluster: CLUSTER.into(), member, reason: "its disk is new".into() };
-    let refused = world.server.ledger.propose(remove(named("cp1"))).await.unwrap_err().to_string();
+    let refused = world.server.store.propose(remove(named("cp1"))).await.unwrap_err().to_string();
     assert!(refused.contains("etcd would lose quorum"), "{refused}");
-    world.server.ledger.propose(remove(named("cp3"))).await.unwrap();
+    world.server.store.propose(remove(named("cp3"))).await.unwrap();
     world.until_etcd("its end", |seen| seen.members.len() == 2 && seen.removals.is_empty()).await;
     world.grants(&node).await.unwrap();
     assert_eq!(world.node(&node).phase, Phase::JoiningEtcd);

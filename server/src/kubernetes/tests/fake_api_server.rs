@@ -307,11 +307,11 @@ async fn answer(
     let (query, signer) = (uri.query().unwrap_or_default(), fake_api.objects().signer);
     let is_in = |group: &str| groups.iter().any(|own| own == group);
     if is_in("system:masters") {
-        return resources::administer(&fake_api, &method, &path, &body);
+        return resources::admin(&fake_api, &method, &path, &body);
     }
     let bindings = if path.contains("/kube-system/") && !path.ends_with("/pods") { BINDINGS } else { CLUSTER_BINDINGS };
     let is_bound = is_in(GROUP) && fake_api.get(bindings, GROUP).is_some();
-    if !is_bound && !is_in(kubeconfig_handlers::ADMINS) && !is_in(kubeconfig_handlers::OPERATORS) {
+    if !is_bound && !is_in(kubeconfig_handlers::ADMINS) && !is_in(kubeconfig_handlers::USERS) {
         return status(403, "forbidden");
     }
     if let Some(answer) = resources::answer(&fake_api, &method, &path, query, &body) {

@@ -13,12 +13,12 @@ use muster_state::fixture::{CLUSTER, key_of, mk_approval, mk_enrol, mk_hello, mk
 use muster_state::{
     ClusterId, NodeId, NodeTokens, State, TokenId,
     command::{
-        CreateCluster, GrantPermit, Instruct, IssueCertificate, JobOutcome, JudgePreflight, RecordHello, Report,
+        CreateCluster, EvaluatePreflight, GrantLock, Instruct, IssueCertificate, JobOutcome, RecordHello, Report,
     },
     facts::Facts,
     record::{
-        Attachment, BootstrapTokenState, Certificate, Cluster, CsrApproval, JobKind, LinkCondition, Node, Observation,
-        Origin, PermitKind, Purpose, Role,
+        Attachment, BootstrapTokenState, Certificate, Cluster, CsrApproval, JobKind, LinkCondition, LockKind, Node,
+        Observation, Origin, Purpose, Role,
     },
 };
 use rcgen::{DnType, KeyPair};
@@ -81,7 +81,7 @@ impl World {
     pub(super) async fn early(pki: &ClusterPki, endpoint: &str) -> Self {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let create = mk_create(&test_server.server, CLUSTER.into(), pki, endpoint);
-        test_server.server.ledger.propose(create).await.unwrap();
+        test_server.server.store.propose(create).await.unwrap();
         Self::leading(test_server)
     }
 
@@ -94,7 +94,7 @@ impl World {
     pub(super) async fn imported(pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> Self {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let create = mk_imported(&test_server.server, CLUSTER.into(), pki, kubeconfig, workers_only);
-        test_server.server.ledger.propose(create).await.unwrap();
+        test_server.server.store.propose(create).await.unwrap();
         Self::leading(test_server)
     }
 
@@ -120,7 +120,7 @@ impl World {
     }
 
     pub(super) fn state<T>(&self, check: impl FnOnce(&State) -> T) -> T {
-        self.server.ledger.read(check)
+        self.server.store.read(check)
     }
 
     pub(super) fn node(&self, id: &NodeId) -> Node {
@@ -167,8 +167,8 @@ impl World {
     pub(super) async fn attaches(&self, node: &NodeId) {
         let stream = Attachment { server: 1, start: 1, stream: 1 };
         self.server
-            .ledger
-            .propose(RecordHello { rehearsed: false, ..mk_hello(node, self.node(node).facts, Some(stream)) })
+            .store
+            .propose(RecordHello { simulated: false, ..mk_hello(node, self.node(node).facts, Some(stream)) })
             .await
             .unwrap();
     }
@@ -195,7 +195,7 @@ impl World {
     }
 
     /// Adds a control plane at `address` and advances it to its etcd join step, without granting
-    /// the permit.
+    /// the lock.
     pub(super) async fn advance_to_etcd_join(&self, id: &str, name: &str, address: &str) -> NodeId {
         let node = admit(&self.server, id, "cp", name, address).await;
         let cluster = ClusterId::from(CLUSTER);
@@ -204,7 +204,7 @@ impl World {
         self.until_token(&token, BootstrapTokenState::Present).await;
         let steps = vec![JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady];
         self.server
-            .ledger
+            .store
             .propose(Instruct { node: node.clone(), steps, token: Some(token), certify_kubelet: false })
             .await
             .unwrap();
@@ -224,7 +224,7 @@ impl World {
             (node.attempt, node.current_step().unwrap().kind.step_id().into())
         });
         self.server
-            .ledger
+            .store
             .propose(Report { node: node.clone(), attempt, job: step, outcome, elapsed_ms: 1 })
             .await
             .unwrap();
@@ -239,7 +239,7 @@ impl World {
     pub(super) async fn instruct(&self, node: &NodeId, token: &TokenId, steps: Vec<JobKind>) {
         self.until_token(token, BootstrapTokenState::Present).await;
         self.server
-            .ledger
+            .store
             .propose(Instruct { node: node.clone(), steps, token: Some(token.clone()), certify_kubelet: false })
             .await
             .unwrap();
@@ -316,10 +316,10 @@ fn mk_create(server: &Server, id: ClusterId, pki: &ClusterPki, endpoint: &str) -
 
 async fn first_control_plane(server: &Server, address: &str) {
     let node = admit(server, "machine-cp1", "cp", "cp1", address).await;
-    let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::Init, node: node.clone() };
-    server.ledger.propose(grant).await.unwrap();
+    let grant = GrantLock { cluster: CLUSTER.into(), kind: LockKind::Init, node: node.clone() };
+    server.store.propose(grant).await.unwrap();
     let steps = vec![JobKind::Init, JobKind::WaitReady];
-    server.ledger.propose(Instruct { node: node.clone(), steps, token: None, certify_kubelet: false }).await.unwrap();
+    server.store.propose(Instruct { node: node.clone(), steps, token: None, certify_kubelet: false }).await.unwrap();
     for step in [JobKind::Init, JobKind::WaitReady] {
         succeed(server, &node, step).await;
     }
@@ -327,26 +327,26 @@ async fn first_control_plane(server: &Server, address: &str) {
 
 /// Enrols a machine, approves it into `pool` as `name`, and marks its preflight as passed.
 async fn admit(server: &Server, id: &str, pool: &str, name: &str, address: &str) -> NodeId {
-    let (ledger, key) = (&server.ledger, key_of(id));
-    let node = ledger.propose(mk_enrol(id, None)).await.unwrap().node;
-    let approve = ledger.read(|state| mk_approval(state, &node, pool, name));
-    ledger.propose(approve).await.unwrap();
+    let (store, key) = (&server.store, key_of(id));
+    let node = store.propose(mk_enrol(id, None)).await.unwrap().node;
+    let approve = store.read(|state| mk_approval(state, &node, pool, name));
+    store.propose(approve).await.unwrap();
     let certificate = Certificate { chain: Vec::new(), not_after_ms: u64::MAX };
-    ledger.propose(IssueCertificate { node: node.clone(), key, certificate }).await.unwrap();
+    store.propose(IssueCertificate { node: node.clone(), key, certificate }).await.unwrap();
     let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let facts = Facts { uuid: id.into(), addresses: Vec::from_iter(some(address)), ..Facts::default() };
-    ledger.propose(RecordHello { rehearsed: false, ..mk_hello(&node, facts, None) }).await.unwrap();
-    let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
-    ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
+    store.propose(RecordHello { simulated: false, ..mk_hello(&node, facts, None) }).await.unwrap();
+    let revision = store.read(|state| state.nodes[&node].preflight_revision);
+    store.propose(EvaluatePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
     node
 }
 
 async fn succeed(server: &Server, node: &NodeId, step: JobKind) {
-    let attempt = server.ledger.read(|state| state.nodes[node].attempt);
+    let attempt = server.store.read(|state| state.nodes[node].attempt);
     let observation = Observation { found: true, ready: true, ..Observation::default() };
     let outcome = JobOutcome::Succeeded { members: None, observation: Some(observation), summary: String::new() };
     let report = Report { node: node.clone(), attempt, job: step.step_id().into(), outcome, elapsed_ms: 1 };
-    server.ledger.propose(report).await.unwrap();
+    server.store.propose(report).await.unwrap();
 }
 
 /// Returns a PEM-encoded PKCS#10 request for the given subject.

@@ -120,7 +120,7 @@ async fn close(world: &World) {
     let mut spec = cluster.spec;
     spec.kubernetes.cluster_info = Some(ClusterInfo::Closed);
     let update = UpdateCluster::new(cluster.id, cluster.revision, spec);
-    world.server.ledger.propose(update).await.unwrap();
+    world.server.store.propose(update).await.unwrap();
     let public = || world.cluster().link.and_then(|link| link.cluster_info_public);
     until("its end", async || if public() == Some(false) { Ok(()) } else { Err(public()) }).await;
 }
@@ -175,8 +175,8 @@ async fn discovery_file_contains_only_presented_token() {
         tree["clusters"][0]["cluster"]["server"],
         format!("https://{}", world.cluster().spec.kubernetes.endpoint)
     );
-    let authority = world.cluster().certificates.iter().find(|ca| ca.name == "ca.crt").unwrap().pem.clone();
-    assert_eq!(tree["clusters"][0]["cluster"]["certificate-authority-data"], STANDARD.encode(authority));
+    let ca = world.cluster().certificates.iter().find(|ca| ca.name == "ca.crt").unwrap().pem.clone();
+    assert_eq!(tree["clusters"][0]["cluster"]["certificate-authority-data"], STANDARD.encode(ca));
     assert!(tree["users"].is_null() && !public.contains(&token));
     for _ in 0..2 {
         let (status, _, own) = served.get(FILE, Some(&token)).await;
@@ -208,7 +208,7 @@ async fn unknown_cluster_and_invalid_token_get_same_response() {
     let good = world.full_token(&line.token);
     let revoked = print(&server, Discovery::HttpsEmbedded, Some("w8")).await.unwrap();
     let whole_revoked = world.full_token(&revoked.token);
-    world.server.ledger.propose(RevokeToken { id: revoked.token.clone() }).await.unwrap();
+    world.server.store.propose(RevokeToken { id: revoked.token.clone() }).await.unwrap();
     world.until_token(&revoked.token, BootstrapTokenState::Deleted).await;
     let (_, own) = world.worker("machine-w1", "w1").await;
     world.until_token(&own, BootstrapTokenState::Present).await;

@@ -18,7 +18,7 @@ use muster_state::{
 use super::{
     fake_api_server::{BINDINGS, CLUSTER_BINDINGS, FakeApiServer, Fault, NODES, SECRETS},
     fixture::{World, mk_imported, mk_pki, node, until},
-    kubeconfig_handlers::{ADMINS, CONFIG_MAPS, OPERATORS, TOKEN, kubeadm_config},
+    kubeconfig_handlers::{ADMINS, CONFIG_MAPS, TOKEN, USERS, kubeadm_config},
     start,
 };
 use crate::{clock::now_ms, kubernetes::survey, operations::set_credentials};
@@ -28,7 +28,7 @@ fn text(pki: &ClusterPki, name: &str) -> String {
 }
 
 fn mk_kubeconfig(pki: &ClusterPki, port: u16, login: KubeconfigCredentials) -> Kubeconfig {
-    Kubeconfig { server: format!("127.0.0.1:{port}"), authority: text(pki, file::CA_CRT), login }
+    Kubeconfig { server: format!("127.0.0.1:{port}"), ca: text(pki, file::CA_CRT), login }
 }
 
 /// Returns a client certificate login for a member of `group`.
@@ -90,7 +90,7 @@ async fn workers_only_cluster_gets_no_control_plane_rbac() {
 async fn forbidden_rbac_install_suggests_manual_apply() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
-    let kubeconfig = mk_kubeconfig(&pki, fake_api.port, certified(&pki, OPERATORS));
+    let kubeconfig = mk_kubeconfig(&pki, fake_api.port, certified(&pki, USERS));
     let world = World::imported(&pki, &kubeconfig, "no keys").await;
     world.until_condition(LinkCondition::Forbidden).await;
     let link = world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.clone().unwrap());
@@ -174,7 +174,7 @@ async fn hanging_cluster_does_not_delay_other_clusters() {
     let id = ClusterId::from("00000000-0000-4000-8000-000000000001");
     let mut create = mk_imported(&world.server, id.clone(), &pki, &mk_kubeconfig(&pki, silent.port, token(TOKEN)), "");
     create.spec.name = "silent".into();
-    world.server.ledger.propose(create).await.unwrap();
+    world.server.store.propose(create).await.unwrap();
     world.reconnect().await;
     until("a request", async || if silent.calls().is_empty() { Err(()) } else { Ok(()) }).await;
     let (_, token) = world.worker("machine-w1", "w1").await;

@@ -83,7 +83,7 @@ async fn named_join_command_is_single_use_and_revoked_on_reuse() {
     fake_api.put(REQUESTS, csr("second", &reused.token, &pkcs10("system:node:w9", "system:nodes")));
     until_verdict(&fake_api, "second", "Denied").await;
     world.until_token(&reused.token, BootstrapTokenState::Deleted).await;
-    until_event(&world, "JoinLineStolen").await;
+    until_event(&world, "JoinCommandMisused").await;
     assert!(fake_api.names(SECRETS).is_empty());
     world.stop().await;
 }
@@ -210,7 +210,7 @@ async fn token_discovery_is_rejected_when_cluster_info_is_closed() {
     let mut spec = cluster.spec;
     spec.kubernetes.cluster_info = Some(ClusterInfo::Closed);
     let update = UpdateCluster::new(cluster.id, cluster.revision, spec);
-    world.server.ledger.propose(update).await.unwrap();
+    world.server.store.propose(update).await.unwrap();
     let public = || world.cluster().link.and_then(|link| link.cluster_info_public);
     until("its end", async || if public() == Some(false) { Ok(()) } else { Err(public()) }).await;
     let closed = print(&world, None).await.map(|_| ()).unwrap_err().to_string();

@@ -9,8 +9,8 @@ use muster_kubeadm::{
 use muster_secrets::pki::file;
 use muster_state::fixture::CLUSTER;
 use muster_state::{
-    command::{GrantPermit, UpdateCluster},
-    record::{ClusterInfo, JobKind, LinkCondition, PermitKind},
+    command::{GrantLock, UpdateCluster},
+    record::{ClusterInfo, JobKind, LinkCondition, LockKind},
 };
 
 use super::{
@@ -57,8 +57,8 @@ async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
     let steps = [JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady];
     world.instruct(&id, &token, steps.to_vec()).await;
     world.has_done(&id, &steps[..1]).await;
-    let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::EtcdJoin, node: id.clone() };
-    world.server.ledger.propose(grant).await.unwrap();
+    let grant = GrantLock { cluster: CLUSTER.into(), kind: LockKind::EtcdJoin, node: id.clone() };
+    world.server.store.propose(grant).await.unwrap();
     world.has_done(&id, &steps[1..3]).await;
     until_gone(&fake_api).await;
     until("the end of its owner", async || {
@@ -88,7 +88,7 @@ async fn public_cluster_info_is_reported_and_closed_on_request() {
     let mut spec = cluster.spec;
     spec.kubernetes.cluster_info = Some(ClusterInfo::Closed);
     let update = UpdateCluster::new(cluster.id, cluster.revision, spec);
-    world.server.ledger.propose(update).await.unwrap();
+    world.server.store.propose(update).await.unwrap();
     until("its end", async || if public() == Some(false) { Ok(()) } else { Err(public()) }).await;
     assert!(fake_api.get(PUBLIC_BINDINGS, CLUSTER_INFO_BINDING).is_none());
     assert_eq!(world.condition(), Some(LinkCondition::Connected));

@@ -160,7 +160,7 @@ async fn existing_node_follows_pool_labels_and_taints() {
         let mut spec = cluster.spec.clone();
         let pool = spec.pools.iter_mut().find(|pool| pool.name == "cp").unwrap();
         (pool.labels, pool.taints) = (labels.iter().map(|&(key, value)| (key.into(), value.into())).collect(), taints);
-        world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
+        world.server.store.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
         until("labels and taints", async || {
             let node = fake_api.get(NODES, "cp1").unwrap();
             let labels = &node["metadata"]["labels"];
@@ -175,7 +175,7 @@ async fn existing_node_follows_pool_labels_and_taints() {
         let mut spec = cluster.spec.clone();
         spec.pools.iter_mut().find(|pool| pool.name == "cp").unwrap().labels = [(key.into(), "1".into())].into();
         fake_api.fault(fault);
-        world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
+        world.server.store.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
         until("only that label", async || {
             let labels = fake_api.get(NODES, "cp1").unwrap()["metadata"]["labels"].clone();
             if labels == serde_json::json!({ key: "1" }) { Ok(()) } else { Err(labels) }
@@ -229,7 +229,7 @@ async fn payload_rendering_error_fails_node_with_reason() {
     let mut spec = cluster.spec;
     // An earlier release may have accepted a spec that `apply` now rejects.
     spec.kubeadm.join = serde_json::json!({ "nonsense": 1 });
-    world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
+    world.server.store.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
     let now = world.state(|state| instruction::for_node(state, &node)).unwrap();
     let step = now.jobs.iter().find(|step| step.needs_payload()).unwrap();
     let key = world.node(&node).identity.sealing_key;

@@ -11,7 +11,7 @@ use super::fake_api_server::{FakeApiServer, json_response, status};
 /// The group with full permissions.
 pub(super) const ADMINS: &str = "kubeadm:cluster-admins";
 /// The group with full permissions, except for granting RBAC permissions.
-pub(super) const OPERATORS: &str = "operators";
+pub(super) const USERS: &str = "users";
 /// The bearer token of an administrator.
 pub(super) const TOKEN: &str = "a-token-of-an-administrator";
 
@@ -24,7 +24,7 @@ pub(super) fn groups_of_token(headers: &HeaderMap) -> Option<Vec<String>> {
     (authorization == format!("Bearer {TOKEN}")).then(|| vec![ADMINS.to_owned()])
 }
 
-/// Serves RBAC and ConfigMap requests from `ADMINS` and `OPERATORS`. Returns `None` for other
+/// Serves RBAC and ConfigMap requests from `ADMINS` and `USERS`. Returns `None` for other
 /// requests.
 pub(super) fn answer(
     fake_api: &FakeApiServer,
@@ -34,7 +34,7 @@ pub(super) fn answer(
     body: &[u8],
 ) -> Option<Response> {
     let is_in = |group: &str| groups.iter().any(|own| own == group);
-    if !is_in(ADMINS) && !is_in(OPERATORS) {
+    if !is_in(ADMINS) && !is_in(USERS) {
         return None;
     }
     let (collection, name) = path.rsplit_once('/')?;

@@ -79,14 +79,14 @@ async fn objects_restored_by_upgrade_are_deleted_but_user_addons_stay() {
     fake_api.put(&daemon_sets, mk_object("kube-proxy", "kubeadm"));
     fake_api.put(&deployments, mk_object("coredns", "helm"));
     fake_api.put(CLUSTER_BINDINGS, mk_object(KUBEADM_APPROVAL_BINDINGS[1], "kubeadm"));
-    let (mut cluster, ledger) = (world.cluster(), &world.server.ledger);
+    let (mut cluster, store) = (world.cluster(), &world.server.store);
     cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon"] });
-    ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
+    store.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
     for version in ["v1.36.1", "v1.36.2"] {
         let preflight = Preflight { api_server_version: version.into(), ..Preflight::default() };
         let facts = Facts { uuid: "machine-cp1".into(), ..Facts::default() };
-        ledger
-            .propose(RecordHello { preflight, rehearsed: false, ..mk_hello(&"machine-cp1".into(), facts, None) })
+        store
+            .propose(RecordHello { preflight, simulated: false, ..mk_hello(&"machine-cp1".into(), facts, None) })
             .await
             .unwrap();
     }

@@ -22,13 +22,13 @@ async fn rbac_install_adds_policy_from_1_30_and_deletes_auto_approval() {
         let world = World::early(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
         let mut cluster = world.cluster();
         cluster.spec.kubernetes.version = version.into();
-        world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
+        world.server.store.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
         world.init_first_control_plane("").await;
         world.until_condition(LinkCondition::Connected).await;
         assert_eq!(fake_api.names("/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies").len(), policies);
         let bindings = fake_api.names(CLUSTER_BINDINGS);
         assert!(bindings.iter().all(|name| name.starts_with("muster:")), "{bindings:?}");
-        assert!(world.cluster().rbac_installed && world.cluster().operators_bound);
+        assert!(world.cluster().rbac_installed && world.cluster().users_bound);
         let (_, token) = world.worker("machine-w1", "w1").await;
         world.until_token(&token, BootstrapTokenState::Present).await;
         world.stop().await;
@@ -57,12 +57,12 @@ async fn deleted_probe_binding_is_restored() {
 async fn weakened_admission_policy_is_restored() {
     const POLICY_BINDINGS: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
     let (fake_api, world) = start().await;
-    let installed = fake_api.get(POLICY_BINDINGS, "muster-link").unwrap();
+    let installed = fake_api.get(POLICY_BINDINGS, "muster-controller").unwrap();
     let mut weakened = installed.clone();
     weakened["spec"]["validationActions"] = json!(["Warn"]);
     fake_api.put(POLICY_BINDINGS, weakened);
     until("the policy binding", async || {
-        let found = fake_api.get(POLICY_BINDINGS, "muster-link").unwrap();
+        let found = fake_api.get(POLICY_BINDINGS, "muster-controller").unwrap();
         if found["spec"] == installed["spec"] { Ok(()) } else { Err(found) }
     })
     .await;

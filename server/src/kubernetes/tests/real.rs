@@ -188,7 +188,7 @@ fn check_dry_run_deletion(lab: &Lab) {
         },
     });
     let tried = |name: &str| {
-        let link = ["--as=muster:server:1", "--as-group=muster:link"];
+        let link = ["--as=muster:server:1", "--as-group=muster:controller"];
         let args = [&["-n", "kube-system", "delete", "--dry-run=server", "secret", name], link.as_slice()].concat();
         lab.kubectl(None, &args, &Value::Null)
     };
@@ -248,7 +248,8 @@ async fn attacks(lab: &Lab, world: &World) {
 /// Checks the limits of the link's permissions against the real API server.
 fn check_link_permissions(lab: &Lab, world: &World) {
     let may = |verb: &str, what: &str| {
-        let args = ["auth", "can-i", verb, what, "-n", "kube-system", "--as=muster:server:1", "--as-group=muster:link"];
+        let args =
+            ["auth", "can-i", verb, what, "-n", "kube-system", "--as=muster:server:1", "--as-group=muster:controller"];
         lab.kubectl(None, &args, &Value::Null).is_ok()
     };
     for (verb, what) in
@@ -257,7 +258,8 @@ fn check_link_permissions(lab: &Lab, world: &World) {
         assert!(!may(verb, what), "{verb} {what}");
     }
     let may_public = |verb: &str, what: &str| {
-        let args = ["auth", "can-i", verb, what, "-n", "kube-public", "--as=muster:server:1", "--as-group=muster:link"];
+        let args =
+            ["auth", "can-i", verb, what, "-n", "kube-public", "--as=muster:server:1", "--as-group=muster:controller"];
         lab.kubectl(None, &args, &Value::Null).is_ok()
     };
     assert!(may_public("get", "configmaps/cluster-info") && !may_public("get", "configmaps/other"));
@@ -274,7 +276,7 @@ fn check_link_permissions(lab: &Lab, world: &World) {
         })
     };
     let create = |object: &Value| {
-        let args = ["create", "-f", "-", "--as=muster:server:1", "--as-group=muster:link"];
+        let args = ["create", "-f", "-", "--as=muster:server:1", "--as-group=muster:controller"];
         lab.kubectl(None, &args, object)
     };
     let (token, own) = ("bootstrap.kubernetes.io/token", "system:bootstrappers:muster:prod:worker");
@@ -292,7 +294,8 @@ fn check_link_permissions(lab: &Lab, world: &World) {
     groupless["stringData"].as_object_mut().unwrap().remove("usage-bootstrap-authentication");
     groupless["metadata"]["name"] = "bootstrap-token-nothing".into();
     let delete = |name: &str| {
-        let args = ["-n", "kube-system", "delete", "secret", name, "--as=muster:server:1", "--as-group=muster:link"];
+        let args =
+            ["-n", "kube-system", "delete", "secret", name, "--as=muster:server:1", "--as-group=muster:controller"];
         lab.kubectl(None, &args, &Value::Null)
     };
     create(&groupless).unwrap();

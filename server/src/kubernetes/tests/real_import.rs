@@ -18,7 +18,7 @@ use super::{
     real::{Lab, lab_at},
 };
 use crate::{
-    kubernetes::{bind_operators, survey},
+    kubernetes::{bind_users, survey},
     operations::{manifests, set_credentials},
 };
 
@@ -87,8 +87,8 @@ async fn check_manifests_and_bindings(world: &World, lab: &Lab) {
     lab.kubectl(None, &["-n", "plugin", "get", "pool", "pods"], &Value::Null).unwrap();
     assert_eq!(outcome_of(world, "m2", MANIFESTS).await, ManifestsOutcome::Applied);
     lab.kubectl(None, &["get", "secret", "plugin"], &Value::Null).unwrap();
-    bind_operators(&world.server, &cluster()).await.unwrap();
-    assert!(cluster().operators_bound && own_bindings(lab).contains(&"muster:operators:view".to_owned()));
+    bind_users(&world.server, &cluster()).await.unwrap();
+    assert!(cluster().users_bound && own_bindings(lab).contains(&"muster:users:view".to_owned()));
 }
 
 /// Checks that the survey matches the real cluster and its PKI, and returns the cluster's kubeadm

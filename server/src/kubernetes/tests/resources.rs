@@ -20,7 +20,7 @@ fn found(object: Option<Value>) -> Response {
 }
 
 /// Serves `system:masters`: discovery, and single objects at any path.
-pub(super) fn administer(fake_api: &FakeApiServer, method: &Method, path: &str, body: &[u8]) -> Response {
+pub(super) fn admin(fake_api: &FakeApiServer, method: &Method, path: &str, body: &[u8]) -> Response {
     let (collection, name) = path.rsplit_once('/').unwrap();
     match *method {
         Method::GET if name == "v1" => {
@@ -57,9 +57,9 @@ pub(super) fn answer(
     let list = |items: Vec<Value>| json_response(&json!({ "items": items }));
     Some(match name {
         _ if collection.ends_with("/leases") => json_response(&json!({ "spec": { "renewTime": now() } })),
-        "muster:link" | "muster-link" if method == Method::GET => administer(fake_api, method, path, body),
+        "muster:controller" | "muster-controller" if method == Method::GET => admin(fake_api, method, path, body),
         _ if collection == CLUSTER_BINDINGS && KUBEADM_APPROVAL_BINDINGS.contains(&name) => {
-            administer(fake_api, method, path, body)
+            admin(fake_api, method, path, body)
         }
         "endpointslices" => list(vec![json!({ "endpoints": [{ "conditions": { "ready": true } }] })]),
         "pods" => {

@@ -139,8 +139,8 @@ async fn watch_limits_object_size_but_not_stream_length() {
         json!({ "metadata": { "name": "w1", "resourceVersion": "7", "annotations": { "a": "b".repeat(500_000) } } });
     let event = format!("{}\n", json!({ "type": "MODIFIED", "object": node }));
     let count = RESPONSE_BYTES_MAX / event.len() + 2;
-    let lasting = FloodServer::new(200, event, count);
-    let api: Api<Node> = Api::all(client(&pki, lasting.start(&pki).await));
+    let device = FloodServer::new(200, event, count);
+    let api: Api<Node> = Api::all(client(&pki, device.start(&pki).await));
     let events = within("a watch", api.watch(&WatchParams::default(), "0")).await.unwrap();
     let received = within("its end", events.filter_map(Result::ok).collect::<Vec<_>>()).await;
     assert_eq!(received.len(), count);

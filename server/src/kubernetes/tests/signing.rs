@@ -58,12 +58,12 @@ async fn unsigned_token_is_reported_and_does_not_block_others() {
         world.until_token(&own, BootstrapTokenState::Present).await;
         until_differs(&world, &id, Some(difference)).await;
         let (state, events_before) =
-            (world.state(|state| state.bootstrap_tokens[&id].state), count_events(&world, "TokenDiffers"));
+            (world.state(|state| state.bootstrap_tokens[&id].state), count_events(&world, "TokenDrifted"));
         assert_eq!(state, BootstrapTokenState::Minted, "{signer:?}");
         fake_api.signer(Signer::On);
         world.until_token(&id, BootstrapTokenState::Present).await;
         until_differs(&world, &id, None).await;
-        assert_eq!(count_events(&world, "TokenDiffers"), events_before, "the event is recorded only once");
+        assert_eq!(count_events(&world, "TokenDrifted"), events_before, "the event is recorded only once");
         assert_eq!(world.condition(), Some(LinkCondition::Connected));
     }
     world.stop().await;
@@ -77,7 +77,7 @@ async fn token_discovery_node_reports_waiting_for_signature() {
     let (revision, mut spec) =
         world.state(|state| (state.clusters[&cluster].revision, state.clusters[&cluster].spec.clone()));
     spec.pools.iter_mut().for_each(|pool| pool.discovery = muster_state::record::Discovery::Token);
-    world.server.ledger.propose(UpdateCluster::new(cluster, revision, spec)).await.unwrap();
+    world.server.store.propose(UpdateCluster::new(cluster, revision, spec)).await.unwrap();
     fake_api.signer(Signer::Off);
     let (node, id) = world.worker("machine-w1", "w1").await;
     until_differs(&world, &id, Some(TokenDifference::Unsigned)).await;
@@ -101,7 +101,7 @@ async fn token_is_abandoned_if_foreign_secret_has_its_name() {
     fake_api.fault(Fault::None);
     world.until_token(&id, BootstrapTokenState::Deleted).await;
     assert_eq!(fake_api.get(SECRETS, &name), stored);
-    assert_eq!(count_events(&world, "TokenDiffers"), 1);
+    assert_eq!(count_events(&world, "TokenDrifted"), 1);
     world.until_condition(LinkCondition::Connected).await;
     world.stop().await;
 }

@@ -5,7 +5,7 @@ use muster_state::{
     NodeId, Reason, TokenId,
     command::UpdateCluster,
     limits::TOKEN_CACHE_TTL_MS,
-    record::{BootstrapTokenState, CsrApproval, Hold, JudgedRequest, LinkCondition},
+    record::{BootstrapTokenState, CsrApproval, CsrRecord, Hold, LinkCondition},
 };
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
@@ -23,7 +23,7 @@ pub(super) async fn become_strict(world: &World) {
     let mut spec = cluster.spec;
     spec.kubernetes.csr_approval = Some(CsrApproval::Strict);
     let update = UpdateCluster::new(cluster.id, cluster.revision, spec);
-    world.server.ledger.propose(update).await.unwrap();
+    world.server.store.propose(update).await.unwrap();
 }
 
 /// Starts a cluster with strict CSR approval, in which worker `w1` has reached the kubeadm phase
@@ -54,7 +54,7 @@ async fn until_verdict(fake_api: &FakeApiServer, name: &str, expected: &str) {
     .await;
 }
 
-async fn until_held(world: &World, id: &NodeId, expected: Hold) -> JudgedRequest {
+async fn until_held(world: &World, id: &NodeId, expected: Hold) -> CsrRecord {
     let seen = || world.node(id).requests.first().cloned();
     until("the hold", async || match seen() {
         Some(seen) if seen.hold == expected => Ok(()),
@@ -193,6 +193,6 @@ async fn named_join_command_csr_is_held_and_reuse_denies_both() {
     until_verdict(&fake_api, "only", "Approved").await;
     let reported =
         |reason: &str| world.state(|state| state.events.iter().filter(|event| event.reason.name() == reason).count());
-    assert_eq!((reported("JoinLineStolen"), reported("CsrHeld")), (1, 2));
+    assert_eq!((reported("JoinCommandMisused"), reported("CsrHeld")), (1, 2));
     world.stop().await;
 }

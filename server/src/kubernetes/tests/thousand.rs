@@ -136,7 +136,7 @@ async fn used(lab: &Lab, world: &Arc<World>, all: &[(NodeId, TokenId)]) -> [Dura
             let steps = vec![JobKind::JoinWorker, JobKind::WaitReady];
             world
                 .server
-                .ledger
+                .store
                 .propose(Instruct { node, steps, token: Some(token), certify_kubelet: false })
                 .await
                 .unwrap();

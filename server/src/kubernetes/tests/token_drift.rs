@@ -24,7 +24,7 @@ async fn reconnect(fake_api: &FakeApiServer, world: &World) {
 }
 
 fn count_drift_events(world: &World, part: &str) -> usize {
-    let is_drift_event = |reason: &str, text: &str| reason == "TokenDiffers" && text.contains(part);
+    let is_drift_event = |reason: &str, text: &str| reason == "TokenDrifted" && text.contains(part);
     world.state(|state| {
         state.events.iter().filter(|event| is_drift_event(event.reason.name(), &event.message.to_string())).count()
     })
@@ -86,7 +86,7 @@ async fn leftover_secret_is_deleted_and_foreign_secret_is_kept() {
     world.until_token(&line, BootstrapTokenState::Present).await;
     let left = fake_api.get(SECRETS, &name(&line)).unwrap();
     let revoke = muster_state::command::RevokeToken { id: line.clone() };
-    world.server.ledger.propose(revoke).await.unwrap();
+    world.server.store.propose(revoke).await.unwrap();
     world.until_token(&line, BootstrapTokenState::Deleted).await;
     // Simulate a late write by a former leader.
     fake_api.put(SECRETS, left);

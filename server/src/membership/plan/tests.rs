@@ -44,8 +44,8 @@ fn promotion_requires_catch_up_data_keys_and_voter_certificate() {
     world.done(PromoteServer { server: 2 });
     assert_eq!(world.plan(), [], "it has not kept up for long enough");
     world.keep_up(2);
-    assert_eq!(world.plan(), [Step::HandDataKeys(2)], "first the keys");
-    world.take(&Step::HandDataKeys(2));
+    assert_eq!(world.plan(), [Step::DistributeDataKeys(2)], "first the keys");
+    world.take(&Step::DistributeDataKeys(2));
     world.certified.clear();
     assert_eq!(world.plan(), [], "it has no voter's certificate yet");
     world.certified.insert(2);
@@ -67,7 +67,7 @@ fn leader_without_data_keys_plans_no_key_steps() {
     assert!(!world.status.members.contains_key(&3));
     assert!(world.state.is_epoch_due() && world.plan().is_empty());
     world.has_keys = true;
-    assert_eq!(world.plan(), [Step::HandDataKeys(4), Step::StartEpoch]);
+    assert_eq!(world.plan(), [Step::DistributeDataKeys(4), Step::StartEpoch]);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn ready_learners_are_promoted_together() {
     for server in [2, 3] {
         world.done(PromoteServer { server });
         world.keep_up(server);
-        world.take(&Step::HandDataKeys(server));
+        world.take(&Step::DistributeDataKeys(server));
     }
     assert_eq!(world.plan(), [voters([1, 2, 3])]);
 }
@@ -146,7 +146,7 @@ fn promotion_that_would_lose_quorum_is_not_planned() {
     world.joined(3);
     world.done(PromoteServer { server: 3 });
     world.keep_up(3);
-    world.take(&Step::HandDataKeys(3));
+    world.take(&Step::DistributeDataKeys(3));
     world.fall_silent(2);
     world.fall_silent(3);
     assert_eq!(world.plan(), [], "of three only one would answer");

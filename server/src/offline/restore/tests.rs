@@ -38,7 +38,7 @@ async fn restored_directory_opens_as_first_server_of_new_fleet() {
     assert_eq!(state, restored.state);
     consensus.shutdown().await;
     let identity = Identity::read(host.data_dir()).unwrap().expect("an identity");
-    assert_eq!(*identity.standing(), MembershipStatus::Founder);
+    assert_eq!(*identity.approval_status(), MembershipStatus::Founder);
     identity.open(seal_key::find(&host.config, false, |_| ()).unwrap()).unwrap();
 }
 

@@ -5,7 +5,7 @@ use crate::operations::{test_server::TestServer, urls::UrlSettings};
 
 async fn action(test_server: &TestServer, id: &str) {
     let command = CreateServerToken { id: id.into(), key_sha256: Digest([1; 32]), ttl_ms: 60_000 };
-    test_server.server.ledger.propose(command).await.unwrap();
+    test_server.server.store.propose(command).await.unwrap();
 }
 
 fn stored_records(server: &Server) -> Vec<AuditRecord> {
@@ -22,7 +22,7 @@ async fn audit_log_is_persisted_and_rebuilt_after_divergence() {
         catch_up(&test_server.server).await.unwrap();
     }
     let own = stored_records(&test_server.server);
-    let state = test_server.server.ledger.read(|state| state.audit.clone());
+    let state = test_server.server.store.read(|state| state.audit.clone());
     assert_eq!(own, Vec::from(state.latest.clone()));
     assert!(own.len() > 3, "the fleet was founded, and three tokens were made");
     assert_eq!(after(&test_server.server, state.last - 1).await.unwrap(), own[own.len() - 1..]);

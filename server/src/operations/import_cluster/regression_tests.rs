@@ -30,7 +30,7 @@ async fn import(
 ) -> Result<(Cluster, String), String> {
     let import = Import { spec, files: mk_files(pki), kubeconfig: Some(mk_kubeconfig(pki, "abc")), found: Some(found) };
     let (id, notes) = run(&test_server.server, request(), import).await.map_err(|error| error.to_string())?;
-    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
+    let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
     let message = [cluster_spec::warnings(&cluster, 0), notes].concat().join("\n");
     Ok((cluster, message))
 }
@@ -93,7 +93,7 @@ async fn apply_rejects_node_specific_address_in_shared_args() {
     for flag in ["advertise-address", "listen-client-urls"] {
         assert!(refused.contains(&format!("extraArgs.{flag}: it differs from node to node")), "{refused}");
     }
-    assert!(test_server.server.ledger.read(|state| state.clusters.is_empty()));
+    assert!(test_server.server.store.read(|state| state.clusters.is_empty()));
     test_server.stop().await;
 }
 
@@ -110,7 +110,7 @@ async fn kubespray_cluster_imports_as_workers_only() {
     let mut file = mk_file(json!({ "name": "worker", "role": "worker", "count": 2 }));
     file["kubernetes"] = json!({ "version": "v1.36.2", "endpoint": "192.0.2.11:6443" });
     apply(&test_server, &file, false).await.unwrap();
-    let join = test_server.server.ledger.read(|state| state.clusters[&cluster.id].spec.kubeadm.join.clone());
+    let join = test_server.server.store.read(|state| state.clusters[&cluster.id].spec.kubeadm.join.clone());
     let flag = json!([{ "name": "client-ca-file", "value": "/etc/kubernetes/pki/ca.crt" }]);
     assert_eq!(join["nodeRegistration"]["kubeletExtraArgs"], flag);
     test_server.stop().await;
@@ -161,7 +161,7 @@ async fn import_warns_about_shared_cas() {
     (spec.kubernetes.version, spec.kubernetes.endpoint) = ("v1.34.3".into(), "k8s.site.example:6443".into());
     let (id, notes) =
         run(&test_server.server, request(), Import { spec, files, kubeconfig: None, found: None }).await.unwrap();
-    let message = test_server.server.ledger.read(|state| cluster_spec::warnings(&state.clusters[&id], 0)).join("\n");
+    let message = test_server.server.store.read(|state| cluster_spec::warnings(&state.clusters[&id], 0)).join("\n");
     assert!(
         message.contains("act as the front proxy") && message.contains("including each kubelet, may read"),
         "{message}"

@@ -24,12 +24,8 @@ pub(super) fn mk_files(pki: &ClusterPki) -> PkiFiles {
 }
 
 pub(super) fn mk_kubeconfig(pki: &ClusterPki, token: &str) -> Kubeconfig {
-    let authority = pki.files.get(file::CA_CRT).map(PkiFile::expose).unwrap().to_owned();
-    Kubeconfig {
-        server: "192.0.2.11:6443".into(),
-        authority,
-        login: KubeconfigCredentials::Token(token.to_owned().into()),
-    }
+    let ca = pki.files.get(file::CA_CRT).map(PkiFile::expose).unwrap().to_owned();
+    Kubeconfig { server: "192.0.2.11:6443".into(), ca, login: KubeconfigCredentials::Token(token.to_owned().into()) }
 }
 
 pub(super) fn mk_found(endpoint: &str) -> ClusterConfiguration {
@@ -130,7 +126,7 @@ pub(super) fn roles(spec: &ClusterSpec) -> Vec<Role> {
 async fn kubeconfig_only_import_allows_only_workers() {
     let pki = mk_pki();
     let (test_server, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
-    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
+    let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
     assert_eq!((cluster.origin, cluster.initialised, cluster.keys.len()), (Origin::Imported, true, 0));
     assert_eq!(roles(&cluster.spec), [Role::Worker]);
     assert!(cluster.workers_only.contains("PKI"), "{}", cluster.workers_only);
@@ -138,7 +134,7 @@ async fn kubeconfig_only_import_allows_only_workers() {
     assert_eq!(cluster.spec.csr_approval(), CsrApproval::Muster);
     assert_eq!(cluster.certificates[0].pins.len(), 1);
     // The kubeconfig is sealed: the state has no plaintext, and only a voter can decrypt it.
-    let state = test_server.server.ledger.read(|state| String::from_utf8(state.to_snapshot().unwrap()).unwrap());
+    let state = test_server.server.store.read(|state| String::from_utf8(state.to_snapshot().unwrap()).unwrap());
     assert!(!state.contains("current-context"));
     let Credentials { secret, server, user, not_after_ms } = cluster.credentials.unwrap();
     assert_eq!((server.as_str(), user.as_str(), not_after_ms), ("192.0.2.11:6443", "", None));
@@ -152,12 +148,12 @@ async fn adding_control_planes_requires_pki_and_stable_endpoint() {
     let pki = mk_pki();
     let kubeconfig = || mk_kubeconfig(&pki, "abc");
     let (test_server, id) = import(Some(&pki), kubeconfig(), mk_found("192.0.2.11:6443")).await.unwrap();
-    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
+    let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
     assert_eq!((roles(&cluster.spec), cluster.workers_only.as_str()), (vec![Role::ControlPlane, Role::Worker], ""));
     assert_eq!(cluster.spec.pools[0].certificates, Certificates::Direct);
     test_server.stop().await;
     let (test_server, id) = import(Some(&pki), kubeconfig(), mk_found("")).await.unwrap();
-    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
+    let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
     assert_eq!(roles(&cluster.spec), [Role::Worker]);
     assert!(cluster.workers_only.contains("controlPlaneEndpoint"), "{}", cluster.workers_only);
     test_server.stop().await;
@@ -174,7 +170,7 @@ async fn replacement_credentials_must_match_cluster() {
     let refused = set_credentials::run(&test_server.server, request("r2"), &id, &other).await.unwrap_err();
     assert!(refused.to_string().contains("another cluster"), "{refused}");
     set_credentials::run(&test_server.server, request("r3"), &id, &mk_kubeconfig(&pki, "new")).await.unwrap();
-    let provided = test_server.server.ledger.read(|state| state.clusters[&id].credentials.clone().unwrap());
+    let provided = test_server.server.store.read(|state| state.clusters[&id].credentials.clone().unwrap());
     assert_eq!(provided.secret.revision, 2);
     let keys = test_server.server.keys().unwrap();
     let text = Secret::Credentials(&id).open_text(&keys.sealer, &provided.secret).unwrap();
@@ -195,7 +191,7 @@ async fn apply_inherits_settings_found_at_import() {
     let request = |id: &str| Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
     let params = |spec| ApplyClusterParams { spec, ..ApplyClusterParams::default() };
     apply_cluster::run(&test_server.server, request("r2"), params(spec())).await.unwrap();
-    let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
+    let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
     assert_eq!((cluster.spec.kubernetes.pod_subnet.as_str(), cluster.spec.pools[0].count), ("198.19.0.0/16", 7));
     assert!(cluster.credentials.is_some());
     let mut other = spec();

@@ -24,7 +24,7 @@ pub(super) fn tokens_for_same_node(server: &Server, cluster: &ClusterId, purpose
         token.cluster == *cluster && token.purpose.join_command_name() == Some(name) && token.state.is_wanted()
     };
     let ids = |state: &State| state.bootstrap_tokens.values().filter(is_one).map(|token| token.id.clone()).collect();
-    server.ledger.read(ids)
+    server.store.read(ids)
 }
 
 /// Reuses a live, unused token with the same purpose, or creates one. Waits until it exists in the
@@ -36,7 +36,7 @@ pub(super) async fn ensure_live_token(
     ttl_ms: u64,
 ) -> Result<TokenId, OperationError> {
     // Reuse a recent token, because the join command printed earlier may already be in use.
-    let until_ms = server.ledger.now_ms().saturating_add(ttl_ms / 2);
+    let until_ms = server.store.now_ms().saturating_add(ttl_ms / 2);
     let is_for_control_plane = purpose.join_command_role() == Some(Role::ControlPlane);
     let is_known = |token: &Record| token.state == BootstrapTokenState::Present && token.expires_ms >= until_ms;
     if let Some(token) = unused(server, &cluster.id, &purpose, is_known) {
@@ -55,7 +55,7 @@ pub(super) async fn ensure_live_token(
     };
     let known = known.await;
     if known.is_err() {
-        let taken_back = server.ledger.propose(RevokeToken { id: token.clone() }).await;
+        let taken_back = server.store.propose(RevokeToken { id: token.clone() }).await;
         taken_back.unwrap_or_else(|err| tracing::debug!(%token, %err, "failed to revoke an abandoned token"));
     }
     known.map(|()| token)
@@ -79,9 +79,9 @@ pub(super) async fn ensure_pending_token(
 /// Waits until `kubeadm-certs` has been uploaded. A control plane join token keeps it uploaded for
 /// the token's lifetime.
 async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
-    let mut watch = server.ledger.watch(|_| true);
+    let mut watch = server.store.watch(|_| true);
     let uploaded = timeout(TOKEN_READY_TIMEOUT, async {
-        while !cluster_of(server, &cluster.id)?.has_certificates(server.ledger.now_ms()) {
+        while !cluster_of(server, &cluster.id)?.has_certificates(server.store.now_ms()) {
             watch.changed().await.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
         }
         Ok(())
@@ -114,7 +114,7 @@ fn unused(
     purpose: &Purpose,
     is_good: impl Fn(&Record) -> bool,
 ) -> Option<TokenId> {
-    let now_ms = server.ledger.now_ms();
+    let now_ms = server.store.now_ms();
     let fits = |token: &&Record| {
         token.cluster == *cluster
             && token.purpose == *purpose
@@ -123,7 +123,7 @@ fn unused(
             && token.requests.is_empty()
             && is_good(token)
     };
-    server.ledger.read(|state| {
+    server.store.read(|state| {
         let tokens = state.bootstrap_tokens.values().filter(fits);
         tokens.max_by_key(|token| token.expires_ms).map(|token| token.id.clone())
     })
@@ -138,10 +138,10 @@ async fn wait_until_present(server: &Server, cluster: &ClusterId, id: &TokenId) 
             Some(Err(OperationError::FailedPrecondition(format!("token {id} was revoked during the request"))))
         }
     };
-    if let Ok(outcome) = timeout(TOKEN_READY_TIMEOUT, server.ledger.until(|_| true, settled)).await {
+    if let Ok(outcome) = timeout(TOKEN_READY_TIMEOUT, server.store.until(|_| true, settled)).await {
         return outcome.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
     }
-    let why = server.ledger.read(|state| {
+    let why = server.store.read(|state| {
         let differs = state.bootstrap_tokens.get(id).and_then(|token| token.differs);
         let link = state.clusters.get(cluster).and_then(|cluster| cluster.link.as_ref());
         let down = link.filter(|link| link.condition != LinkCondition::Connected);

@@ -62,12 +62,12 @@ mod tests {
 
     #[tokio::test]
     async fn external_etcd_client_files_are_sent_to_control_planes() {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/vectors/external-etcd");
-        let files = read_dir(&folder.join("pki")).unwrap();
-        let configuration = std::fs::read_to_string(folder.join("kubeadm-config.yaml")).unwrap();
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/vectors/external-etcd");
+        let files = read_dir(&directory.join("pki")).unwrap();
+        let configuration = std::fs::read_to_string(directory.join("kubeadm-config.yaml")).unwrap();
         let kubeconfig = Kubeconfig {
             server: "127.0.0.1:16443".into(),
-            authority: String::from_utf8(files["ca.crt"].clone()).unwrap(),
+            ca: String::from_utf8(files["ca.crt"].clone()).unwrap(),
             login: KubeconfigCredentials::Token("abc".to_owned().into()),
         };
         let import = Import {
@@ -79,9 +79,9 @@ mod tests {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let request = Request { caller: "ann".into(), id: "r1".into(), digest: Digest([1; 32]) };
         let (id, _) = import_cluster::run(&test_server.server, request, import).await.unwrap();
-        let cluster = test_server.server.ledger.read(|state| state.clusters[&id].clone());
+        let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
         assert!(cluster.spec.has_external_etcd());
-        let warnings = cluster_spec::warnings(&cluster, test_server.server.ledger.now_ms());
+        let warnings = cluster_spec::warnings(&cluster, test_server.server.store.now_ms());
         assert!(!warnings.iter().any(|warning| warning.contains("etcd is external")), "{warnings:?}");
         let rendered = render(&test_server.server, &cluster).unwrap();
         for name in ["etcd/ca.crt", "apiserver-etcd-client.crt", "apiserver-etcd-client.key"] {

@@ -11,7 +11,7 @@ use muster_trust::sealing::SealingPrivateKey;
 
 use super::*;
 use crate::operations::{
-    found_fleet,
+    create_fleet,
     keyring::{self, Keys},
 };
 
@@ -31,7 +31,7 @@ fn keys_of(state: &State, seal: SealKey, server: u64) -> Keys {
 /// Builds the backup contents of a fleet with one cluster.
 pub(crate) fn mk_contents() -> Contents {
     let mut state = State::default();
-    state.apply_command(NOW_MS, found_fleet::build(&mk_seal_key(1), 1, NOW_MS).unwrap()).unwrap();
+    state.apply_command(NOW_MS, create_fleet::build(&mk_seal_key(1), 1, NOW_MS).unwrap()).unwrap();
     let keys = keys_of(&state, mk_seal_key(1), 1);
     let (cluster, token) = (ClusterId::from(CLUSTER), TokenId::from(TOKEN));
     let seal = |secret: Secret<'_>, plain: &str| secret.seal(&keys.sealer, 1, plain.as_bytes()).unwrap();
@@ -50,8 +50,12 @@ pub(crate) fn mk_contents() -> Contents {
         workers_only: String::new(),
     };
     state.apply_command(NOW_MS, create).unwrap();
-    let head =
-        Head { fleet: state.fleet.as_ref().unwrap().id.to_string(), made_ms: NOW_MS, index: 3, version: String::new() };
+    let head = Head {
+        fleet: state.fleet.as_ref().unwrap().id.to_string(),
+        created_ms: NOW_MS,
+        index: 3,
+        version: String::new(),
+    };
     let keys = keys.sealer.epochs().map(|epoch| keys.sealer.data_key(epoch).unwrap().clone()).collect();
     Contents { head, keys, state, audit: Vec::new(), snapshots: Vec::new() }
 }
@@ -103,7 +107,7 @@ fn restore_keeps_root_ca_key() {
     let keys = keys_of(&restored.state, mk_seal_key(2), 1);
     let fleet = restored.state.fleet.as_ref().unwrap();
     let root = Secret::FleetKey("root").open(&keys.sealer, &fleet.keys["root"]).unwrap();
-    Authority::from_parts(CertificateDer::from(fleet.root.0.clone()), &SecretBytes::from(root)).unwrap();
+    CertificateAuthority::from_parts(CertificateDer::from(fleet.root.0.clone()), &SecretBytes::from(root)).unwrap();
 }
 
 #[test]

@@ -14,8 +14,8 @@ use tar::Builder;
 
 use super::Source;
 use crate::{
-    ledger::ProposeError,
     operations::{OperationError, Server, payload, sealed_secret::Secret},
+    store::ProposeError,
 };
 
 /// A streaming export of an etcd snapshot as a tar archive.
@@ -36,7 +36,7 @@ impl Export {
     /// Returns an error if the snapshot does not exist, or no reachable server has a copy.
     pub async fn begin(server: &Server, id: &ClusterId, number: u64, caller: String) -> Result<Self, OperationError> {
         let keys = server.keys()?;
-        let found = server.ledger.read(|state| {
+        let found = server.store.read(|state| {
             let cluster = state.cluster(id)?;
             let named = cluster.snapshots.kept.iter().find(|snapshot| snapshot.number == number);
             Ok((Box::new(cluster.clone()), if number == 0 { state.newest_snapshot(cluster) } else { named }.cloned()))
@@ -48,7 +48,7 @@ impl Export {
         let number = snapshot.number;
         let lost = || format!("no reachable server has snapshot {number}; see `muster cluster snapshot list {name}`");
         let source = Source::open(server, &snapshot).await.ok_or_else(|| OperationError::FailedPrecondition(lost()))?;
-        server.ledger.propose(ReleaseSnapshot { cluster: id.clone(), number, caller }).await?;
+        server.store.propose(ReleaseSnapshot { cluster: id.clone(), number, caller }).await?;
         let private = Secret::SnapshotKey(id, &snapshot.key.id).open(&keys.sealer, &snapshot.key.secret)?;
         let decryptor = Decryptor::new(BackupKey::for_snapshot(&private));
         let (pki, configuration) = payload::restore::render(server, &cluster, &snapshot.node)?;

@@ -34,14 +34,14 @@ pub async fn keep(server: Server) {
     // Wait for this server's record: after a restore from a backup, its snapshots exist before the
     // record does.
     let is_known = |state: &State| state.servers.get(&server.id).map(drop);
-    if server.ledger.until(|change| matches!(change, Change::Server(_)), is_known).await.is_err() {
+    if server.store.until(|change| matches!(change, Change::Server(_)), is_known).await.is_err() {
         return;
     }
-    let mut watch = server.ledger.watch(|change| matches!(change, Change::Cluster(_) | Change::Server(_)));
+    let mut watch = server.store.watch(|change| matches!(change, Change::Cluster(_) | Change::Server(_)));
     let (mut last, mut last_resync, mut verified) = (None, Instant::now(), Instant::now());
     let mut problem = String::new();
     loop {
-        let now = server.ledger.read(|state| wanted(state, server.id));
+        let now = server.store.read(|state| wanted(state, server.id));
         if verified.elapsed() >= VERIFY_EVERY {
             for it in &now {
                 verify_local_copy(&server, &it.snapshot).await;
@@ -108,7 +108,7 @@ async fn reconcile_once(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()
         store.work(|disk| Ok((disk.list()?, disk.incoming(), disk.available_bytes()?))).await?;
     let fitting = fitting(wanted, &local, available);
     // Read the state after the disk, so that it includes every snapshot that has started to arrive.
-    let (pending, now) = server.ledger.read(|state| {
+    let (pending, now) = server.store.read(|state| {
         let pending = state.clusters.values().filter_map(|cluster| cluster.snapshots.pending.as_ref());
         (pending.map(|key| key.id.clone()).collect::<BTreeSet<_>>(), self::wanted(state, server.id))
     });
@@ -130,14 +130,14 @@ async fn reconcile_once(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()
 /// Commits corrections to the state's record of which copies this server has.
 async fn report_copies(server: &Server) -> anyhow::Result<()> {
     // Read the state before the disk, because a file exists before the state lists it.
-    let mut copies: BTreeMap<String, bool> = server.ledger.read(|state| {
+    let mut copies: BTreeMap<String, bool> = server.store.read(|state| {
         let all = state.clusters.values().flat_map(|cluster| &cluster.snapshots.kept);
         all.map(|it| (it.key.id.clone(), !it.servers.contains(&server.id))).collect()
     });
     let local = server.snapshots.work(super::store::Disk::list).await?;
     copies.retain(|id, has| *has == local.contains(id));
     if !copies.is_empty() {
-        server.ledger.propose(RecordSnapshotCopies { server: server.id, copies }).await?;
+        server.store.propose(RecordSnapshotCopies { server: server.id, copies }).await?;
     }
     Ok(())
 }
@@ -184,7 +184,7 @@ mod tests {
             bytes: 10,
             sha256: Digest([0; 32]),
             revision: 1,
-            rehearsed: false,
+            simulated: false,
             stale_pki: Vec::new(),
         };
         let (key, node) = (SnapshotKey { id: rank.to_string(), secret }, NodeName::parse("cp1").unwrap());

@@ -73,7 +73,7 @@ impl Source {
         if self.holder == server.id {
             return Ok(server.snapshots.work(move |disk| disk.read(&id, offset)).await?);
         }
-        let peer = server.ledger.status().members.get(&self.holder).map(|member| member.peer.clone());
+        let peer = server.store.status().members.get(&self.holder).map(|member| member.peer.clone());
         let Some(peer) = peer else { bail!("the server is not a member of the fleet") };
         let request = SnapshotRequest::Read { id, offset };
         Ok(server.peers.read_snapshot(self.holder, &peer, request, CHUNK_TIMEOUT).await??.0)
@@ -82,7 +82,7 @@ impl Source {
 
 /// Returns the other servers that have a copy of `snapshot`.
 pub(super) fn other_holders(server: &Server, snapshot: &Snapshot) -> Vec<u64> {
-    server.ledger.read(|state| state.holders(snapshot).filter(|id| *id != server.id).collect())
+    server.store.read(|state| state.holders(snapshot).filter(|id| *id != server.id).collect())
 }
 
 /// Checks whether the local copy is intact. A corrupt copy is deleted, so that it is fetched again.
@@ -103,7 +103,7 @@ pub(super) async fn verify_local_copy(server: &Server, snapshot: &Snapshot) -> b
 /// # Errors
 /// Returns an error if `from` is not a snapshot keeper, or the copy cannot be read.
 pub async fn read_for(server: &Server, from: u64, id: String, offset: u64) -> Result<Bytes, SignError> {
-    if !server.ledger.read(|state| state.snapshot_keepers().contains(&from)) {
+    if !server.store.read(|state| state.snapshot_keepers().contains(&from)) {
         return Err(SignError::Request(format!("server {from} keeps no snapshots")));
     }
     let chunk = server.snapshots.work(move |disk| disk.read(&id, offset)).await;

@@ -34,7 +34,7 @@ pub struct Store(Arc<Disk>);
 
 /// Blocking access to the etcd snapshot directory. In async code, use [`Store::work`].
 pub struct Disk {
-    folder: PathBuf,
+    directory: PathBuf,
     ceiling_bytes: u64,
     keep_free_bytes: u64,
     // Locked only for map operations.
@@ -65,10 +65,10 @@ pub(super) struct CompleteSnapshot {
 impl Store {
     /// Creates the store for `data_dir`. Its directory is created when the first snapshot arrives.
     #[must_use]
-    pub fn new(data_dir: &Path, ceiling_mib: u32, keep_free_mib: u32) -> Self {
-        let [ceiling_bytes, keep_free_bytes] = [ceiling_mib, keep_free_mib].map(|mib| u64::from(mib) * MIB);
-        let folder = data_dir.join("etcd-snapshots");
-        Self(Arc::new(Disk { folder, ceiling_bytes, keep_free_bytes, incoming: Mutex::default() }))
+    pub fn new(data_dir: &Path, max_size_mib: u32, min_free_mib: u32) -> Self {
+        let [ceiling_bytes, keep_free_bytes] = [max_size_mib, min_free_mib].map(|mib| u64::from(mib) * MIB);
+        let directory = data_dir.join("etcd-snapshots");
+        Self(Arc::new(Disk { directory, ceiling_bytes, keep_free_bytes, incoming: Mutex::default() }))
     }
 
     /// Returns the maximum total size of all snapshots, in bytes.
@@ -99,11 +99,11 @@ impl Disk {
     /// # Errors
     /// Returns an error if `id` is not a valid snapshot ID.
     pub fn path(&self, id: &str) -> io::Result<PathBuf> {
-        is_snapshot_id(id).then(|| self.folder.join(id)).ok_or_else(|| io::Error::other("invalid snapshot ID"))
+        is_snapshot_id(id).then(|| self.directory.join(id)).ok_or_else(|| io::Error::other("invalid snapshot ID"))
     }
 
     fn names(&self) -> io::Result<Vec<String>> {
-        match fs::read_dir(&self.folder) {
+        match fs::read_dir(&self.directory) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
             entries => entries?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect(),
         }
@@ -122,7 +122,7 @@ impl Disk {
     /// Deletes the partial files left by an earlier run of the server. Call this at startup.
     pub fn clean(&self) {
         for name in self.names().unwrap_or_default().iter().filter(|name| name.starts_with(PARTIAL)) {
-            drop(fs::remove_file(self.folder.join(name)));
+            drop(fs::remove_file(self.directory.join(name)));
         }
     }
 
@@ -137,8 +137,11 @@ impl Disk {
     /// Returns the free bytes on the disk minus the reserve for the Raft log. Negative if the
     /// reserve itself is not free.
     pub(super) fn available_bytes(&self) -> io::Result<i128> {
-        let disk =
-            rustix::fs::statvfs(if self.folder.exists() { &self.folder } else { files::parent_dir(&self.folder) })?;
+        let disk = rustix::fs::statvfs(if self.directory.exists() {
+            &self.directory
+        } else {
+            files::parent_dir(&self.directory)
+        })?;
         Ok(i128::from(disk.f_bavail) * i128::from(disk.f_frsize) - i128::from(self.keep_free_bytes))
     }
 
@@ -161,8 +164,8 @@ impl Disk {
         let mut it = match before.filter(|it| offset > 0 && (it.bytes, it.total_bytes) == (offset, total_bytes)) {
             Some(it) => it,
             None if offset == 0 => {
-                files::make_directory(&self.folder, 0o700)?;
-                let file = tempfile::Builder::new().prefix(PARTIAL).tempfile_in(&self.folder)?;
+                files::make_directory(&self.directory, 0o700)?;
+                let file = tempfile::Builder::new().prefix(PARTIAL).tempfile_in(&self.directory)?;
                 PartialSnapshot { file, hash: Sha256::new(), bytes: 0, total_bytes, verifier }
             }
             None => return Err(io::Error::other("snapshot chunk is out of order: earlier chunks are missing")),
@@ -173,7 +176,7 @@ impl Disk {
         }
         // Check for every chunk, because other writers share this disk.
         if self.available_bytes()? < i128::from(total_bytes - offset) {
-            let why = format!("its disk has no room for {total_bytes} bytes in addition to snapshots.keep_free_mib");
+            let why = format!("its disk has no room for {total_bytes} bytes in addition to snapshots.min_free_mib");
             return Err(io::Error::new(io::ErrorKind::StorageFull, why));
         }
         let encrypted = it.verifier.as_mut().map(|verifier| verifier.push((offset, total_bytes), data)).transpose()?;
@@ -201,7 +204,7 @@ impl Disk {
     pub(super) fn keep(&self, whole: CompleteSnapshot) -> io::Result<()> {
         let path = self.path(&whole.id)?;
         whole.file.persist(path).map_err(|error| error.error)?;
-        files::sync_directory(&self.folder)
+        files::sync_directory(&self.directory)
     }
 
     /// Stores a snapshot read from `from`, verifying its size and SHA-256.

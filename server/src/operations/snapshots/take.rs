@@ -13,8 +13,8 @@ use muster_trust::sealing::SealingPrivateKey;
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    ledger::ProposeError,
     operations::{OperationError, Server, sealed_secret::Secret},
+    store::ProposeError,
 };
 
 /// Interval between checks for snapshots that are due or have timed out.
@@ -29,8 +29,8 @@ pub async fn hourly(server: Server) {
     let lead = async |server: Server| {
         loop {
             sleep(POLL_INTERVAL).await;
-            let now_ms = server.ledger.now_ms();
-            for (cluster, node) in server.ledger.read(|state| due(state, now_ms)) {
+            let now_ms = server.store.now_ms();
+            for (cluster, node) in server.store.read(|state| due(state, now_ms)) {
                 match begin(&server, &cluster, node).await {
                     // The state has changed, or this server is no longer the leader.
                     Ok(_) | Err(OperationError::Propose(_) | OperationError::NotAVoter(_)) => {}
@@ -39,7 +39,7 @@ pub async fn hourly(server: Server) {
             }
         }
     };
-    server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
+    server.store.while_leading(|store| lead(Server { store, ..server.clone() })).await;
 }
 
 /// Returns the clusters whose snapshots should start now, each with the control plane that takes
@@ -61,7 +61,7 @@ pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result
     let id = hex::encode(private.public().as_bytes());
     let secret = Secret::SnapshotKey(cluster, &id).seal(&server.keys()?.sealer, 1, private.to_bytes().as_slice())?;
     let key = SnapshotKey { id: id.clone(), secret };
-    server.ledger.propose(BeginSnapshot { cluster: cluster.clone(), node, key }).await?;
+    server.store.propose(BeginSnapshot { cluster: cluster.clone(), node, key }).await?;
     Ok(id)
 }
 
@@ -106,9 +106,9 @@ async fn until<T>(
 ) -> Result<T, OperationError> {
     loop {
         // `now_ms` takes the state lock, so calling it inside `check` could deadlock.
-        let now_ms = server.ledger.now_ms();
+        let now_ms = server.store.now_ms();
         let check = |state: &State| state.cluster(id).map(|cluster| check(state, cluster, now_ms)).transpose();
-        let found = server.ledger.until(|change| matches!(change, Change::Cluster(_)), &check);
+        let found = server.store.until(|change| matches!(change, Change::Cluster(_)), &check);
         if let Ok(found) = timeout(POLL_INTERVAL, found).await {
             let found = found.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
             return Ok(found.map_err(ProposeError::Refused)?);

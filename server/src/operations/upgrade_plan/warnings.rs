@@ -103,8 +103,9 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
 fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
     let workers = || inputs.nodes.iter().copied().filter(|node| !node.is_control_plane());
     let mut all = Vec::new();
-    let away = format_names(workers().filter(|node| node.attached.is_none() || node.locked.is_some()).map(Node::label));
-    all.extend(away.map(|names| {
+    let disconnected =
+        format_names(workers().filter(|node| node.attached.is_none() || node.locked.is_some()).map(Node::label));
+    all.extend(disconnected.map(|names| {
         format!("the upgrade will wait for {names}, currently disconnected or locked; `muster node skip` skips a node")
     }));
     let diskless = format_names(workers().filter(|node| node.facts.ephemeral_state).map(Node::label));

@@ -37,7 +37,7 @@ impl Client {
         announcement: &Announcement,
         within: Duration,
     ) -> Result<(StartAnswer, BTreeMap<ServerId, Peer>), TransportError> {
-        self.ask((to, peer, within), &PeerRequest::AnnounceStart(*announcement), Vec::new()).await
+        self.invoke((to, peer, within), &PeerRequest::AnnounceStart(*announcement), Vec::new()).await
     }
 
     /// Returns whether the server that received the announcement at address `at` presented a
@@ -55,7 +55,8 @@ impl Client {
         peer: &Peer,
         (start, advertised): (StartId, &Peer),
     ) -> Result<bool, TransportError> {
-        self.ask((to, peer, CONFIRM_TIMEOUT), &PeerRequest::ConfirmStart(start, advertised.clone()), Vec::new()).await
+        self.invoke((to, peer, CONFIRM_TIMEOUT), &PeerRequest::ConfirmStart(start, advertised.clone()), Vec::new())
+            .await
     }
 
     /// Returns the id of the fleet server at a configured address, or an error message if none
@@ -73,19 +74,19 @@ impl Client {
         request: SnapshotRequest,
         within: Duration,
     ) -> Result<Result<Bytes, SignError>, TransportError> {
-        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::Snapshot(request)), Vec::new()).await
+        self.invoke((to, peer, within), &PeerRequest::Member(MemberRequest::Snapshot(request)), Vec::new()).await
     }
 
     /// Reads agent log lines stored on another server. May wait for new lines for as long as the
     /// request allows.
     pub async fn read_log(&self, to: ServerId, peer: &Peer, request: &LogRequest) -> Result<LogPart, TransportError> {
         let within = request.wait.min(WAIT_MAX) + LOG_TIMEOUT;
-        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::ReadLog(request.clone())), Vec::new()).await
+        self.invoke((to, peer, within), &PeerRequest::Member(MemberRequest::ReadLog(request.clone())), Vec::new()).await
     }
 
     /// Reads the audit records with sequence numbers above `after`.
     pub async fn read_audit(&self, to: ServerId, peer: &Peer, after: u64) -> Result<Vec<AuditRecord>, TransportError> {
-        self.ask((to, peer, AUDIT_TIMEOUT), &PeerRequest::Member(MemberRequest::ReadAudit(after)), Vec::new()).await
+        self.invoke((to, peer, AUDIT_TIMEOUT), &PeerRequest::Member(MemberRequest::ReadAudit(after)), Vec::new()).await
     }
 
     /// Asks the leader for the members' replication status. If `to` is not the leader, the inner
@@ -96,7 +97,7 @@ impl Client {
         peer: &Peer,
         within: Duration,
     ) -> Result<Result<Progress, Option<ServerId>>, TransportError> {
-        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::Progress), Vec::new()).await
+        self.invoke((to, peer, within), &PeerRequest::Member(MemberRequest::Progress), Vec::new()).await
     }
 
     /// Asks the leader to transfer leadership to server `next`. Without a response, the transfer
@@ -108,6 +109,6 @@ impl Client {
         next: ServerId,
         within: Duration,
     ) -> Result<Result<(), MembershipError>, TransportError> {
-        self.ask((to, peer, within), &PeerRequest::Member(MemberRequest::HandOver(next)), Vec::new()).await
+        self.invoke((to, peer, within), &PeerRequest::Member(MemberRequest::HandOver(next)), Vec::new()).await
     }
 }

@@ -28,7 +28,7 @@ impl<M: Machine> Transport<M> for Client {
     ) -> Result<AppendResponse, TransportError> {
         let (vote, last) = (rpc.vote, rpc.last_log_id());
         let (request, entries) = rpc::render_append::<M>(&rpc);
-        let response: AppendResponse = self.ask((to, peer, within), &request, entries).await?;
+        let response: AppendResponse = self.invoke((to, peer, within), &request, entries).await?;
         let memory = &self.inner.memory;
         match response.validate(|| self.is_to_voter((to, peer), PeerCall::Append))? {
             AppendResponse::Success => memory.acknowledged(to, vote, last.map(|id| id.index)),
@@ -46,7 +46,7 @@ impl<M: Machine> Transport<M> for Client {
         within: Duration,
     ) -> Result<VoteResponse, TransportError> {
         let voted: VoteResponse =
-            self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::Vote(rpc)), Vec::new()).await?;
+            self.invoke((to, peer, within), &PeerRequest::Raft(RaftRequest::Vote(rpc)), Vec::new()).await?;
         self.inner.memory.voted(to, voted.vote);
         Ok(voted)
     }
@@ -58,7 +58,7 @@ impl<M: Machine> Transport<M> for Client {
         rpc: VoteRequest,
         within: Duration,
     ) -> Result<VoteResponse, TransportError> {
-        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::PreVote(rpc)), Vec::new()).await
+        self.invoke((to, peer, within), &PeerRequest::Raft(RaftRequest::PreVote(rpc)), Vec::new()).await
     }
 
     async fn install_snapshot(
@@ -70,7 +70,7 @@ impl<M: Machine> Transport<M> for Client {
     ) -> Result<AppendResponse, TransportError> {
         let (vote, last, done) = (rpc.vote, rpc.meta.last_log_id, rpc.done);
         let (request, attachments) = rpc::render_chunk(rpc);
-        let response: AppendResponse = self.ask((to, peer, within), &request, attachments).await?;
+        let response: AppendResponse = self.invoke((to, peer, within), &request, attachments).await?;
         if done && response == AppendResponse::Success {
             self.inner.memory.acknowledged(to, vote, last.map(|id| id.index));
         }
@@ -85,7 +85,7 @@ impl<M: Machine> Transport<M> for Client {
         within: Duration,
     ) -> Result<Result<Forwarded, ForwardError>, TransportError> {
         let proposal = codec::render_proposal(&proposal);
-        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::Forward), vec![proposal]).await
+        self.invoke((to, peer, within), &PeerRequest::Raft(RaftRequest::Forward), vec![proposal]).await
     }
 
     async fn read_index(
@@ -94,7 +94,7 @@ impl<M: Machine> Transport<M> for Client {
         peer: &Peer,
         within: Duration,
     ) -> Result<Result<u64, ReadError>, TransportError> {
-        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::ReadIndex), Vec::new()).await
+        self.invoke((to, peer, within), &PeerRequest::Raft(RaftRequest::ReadIndex), Vec::new()).await
     }
 
     async fn transfer_leader(
@@ -104,11 +104,11 @@ impl<M: Machine> Transport<M> for Client {
         rpc: TransferLeaderRequest,
         within: Duration,
     ) -> Result<(), TransportError> {
-        self.ask((to, peer, within), &PeerRequest::Raft(RaftRequest::TransferLeader(rpc)), Vec::new()).await
+        self.invoke((to, peer, within), &PeerRequest::Raft(RaftRequest::TransferLeader(rpc)), Vec::new()).await
     }
 
     async fn read_clock(&self, to: ServerId, peer: &Peer, within: Duration) -> Result<u64, TransportError> {
-        self.ask((to, peer, within), &PeerRequest::ReadClock, Vec::new()).await
+        self.invoke((to, peer, within), &PeerRequest::ReadClock, Vec::new()).await
     }
 }
 

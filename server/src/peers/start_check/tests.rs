@@ -40,7 +40,7 @@ fn outdated_binary_is_rejected_with_upgrade_advice() {
     let StartAnswer::Refused(refused) = mk_memory().check_announcement(2, &back, upgraded) else {
         panic!("it was accepted")
     };
-    assert_eq!(refused, StartRejection::ProgramTooOld { knows: Version(5), in_force: Version(6) });
+    assert_eq!(refused, StartRejection::VersionTooOld { knows: Version(5), in_force: Version(6) });
     assert!(refused.advice(2).contains("muster server list"), "{}", refused.advice(2));
     assert_eq!(
         mk_memory().check_announcement(2, &Announcement { knows: Version(7), ..back }, upgraded),

@@ -54,7 +54,7 @@ struct Members {
 
 #[async_trait::async_trait]
 impl Backend for Members {
-    fn standing(&self, id: ServerId) -> ServerInfo {
+    fn approval_status(&self, id: ServerId) -> ServerInfo {
         let member = self.consensus.status().members.get(&id).map(|member| member.voter);
         let removed = self.removed.contains(&id);
         ServerInfo { member: member.is_some(), votes: member.unwrap_or_default(), removed, ..ServerInfo::default() }
@@ -245,9 +245,9 @@ impl Fleet {
 
     /// Makes the server's future starts use a copy of its data and a new port.
     pub(super) fn copy_server(&mut self, id: ServerId) {
-        let away = self.temp_dir.path().join(format!("{id}-copy"));
-        copy(&self.directory(id), &away);
-        self.copies.insert(id, away);
+        let disconnected = self.temp_dir.path().join(format!("{id}-copy"));
+        copy(&self.directory(id), &disconnected);
+        self.copies.insert(id, disconnected);
         self.move_server(id);
     }
 

@@ -15,7 +15,7 @@ async fn leader_reports_progress_and_followers_redirect() {
     let progress = || second.client.progress(1, &leader.peer, LONG);
     let seen = loop {
         let seen = progress().await.unwrap().unwrap().merge_into(1, second.consensus.status());
-        if seen.members.values().all(|member| member.silence_ms.is_some()) {
+        if seen.members.values().all(|member| member.last_contact_age_ms.is_some()) {
             break seen;
         }
         tokio::task::yield_now().await;

@@ -8,7 +8,9 @@ use muster_consensus::machine::test_machine::{NEWER, TestMachine, Write, mk_prop
 use muster_consensus::transport::{Transport, TransportError, VoteRequest};
 use muster_consensus::types::Vote;
 use muster_consensus::{Peer, ProposalId, ProposeError};
-use muster_proto::internal::raft::v1::{Answer, Envelope, Question, peer_service_client::PeerServiceClient};
+use muster_proto::internal::raft::v1::{
+    Envelope, InvokeRequest, InvokeResponse, peer_service_client::PeerServiceClient,
+};
 use muster_secrets::pki::{FleetPki, LeafParams};
 use muster_trust::{Anchor, IdentityCell, ServerVerifier, client_config_with};
 use rustls_pki_types::ServerName;
@@ -41,18 +43,21 @@ pub(super) async fn raw(pki: &FleetPki, terms: &LeafParams, fleet: &Fleet, peer:
 }
 
 /// Sends an `AppendEntries` request on a stream and returns the response.
-pub(super) async fn append(client: &mut PeerServiceClient<Channel>, question: Question) -> Result<Answer, Status> {
-    let mut answers = client.converse(tokio_stream::once(question)).await?.into_inner();
+pub(super) async fn append(
+    client: &mut PeerServiceClient<Channel>,
+    question: InvokeRequest,
+) -> Result<InvokeResponse, Status> {
+    let mut answers = client.invoke_stream(tokio_stream::once(question)).await?.into_inner();
     answers.message().await.map(|answer| answer.expect("the stream ended without an answer"))
 }
 
 /// Builds a Raft request with an arbitrary envelope.
-pub(super) fn question(envelope: Option<Envelope>, ask: RaftRequest, attachments: Vec<Vec<u8>>) -> Question {
-    Question { envelope, ..PeerRequest::Raft(ask).to_wire(Envelope::default(), attachments) }
+pub(super) fn question(envelope: Option<Envelope>, ask: RaftRequest, attachments: Vec<Vec<u8>>) -> InvokeRequest {
+    InvokeRequest { envelope, ..PeerRequest::Raft(ask).to_wire(Envelope::default(), attachments) }
 }
 
 /// Builds an `AppendEntries` request, or a heartbeat, from the leader with this vote.
-pub(super) fn entries(envelope: Option<Envelope>, vote: Vote, stored: Vec<Vec<u8>>) -> Question {
+pub(super) fn entries(envelope: Option<Envelope>, vote: Vote, stored: Vec<Vec<u8>>) -> InvokeRequest {
     question(envelope, RaftRequest::Append { vote, previous: None, committed: None }, stored)
 }
 
@@ -65,14 +70,14 @@ pub(super) fn envelope(from: u64, to: u64) -> Option<Envelope> {
     Some(Envelope { fleet: FLEET.to_owned(), from, to, start, ..Envelope::default() })
 }
 
-fn candidacy(envelope: Option<Envelope>) -> Question {
+fn candidacy(envelope: Option<Envelope>) -> InvokeRequest {
     question(envelope, RaftRequest::Vote(VoteRequest::new(Vote::new(1, 2), None)), Vec::new())
 }
 
 /// Sends `question` to server 1 with server 2's certificate, and returns the error status.
-async fn answered(fleet: &Fleet, question: Question) -> Status {
+async fn answered(fleet: &Fleet, question: InvokeRequest) -> Status {
     let mut client = raw(&fleet.pki, &server(2), fleet, fleet.peer(1)).await;
-    client.ask(question).await.map(drop).unwrap_err()
+    client.invoke(question).await.map(drop).unwrap_err()
 }
 
 /// Starts a single-server group.
@@ -89,15 +94,15 @@ async fn certificate_of_other_role_or_fleet_fails_handshake() {
     let first_server = alone(&mut fleet).await;
     let foreign = mk_pki("another-fleet");
     // An attacker's fleet, with the same names but a different CA.
-    let twin = mk_pki(FLEET);
+    let duplicate = mk_pki(FLEET);
     for (pki, terms) in [
         (&fleet.pki, LeafParams::node("2")),
-        (&fleet.pki, LeafParams::operator("2")),
+        (&fleet.pki, LeafParams::user("2")),
         (&foreign, server(2)),
-        (&twin, server(2)),
+        (&duplicate, server(2)),
     ] {
         let mut client = raw(pki, &terms, &fleet, fleet.peer(1)).await;
-        let refused = client.ask(candidacy(envelope(2, 1))).await.map(drop).unwrap_err();
+        let refused = client.invoke(candidacy(envelope(2, 1))).await.map(drop).unwrap_err();
         assert!(std::error::Error::source(&refused).is_some(), "no server answered this: {refused}");
     }
     first_server.stop().await;
@@ -110,7 +115,7 @@ async fn voter_certificate_for_unknown_id_cannot_depose_leader() {
     let term = first_server.consensus.status().term;
     let mut client = raw(&fleet.pki, &LeafParams::voter("99", vec![]), &fleet, fleet.peer(1)).await;
     let heartbeat = entries(envelope(99, 1), Vote::new_committed(term + 9, 99), Vec::new());
-    let refused = client.ask(heartbeat).await.map(drop).unwrap_err();
+    let refused = client.invoke(heartbeat).await.map(drop).unwrap_err();
     assert!(refused.message().contains("is not a member of this Raft group"), "{refused}");
     assert!(first_server.leads() && first_server.consensus.status().term == term);
     first_server.stop().await;
@@ -142,7 +147,8 @@ async fn non_member_is_rejected() {
     let mut fleet = Fleet::new();
     let first_server = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
-    let refused = client.ask(question(envelope(2, 1), RaftRequest::ReadIndex, Vec::new())).await.map(drop).unwrap_err();
+    let refused =
+        client.invoke(question(envelope(2, 1), RaftRequest::ReadIndex, Vec::new())).await.map(drop).unwrap_err();
     assert_eq!(
         (refused.code(), refused.message()),
         (Code::PermissionDenied, "server 2 is not a member of this Raft group")
@@ -197,7 +203,7 @@ async fn corrupt_snapshot_chunk_is_rejected() {
     let (vote, sha256) = (Vote::new_committed(9, 2), muster_state::Digest([0; 32]));
     let chunk = RaftRequest::InstallSnapshot { vote, offset: 0, done: false, sha256 };
     let attachments = vec![Vec::new(), b"not what was sent".to_vec()];
-    let refused = client.ask(question(envelope(2, 1), chunk, attachments)).await.map(drop).unwrap_err();
+    let refused = client.invoke(question(envelope(2, 1), chunk, attachments)).await.map(drop).unwrap_err();
     assert_eq!(refused.code(), Code::DataLoss);
     assert!(refused.message().contains("is corrupt: checksum mismatch"), "{refused}");
     first_server.stop().await;
@@ -211,7 +217,7 @@ async fn learner_forwards_only_commands_about_itself() {
     first_server.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
     learner.consensus.wait_ready(LONG).await.unwrap();
     assert_eq!(learner.write("learner 2 has started").await, 1);
-    let refused = learner.consensus.propose(Write::new("operator's word"), LONG).await;
+    let refused = learner.consensus.propose(Write::new("user's word"), LONG).await;
     assert_eq!(refused, Err(ProposeError::Malformed), "rejected immediately, without a timeout");
     assert_eq!(first_server.texts(), ["learner 2 has started"]);
     learner.stop().await;

@@ -24,11 +24,11 @@ async fn answers(fleet: &Fleet, terms: &LeafParams, named: u64) -> [Result<(), S
     let chunk = SnapshotChunk { vote, meta: Default::default(), offset: 0, data: vec![1], done: false };
     let (chunk, attachments) = rpc::render_chunk(chunk);
     [
-        client.ask(question(envelope(from, 1), RaftRequest::Vote(candidacy), Vec::new())).await.map(drop),
-        client.ask(question(envelope(from, 1), RaftRequest::PreVote(candidacy), Vec::new())).await.map(drop),
-        client.ask(question(envelope(from, 1), RaftRequest::TransferLeader(transfer), Vec::new())).await.map(drop),
+        client.invoke(question(envelope(from, 1), RaftRequest::Vote(candidacy), Vec::new())).await.map(drop),
+        client.invoke(question(envelope(from, 1), RaftRequest::PreVote(candidacy), Vec::new())).await.map(drop),
+        client.invoke(question(envelope(from, 1), RaftRequest::TransferLeader(transfer), Vec::new())).await.map(drop),
         append(&mut client, entries(envelope(from, 1), vote, Vec::new())).await.map(drop),
-        client.ask(chunk.to_wire(envelope(from, 1).unwrap(), attachments)).await.map(drop),
+        client.invoke(chunk.to_wire(envelope(from, 1).unwrap(), attachments)).await.map(drop),
     ]
 }
 
@@ -107,7 +107,7 @@ async fn start_with_dishonest_learner(fleet: &mut Fleet) -> [Member; 3] {
         let envelope = envelope(voter, 3).map(|envelope| Envelope { start, ..envelope });
         let mut client = raw(&fleet.pki, &server(voter), fleet, fleet.peer(3)).await;
         // The response does not matter: the learner has recorded the start.
-        let _ = client.ask(question(envelope, RaftRequest::ReadIndex, Vec::new())).await;
+        let _ = client.invoke(question(envelope, RaftRequest::ReadIndex, Vec::new())).await;
     }
     members
 }
@@ -150,7 +150,7 @@ async fn removed_server_is_not_asked_to_accept_start() {
         let terms = LeafParams::voter(&non_member.to_string(), vec![]);
         let mut client = raw(&fleet.pki, &terms, &fleet, fleet.peer(3)).await;
         let refused =
-            client.ask(question(envelope(non_member, 3), RaftRequest::ReadIndex, Vec::new())).await.unwrap_err();
+            client.invoke(question(envelope(non_member, 3), RaftRequest::ReadIndex, Vec::new())).await.unwrap_err();
         assert_eq!(refused.code(), Code::Unavailable);
     }
     let unconfirmed = third.access.unconfirmed();

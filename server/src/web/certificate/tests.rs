@@ -15,20 +15,20 @@ use crate::clock::now_ms;
 
 /// A CA and the files of a certificate that it issued.
 struct Files {
-    folder: TempDir,
+    directory: TempDir,
     roots: RootCertStore,
 }
 
 impl Files {
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     /// Writes a new certificate and key, issued by a new CA.
     fn renew(&mut self) {
         let pki = FleetPki::generate("web", now_ms()).unwrap().pki;
         let identity = pki.issue(&LeafParams::server("1", vec!["boot.prod".into()]), now_ms()).unwrap();
-        let chain = [identity.certified.chain[0].clone(), pki.authority(Role::Server).certificate().clone()];
+        let chain = [identity.certified.chain[0].clone(), pki.ca(Role::Server).certificate().clone()];
         std::fs::write(self.path("crt"), certificates_to_pem(&chain)).unwrap();
         std::fs::write(self.path("key"), key_to_pem(&identity.key).as_bytes()).unwrap();
         self.roots = RootCertStore::empty();
@@ -53,7 +53,7 @@ async fn is_trusted(certificate: &Arc<WebCertificate>, roots: &RootCertStore) ->
 
 #[tokio::test]
 async fn renewed_certificate_is_reloaded_and_mismatched_key_is_rejected() {
-    let mut files = Files { folder: tempfile::tempdir().unwrap(), roots: RootCertStore::empty() };
+    let mut files = Files { directory: tempfile::tempdir().unwrap(), roots: RootCertStore::empty() };
     let read = |files: &Files| WebCertificate::read("discovery", (files.path("crt"), files.path("key")));
     let missing = format!("{:#}", read(&files).unwrap_err());
     assert!(missing.contains("failed to read"), "{missing}");

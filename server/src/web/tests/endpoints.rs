@@ -77,15 +77,15 @@ async fn verbose_readyz_lists_checks() {
 async fn readyz_can_exclude_quorum_check() {
     let running = mk_running().await;
     let checks = |seal: Option<&str>| {
-        vec![Check::new("seal", seal.map(str::to_owned)), Check::new(super::super::MAJORITY, Some("silent".to_owned()))]
+        vec![Check::new("seal", seal.map(str::to_owned)), Check::new(super::super::QUORUM, Some("silent".to_owned()))]
     };
     running.reporter.report(checks(None));
     assert_eq!(get(running.address, "/readyz").await.0, 503);
-    assert_eq!(get(running.address, "/readyz?exclude=majority").await, (200, "ok".to_owned()));
+    assert_eq!(get(running.address, "/readyz?exclude=quorum").await, (200, "ok".to_owned()));
     let listed = "[+]main-loop ok\n[+]seal ok\nreadyz check passed\n".to_owned();
-    assert_eq!(get(running.address, "/readyz?verbose&exclude=majority").await, (200, listed));
+    assert_eq!(get(running.address, "/readyz?verbose&exclude=quorum").await, (200, listed));
     running.reporter.report(checks(Some("no key")));
-    assert_eq!(get(running.address, "/readyz?exclude=majority").await.0, 503, "other checks still apply");
+    assert_eq!(get(running.address, "/readyz?exclude=quorum").await.0, 503, "other checks still apply");
 }
 
 #[tokio::test]

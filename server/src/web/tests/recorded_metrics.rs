@@ -32,13 +32,13 @@ fn mk_node(id: &str, role: Option<Role>, timeline: &[(Phase, u64)]) -> Node {
         sealing_key: Bytes::default(),
         facts: Facts::default(),
         from: "10.0.0.9".to_owned(),
-        lasting_key: None,
+        device_key: None,
     };
     let mut state = State::default();
     state.apply_command(1, enrol).unwrap();
     let mut node = state.nodes.remove(&NodeId::from(id)).unwrap();
     if let Some(role) = role {
-        node.standing = ApprovalStatus::Admitted(Placement {
+        node.approval_status = ApprovalStatus::Admitted(Placement {
             cluster: ClusterId::from("c"),
             pool: "p".to_owned(),
             role,
@@ -150,7 +150,7 @@ fn each_event_is_counted_once() {
         sequence,
         at_ms: 0,
         warning,
-        reason: muster_state::Reason::PermitGranted,
+        reason: muster_state::Reason::LockGranted,
         message: muster_state::Message::default(),
         cluster: None,
         node: None,
@@ -170,8 +170,8 @@ fn each_event_is_counted_once() {
     assert_has(
         &text,
         &[
-            "muster_events_total{type=\"Normal\",reason=\"PermitGranted\"} 2",
-            "muster_events_total{type=\"Warning\",reason=\"PermitGranted\"} 1",
+            "muster_events_total{type=\"Normal\",reason=\"LockGranted\"} 2",
+            "muster_events_total{type=\"Warning\",reason=\"LockGranted\"} 1",
         ],
     );
 }

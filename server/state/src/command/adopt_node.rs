@@ -1,10 +1,10 @@
 use serde::{Deserialize, Serialize};
 
-use super::order_job::check_agent_supports;
+use super::submit_job::check_agent_supports;
 use crate::{
     NodeId, PauseReason, Reason, Refusal, State,
     message::{Message, msg},
-    record::{Job, JobKind, PermitKind},
+    record::{Job, JobKind, LockKind},
     state::Context,
 };
 
@@ -29,8 +29,8 @@ impl AdoptNode {
         if !cluster.initialised && !cluster.is_paused_for(PauseReason::MayExist) {
             return wrong(msg::adopt_needs_initialised_cluster());
         }
-        if !cluster.initialised && cluster.permit(PermitKind::Init).holder.is_some_and(|holder| holder != node.id) {
-            return wrong(msg::init_permit_held_by_other());
+        if !cluster.initialised && cluster.lock(LockKind::Init).holder.is_some_and(|holder| holder != node.id) {
+            return wrong(msg::init_lock_held_by_other());
         }
         if !node.steps.is_empty() {
             return wrong(msg::already_joining());
@@ -48,7 +48,7 @@ impl AdoptNode {
         // itself.
         (node.preflight_passed, node.failure, node.bootstrap_token, node.observation) = (true, None, None, None);
         let text = msg::adoption_started(&node.attempt);
-        state.node_event(false, Reason::Instructed, text, &self.node);
+        state.node_event(false, Reason::JoinStarted, text, &self.node);
         state.refresh_node(&self.node);
         state.refresh_cluster(&cluster);
         Ok(())

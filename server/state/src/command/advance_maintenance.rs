@@ -181,7 +181,7 @@ fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Optio
         control_plane,
         first: is_first,
         patches: spec.patches(ran_init).to_owned(),
-        left_out: if cluster.origin == Origin::Created { spec.left_out() } else { Vec::new() },
+        excluded: if cluster.origin == Origin::Created { spec.excluded() } else { Vec::new() },
         ignored_checks: ignored.filter_map(|check| check.as_str()).map(str::to_owned).collect(),
     })
 }
@@ -194,7 +194,7 @@ fn begin_turn(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purp
     own.turn = Some(Turn { force, now, stays, ..Turn::new(purpose, Step::Draining, state.now_ms) });
     let required = (purpose == Purpose::Reboot && asked.is_none()).then(msg::reboot_required);
     let text = msg::drain_started(&describe_purpose(cluster, purpose), &required);
-    state.node_event(false, Reason::MaintenanceBegun, text, id);
+    state.node_event(false, Reason::MaintenanceStarted, text, id);
     state.refresh_node(id);
 }
 

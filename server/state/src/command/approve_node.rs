@@ -33,7 +33,7 @@ pub struct ApproveNode {
     pub replace: bool,
     /// Whether to keep existing nodes that have the same hardware identifiers, because they are
     /// different machines.
-    pub beside: bool,
+    pub alongside: bool,
     /// Whether to undo the machine's removal. The machine resumes as its former node, with the same
     /// ID and without joining again.
     #[serde(default, skip_serializing_if = "crate::is_default")]
@@ -50,8 +50,8 @@ pub struct ApproveNode {
 impl ApproveNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        if self.replace && self.beside {
-            return Err(Refusal::invalid("beside", msg::beside_with_replace()));
+        if self.replace && self.alongside {
+            return Err(Refusal::invalid("alongside", msg::beside_with_replace()));
         }
         let (suggested, is_there) = (self.check_unchanged(node)?.cloned(), node.probed_ms.is_none());
         if let Some(was) = self.node_to_restore(state, node)?.cloned() {
@@ -74,7 +74,7 @@ impl ApproveNode {
             resume::resume_from_backup(state, &self.node, former);
         } else {
             state.change_node(&self.node, |node| {
-                (node.standing, node.probed_ms) = (ApprovalStatus::Admitted(placement), None);
+                (node.approval_status, node.probed_ms) = (ApprovalStatus::Admitted(placement), None);
                 node.other_than.clear();
             })?;
         }
@@ -148,14 +148,14 @@ impl ApproveNode {
     /// placement.
     fn check_unchanged<'a>(&self, node: &'a Node) -> Result<Option<&'a Suggestion>, Refusal> {
         if node.identity.key != self.key {
-            return Err(Refusal::SeenDiffers { what: msg::key_fingerprint() });
+            return Err(Refusal::FactsChanged { what: msg::key_fingerprint() });
         }
         if node.facts_revision != self.facts_revision {
-            return Err(Refusal::SeenDiffers { what: msg::machine_facts() });
+            return Err(Refusal::FactsChanged { what: msg::machine_facts() });
         }
         node.check_unlocked()?;
-        let ApprovalStatus::Pending { suggested, .. } = &node.standing else {
-            let problem = match &node.standing {
+        let ApprovalStatus::Pending { suggested, .. } = &node.approval_status else {
+            let problem = match &node.approval_status {
                 ApprovalStatus::Denied(_) => msg::approval_after_denial(&node.id),
                 ApprovalStatus::Pending { .. } | ApprovalStatus::Admitted(_) => msg::already_approved(),
             };
@@ -176,7 +176,7 @@ impl ApproveNode {
         // A machine that only shares hardware identifiers with a control plane must not be
         // suggested as another control plane.
         let holder = suggested.as_ref().and_then(|to| state.node_named(&cluster, to.name.as_ref()?));
-        let suggested = suggested.filter(|_| !(self.beside && holder.is_some_and(Node::is_control_plane)));
+        let suggested = suggested.filter(|_| !(self.alongside && holder.is_some_and(Node::is_control_plane)));
         let listed = self.name.as_ref().and_then(|name| spec.named_node(name)).map(|(pool, _)| pool.name.clone());
         let only = || (spec.pools.len() == 1).then(|| spec.pools[0].name.clone());
         let pool = self.pool.clone().or_else(|| listed.clone());
@@ -189,8 +189,8 @@ impl ApproveNode {
             return Err(Refusal::invalid("name", msg::name_in_other_pool(&its, &pool)));
         }
         let suggested = suggested.filter(|to| to.pool == pool).and_then(|to| to.name);
-        // With `beside`, do not suggest a name that a node already has.
-        let suggested = suggested.filter(|name| !self.beside || state.node_named(&cluster, name).is_none());
+        // With `alongside`, do not suggest a name that a node already has.
+        let suggested = suggested.filter(|name| !self.alongside || state.node_named(&cluster, name).is_none());
         let (record, facts) = (state.cluster(&cluster)?, &state.node(&self.node)?.facts);
         let claimed = || state.claimed_name(record, spec.pool(&pool), &self.key, facts).given();
         let name = self.name.clone().or(suggested).or_else(claimed);
@@ -203,7 +203,7 @@ impl ApproveNode {
     /// set.
     fn replaced(&self, state: &State, node: &Node, to: &Placement) -> Result<Vec<NodeId>, Refusal> {
         let mut replaced: Vec<NodeId> = Vec::new();
-        for (what, other) in state.hardware_matches(&node.facts).into_iter().filter(|_| !self.beside) {
+        for (what, other) in state.hardware_matches(&node.facts).into_iter().filter(|_| !self.alongside) {
             if !self.replace && other.attached.is_some() && other.probed_ms.is_none() {
                 let problem = msg::duplicate_is_connected(&what, &other.label());
                 return Err(Refusal::WrongPhase { phase: node.phase, problem });
@@ -258,13 +258,12 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
 /// before its turn to join etcd. A record from a backup may predate that turn.
 fn may_be_in_etcd(state: &State, node: &Node) -> bool {
     let had_turn = |step: &Job| step.state != JobState::Waiting || step.released_to.is_some();
-    let has_permit =
-        |cluster: &Cluster| cluster.permits.values().any(|permit| permit.holder.as_ref() == Some(&node.id));
+    let has_lock = |cluster: &Cluster| cluster.locks.values().any(|lock| lock.holder.as_ref() == Some(&node.id));
     let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
     node.attempt > 1
         || (node.attempt == 1 && !node.has_verified_key())
-        || cluster.is_some_and(has_permit)
-        || node.steps.iter().any(|step| step.kind.permit().is_some() && had_turn(step))
+        || cluster.is_some_and(has_lock)
+        || node.steps.iter().any(|step| step.kind.lock().is_some() && had_turn(step))
 }
 
 fn only_cluster(state: &State) -> Option<ClusterId> {

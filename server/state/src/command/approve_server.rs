@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Digest, Reason, Refusal, State,
     message::msg,
-    record::ServerStanding,
+    record::ServerStatus,
     state::{Change, Context},
 };
 
@@ -22,14 +22,14 @@ impl ApproveServer {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let server = state.server(self.server)?;
         if server.key != self.fingerprint {
-            return Err(Refusal::FingerprintDiffers { server: self.server });
+            return Err(Refusal::FingerprintMismatch { server: self.server });
         }
-        match server.standing {
-            ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(self.server)),
-            ServerStanding::Learner | ServerStanding::Voter => return Ok(()),
-            ServerStanding::Pending => {}
+        match server.approval_status {
+            ServerStatus::Removed { .. } => return Err(Refusal::ServerRemoved(self.server)),
+            ServerStatus::Learner | ServerStatus::Voter => return Ok(()),
+            ServerStatus::Pending => {}
         }
-        state.set_standing(self.server, ServerStanding::Learner, context);
+        state.set_approval_status(self.server, ServerStatus::Learner, context);
         let text = msg::server_approved(&self.server, &self.fingerprint);
         state.server_event(false, Reason::ServerApproved, text, self.server);
         state.changes.push(Change::Server(self.server));

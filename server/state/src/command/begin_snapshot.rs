@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::order_job::check_agent_supports;
+use super::submit_job::check_agent_supports;
 use crate::{
     Change, ClusterId, NodeId, Refusal, State,
     etcd_snapshots::is_snapshot_id,

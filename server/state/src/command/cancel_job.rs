@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::order_job::check_role;
+use super::submit_job::check_role;
 use crate::{JobId, Reason, Refusal, State, message::msg, record::JobState, state::Context};
 
 /// Cancels a user-requested job and the jobs that depend on it. This never stops a process on a
@@ -10,7 +10,7 @@ use crate::{JobId, Reason, Refusal, State, message::msg, record::JobState, state
 pub struct CancelJob {
     /// The job to cancel.
     pub job: JobId,
-    /// Whether the user has the role `administer`.
+    /// Whether the user has the role `admin`.
     pub by_administrator: bool,
 }
 

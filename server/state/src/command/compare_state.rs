@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Digest, Reason, Refusal, State, limits,
     message::msg,
-    record::{Comparison, ServerStanding},
+    record::{Comparison, ServerStatus},
     state::{Change, Context},
 };
 
@@ -24,9 +24,9 @@ pub struct CompareState {
 
 impl CompareState {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
-        if state.server(self.server)?.standing != ServerStanding::Voter {
+        if state.server(self.server)?.approval_status != ServerStatus::Voter {
             let problem = msg::only_voters_report_hashes();
-            return Err(Refusal::ServerStanding { server: self.server, problem });
+            return Err(Refusal::ServerStatus { server: self.server, problem });
         }
         let oldest = state.comparisons.keys().next().copied();
         let is_full = state.comparisons.len() >= limits::COMPARISONS_KEPT;
@@ -36,7 +36,7 @@ impl CompareState {
             return Ok(());
         }
         let voters: BTreeSet<u64> =
-            state.servers_with_standing(ServerStanding::Voter).map(|server| server.id).collect();
+            state.servers_with_approval_status(ServerStatus::Voter).map(|server| server.id).collect();
         let comparison = state.comparisons.entry(self.index).or_default();
         let before = comparison.clone();
         comparison.seen.insert(self.server, self.seen);
@@ -55,13 +55,13 @@ impl CompareState {
 fn emit_divergence_events(state: &mut State, index: u64, before: &Comparison, after: &Comparison) {
     if after.disputed && !before.disputed {
         let text = msg::states_disputed(&index);
-        state.event(true, Reason::StatesDiffer, text, None, None);
+        state.event(true, Reason::StateDiverged, text, None, None);
     }
     let wrong = |comparison: &Comparison, server: &u64| {
         comparison.seen.get(server).is_some_and(|seen| comparison.contradicts(seen))
     };
     for server in after.seen.keys().filter(|server| wrong(after, server) && !wrong(before, server)) {
         let text = msg::server_diverged(&server, &index);
-        state.server_event(true, Reason::StatesDiffer, text, *server);
+        state.server_event(true, Reason::StateDiverged, text, *server);
     }
 }

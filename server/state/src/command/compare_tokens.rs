@@ -38,8 +38,8 @@ impl CompareTokens {
             token.differs = differs.filter(|differs| *differs != TokenDifference::LeftOver);
             let owner = token.purpose.node().cloned();
             let (reason, text) = match differs {
-                Some(differs) => (Reason::TokenDiffers, differs.description()),
-                None => (Reason::TokenAgrees, msg::token_secret_matches()),
+                Some(differs) => (Reason::TokenDrifted, differs.description()),
+                None => (Reason::TokenInSync, msg::token_secret_matches()),
             };
             let text = msg::bootstrap_token_status(&id, &text);
             state.event(differs.is_some(), reason, text, Some(self.cluster.clone()), owner.clone());

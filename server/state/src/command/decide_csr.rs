@@ -5,7 +5,7 @@ use crate::{
     csr::{CsrClaim, CsrDecision, Judgement},
     limits,
     message::{Message, msg},
-    record::{BootstrapToken, CsrEventCounter, Hold, JudgedRequest},
+    record::{BootstrapToken, CsrEventCounter, CsrRecord, Hold},
     state::{Change, Context},
 };
 
@@ -48,7 +48,7 @@ impl DecideCsr {
             }
             CsrDecision::Ignore => return Ok(judgement.decision),
         }
-        let judged = JudgedRequest {
+        let judged = CsrRecord {
             uid: self.uid.clone(),
             name: self.name.clone(),
             digest: self.digest,
@@ -81,7 +81,7 @@ impl DecideCsr {
         &self,
         state: &mut State,
         id: &NodeId,
-        judged: JudgedRequest,
+        judged: CsrRecord,
         judgement: &Judgement,
         context: Context,
     ) {
@@ -112,7 +112,7 @@ impl DecideCsr {
 
     /// Records the decision on a CSR from a join command that is bound to a node name. Revokes a
     /// stolen token and emits a warning.
-    fn record_for_join_command(&self, state: &mut State, id: &TokenId, judged: JudgedRequest, judgement: &Judgement) {
+    fn record_for_join_command(&self, state: &mut State, id: &TokenId, judged: CsrRecord, judgement: &Judgement) {
         let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };
         let cluster = Some(token.cluster.clone());
         let name = token.purpose.join_command_name().map(ToString::to_string).unwrap_or_default();
@@ -131,7 +131,7 @@ impl DecideCsr {
         if judgement.stolen && is_news {
             state.revoke_bootstrap_token(id);
             let text = msg::join_command_used_twice(&id, &name, &self.name, &outcome);
-            state.event(true, Reason::JoinLineStolen, text, cluster, None);
+            state.event(true, Reason::JoinCommandMisused, text, cluster, None);
         }
         if noted != RecordOutcome::Nothing || !judgement.hold.is_waiting() {
             state.changes.push(Change::Other);
@@ -207,8 +207,8 @@ enum RecordOutcome {
     News,
 }
 
-fn record_request(requests: &mut Vec<JudgedRequest>, judged: JudgedRequest) -> RecordOutcome {
-    let is_same = |seen: &&mut JudgedRequest| seen.uid == judged.uid && seen.token == judged.token;
+fn record_request(requests: &mut Vec<CsrRecord>, judged: CsrRecord) -> RecordOutcome {
+    let is_same = |seen: &&mut CsrRecord| seen.uid == judged.uid && seen.token == judged.token;
     if let Some(held) = requests.iter_mut().find(is_same).filter(|seen| seen.hold.is_waiting()) {
         let goes_on = judged.hold.is_waiting();
         if held.hold == judged.hold {
@@ -218,11 +218,11 @@ fn record_request(requests: &mut Vec<JudgedRequest>, judged: JudgedRequest) -> R
         return if goes_on { RecordOutcome::Step } else { RecordOutcome::News };
     }
     let same =
-        |seen: &JudgedRequest| seen.uid == judged.uid && (seen.approved, seen.hold) == (judged.approved, judged.hold);
+        |seen: &CsrRecord| seen.uid == judged.uid && (seen.approved, seen.hold) == (judged.approved, judged.hold);
     if requests.iter().any(same) {
         return RecordOutcome::Nothing;
     }
-    let own = |seen: &JudgedRequest| seen.token == judged.token;
+    let own = |seen: &CsrRecord| seen.token == judged.token;
     // CSRs for the kubelet's serving certificate recur indefinitely, so keep the newest. For a
     // token, keep the first ones.
     if requests.iter().filter(|seen| own(seen)).count() >= limits::REQUESTS_KEPT {

@@ -8,7 +8,7 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Deletes a cluster's record with its nodes, permits, tasks, bootstrap tokens, link and CA keys,
+/// Deletes a cluster's record with its nodes, locks, tasks, bootstrap tokens, link and CA keys,
 /// and revokes its enrolment tokens. The name becomes available, and the machines can enrol again.
 /// The machines and the running cluster are not changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -21,12 +21,12 @@ pub struct DenyNode {
 impl DenyNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        if matches!(node.standing, ApprovalStatus::Admitted(_)) {
+        if matches!(node.approval_status, ApprovalStatus::Admitted(_)) {
             let problem = msg::denial_after_approval();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         let reason = Message::user_reason_or(&self.reason, msg::no_reason_given());
-        state.change_node(&self.node, |node| node.standing = ApprovalStatus::Denied(reason.clone()))?;
+        state.change_node(&self.node, |node| node.approval_status = ApprovalStatus::Denied(reason.clone()))?;
         if let Some(node) = state.nodes.get(&self.node).cloned() {
             state.remember_removed(&node, &reason);
         }

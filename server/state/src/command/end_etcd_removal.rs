@@ -23,7 +23,7 @@ impl EndEtcdRemoval {
         let Some(view) = view.filter(|view| view.removal(&self.member).is_some()) else { return Ok(()) };
         view.removals.retain(|removal| removal.member != self.member);
         let text = msg::etcd_member_not_removed(&self.member, &self.problem);
-        state.event(true, Reason::EtcdMemberKept, text, Some(self.cluster.clone()), None);
+        state.event(true, Reason::EtcdMemberRemovalAborted, text, Some(self.cluster.clone()), None);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }

@@ -42,7 +42,7 @@ pub struct Enrol {
     pub from: String,
     /// The device key that signed these keys, if any.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub lasting_key: Option<VerifiedDeviceKey>,
+    pub device_key: Option<VerifiedDeviceKey>,
 }
 
 /// The result of an enrolment, as returned to the machine.
@@ -61,7 +61,7 @@ pub struct Enrolled {
 
 /// The outcome of an enrolment, determined before the state is changed.
 struct Decision {
-    standing: ApprovalStatus,
+    approval_status: ApprovalStatus,
     /// The token that is redeemed.
     redeems: Option<TokenId>,
     /// The node that this machine was before it lost its keys.
@@ -100,12 +100,12 @@ impl Enrol {
     fn enrol_known_key(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
         node.check_unlocked()?;
-        match &node.standing {
+        match &node.approval_status {
             ApprovalStatus::Denied(reason) => Err(Refusal::Denied(reason.clone())),
             // Keys from before a re-enrolment by device key also come with a different sealing key,
             // so check them first.
             ApprovalStatus::Admitted(_)
-                if node.identity.lasting_key.is_some() && node.identity.previous.contains(&self.key) =>
+                if node.identity.device_key.is_some() && node.identity.previous.contains(&self.key) =>
             {
                 confirm_key(state, &id, &self.key).map(|()| id)
             }
@@ -115,7 +115,7 @@ impl Enrol {
             }
             ApprovalStatus::Admitted(_) => {
                 if !node.identity.has_certificate_for(&self.key, state.wall_ms(context.now_ms)) {
-                    state.check_device_key(node, self.lasting_key)?;
+                    state.check_device_key(node, self.device_key)?;
                 }
                 confirm_key(state, &id, &self.key)?;
                 self.lock_if_reenrolled_elsewhere(state, &id)?;
@@ -151,31 +151,31 @@ impl Enrol {
     /// facts.
     fn enrol_pending(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
-        let Decision { standing, redeems, replaces } = self.decide(state, context, Some(node))?;
+        let Decision { approval_status, redeems, replaces } = self.decide(state, context, Some(node))?;
         let (was_probed, has_new_marks) =
             (node.probed_ms.is_some(), !crate::duplicate_hardware::same_hardware_ids(&node.facts, &self.facts));
         let is_expected = self.device_key_worker(state).is_some();
         remove_replaced_node(state, replaces.as_ref());
-        if matches!(standing, ApprovalStatus::Admitted(_)) {
+        if matches!(approval_status, ApprovalStatus::Admitted(_)) {
             state.readmit(&self.key, &self.facts);
         }
         redeem(state, redeems.as_ref(), &id);
         let (before, has_moved) = state.change_node(&id, |node| {
             (node.last_seen_ms, node.probed_ms) = (context.now_ms, None);
             node.enrolment_token = redeems.or(node.enrolment_token.take());
-            let seen_differs = self.is_seen_differently(node);
-            if seen_differs {
+            let facts_changed = self.is_seen_differently(node);
+            if facts_changed {
                 // Keep the device key proved earlier if a slow TPM did not sign this time.
-                let earlier = node.identity.lasting_key.filter(|_| node.identity.sealing_key == self.sealing_key);
-                node.identity.lasting_key = self.lasting_key.map(Into::into).or(earlier);
+                let earlier = node.identity.device_key.filter(|_| node.identity.sealing_key == self.sealing_key);
+                node.identity.device_key = self.device_key.map(Into::into).or(earlier);
                 node.facts = self.facts;
                 node.identity.sealing_key = self.sealing_key;
                 node.identity.csr = self.csr;
                 node.facts_revision += 1;
             }
-            let before = std::mem::replace(&mut node.standing, standing);
-            let moved = before != node.standing;
-            (before, moved || seen_differs)
+            let before = std::mem::replace(&mut node.approval_status, approval_status);
+            let moved = before != node.approval_status;
+            (before, moved || facts_changed)
         })?;
         device_key::detect_device_key_clones(state, &id, false);
         // A repeated request without changes wakes no watcher.
@@ -188,7 +188,7 @@ impl Enrol {
             state.changes.push(Change::Node(id.clone()));
         }
         if has_new_marks {
-            state.probe_twins(&id);
+            state.probe_duplicates(&id);
         }
         Ok(id)
     }
@@ -196,7 +196,7 @@ impl Enrol {
     /// Checks whether this enrolment changes any of the data that an approver reviews.
     fn is_seen_differently(&self, node: &Node) -> bool {
         let identity = &node.identity;
-        let has_new_key = self.lasting_key.is_some() && self.lasting_key != identity.lasting_key.map(|it| it.proved);
+        let has_new_key = self.device_key.is_some() && self.device_key != identity.device_key.map(|it| it.proved);
         has_new_key || node.facts != self.facts || identity.sealing_key != self.sealing_key || identity.csr != self.csr
     }
 
@@ -204,12 +204,12 @@ impl Enrol {
         if state.nodes.contains_key(&self.candidate) {
             return Err(Refusal::Exists { kind: "node".into(), name: self.candidate.to_string() });
         }
-        let Decision { standing, redeems, replaces } = self.decide(state, context, None)?;
+        let Decision { approval_status, redeems, replaces } = self.decide(state, context, None)?;
         let is_expected = self.device_key_worker(state).is_some();
-        if matches!(standing, ApprovalStatus::Pending { .. }) {
+        if matches!(approval_status, ApprovalStatus::Pending { .. }) {
             // A queue full of unapproved clients must not lock out a known worker. Two entries are
             // reserved per device key, because one may be from the previous boot.
-            let has_place = self.lasting_key.is_some_and(|it| is_expected && state.waiting_with(&it.key).count() < 2);
+            let has_place = self.device_key.is_some_and(|it| is_expected && state.waiting_with(&it.key).count() < 2);
             if !has_place {
                 queue::check(state, &self.from)?;
             }
@@ -219,12 +219,12 @@ impl Enrol {
         }
         redeem(state, redeems.as_ref(), &self.candidate);
         let id = self.candidate.clone();
-        state.put_node(self.record(context, standing, redeems));
+        state.put_node(self.record(context, approval_status, redeems));
         if !is_expected {
             warn_of_conflict(state, &id, None);
         }
         warn_of_copy(state, &id);
-        state.probe_twins(&id);
+        state.probe_duplicates(&id);
         device_key::detect_device_key_clones(state, &id, true);
         state.refresh_node(&id);
         Ok(id)
@@ -239,18 +239,18 @@ impl Enrol {
             certificate: None,
             next: None,
             previous: Vec::new(),
-            lasting_key: self.lasting_key.map(Into::into),
+            device_key: self.device_key.map(Into::into),
         }
     }
 
-    fn record(mut self, context: Context, standing: ApprovalStatus, enrolment_token: Option<TokenId>) -> Node {
+    fn record(mut self, context: Context, approval_status: ApprovalStatus, enrolment_token: Option<TokenId>) -> Node {
         Node {
             id: self.candidate.clone(),
             created_ms: context.now_ms,
             facts: std::mem::take(&mut self.facts),
             facts_revision: 1,
             identity: self.identity(),
-            standing,
+            approval_status,
             enrolment_token,
             phase: Phase::Discovered,
             message: Message::default(),
@@ -263,7 +263,7 @@ impl Enrol {
             boot_id: String::new(),
             instances: Instances::default(),
             agent_version: String::new(),
-            rehearsed: false,
+            simulated: false,
             last_seen_ms: context.now_ms,
             attempt: 0,
             steps: Vec::new(),
@@ -278,7 +278,7 @@ impl Enrol {
             departure: None,
             probed_ms: None,
             other_than: BTreeSet::new(),
-            upkeep: crate::record::NodeUpkeep::default(),
+            drift: crate::record::NodeDrift::default(),
             maintenance: crate::record::maintenance::NodeMaintenance::default(),
             api: None,
             requests: Vec::new(),
@@ -305,11 +305,11 @@ fn redeem(state: &mut State, token: Option<&TokenId>, node: &NodeId) {
 
 /// Warns once that a node with the same hardware identifiers already exists.
 fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&ApprovalStatus>) {
-    let conflict = |standing: &ApprovalStatus| match standing {
+    let conflict = |approval_status: &ApprovalStatus| match approval_status {
         ApprovalStatus::Pending { conflict, .. } => conflict.clone(),
         ApprovalStatus::Admitted(_) | ApprovalStatus::Denied(_) => None,
     };
-    let now = state.nodes.get(id).and_then(|node| conflict(&node.standing));
+    let now = state.nodes.get(id).and_then(|node| conflict(&node.approval_status));
     if let Some(reason) = now.filter(|_| before.and_then(conflict).is_none()) {
         state.queue_event(true, Reason::DuplicateHardware, reason, id);
     }
@@ -320,6 +320,6 @@ fn warn_of_copy(state: &mut State, id: &NodeId) {
     let was = state.nodes.get(id).map(|node| NodeId::from(node.facts.was_node.as_str()));
     if let Some(node) = was.and_then(|was| state.nodes.get(&was)).filter(|node| node.has_verified_key()) {
         let text = msg::has_disk_of_node(&node.label());
-        state.queue_event(true, Reason::DiskOfAnother, text, id);
+        state.queue_event(true, Reason::DiskMoved, text, id);
     }
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     NodeId, Reason, Refusal, State, TokenId,
     message::{Message, msg},
-    record::{Job, JobKind, Labelling, Node, PermitKind, Placement, Purpose, Role},
+    record::{Job, JobKind, Labelling, LockKind, Node, Placement, Purpose, Role},
     state::Context,
 };
 
@@ -51,7 +51,7 @@ impl Instruct {
         let begins = node.placement().filter(|place| place.role == Role::ControlPlane && attempt == 1);
         let begins_in = begins.map(|place| place.cluster.clone());
         idle.iter().for_each(|token| state.revoke_bootstrap_token(token));
-        state.node_event(false, Reason::Instructed, msg::attempt_started(&attempt), &self.node);
+        state.node_event(false, Reason::JoinStarted, msg::attempt_started(&attempt), &self.node);
         state.refresh_node(&self.node);
         // Waiting nodes may still show the message that no control plane is left, so refresh them.
         begins_in.iter().for_each(|cluster| state.refresh_cluster(cluster));
@@ -72,10 +72,10 @@ impl Instruct {
         }
         let Some(cluster) = state.clusters.get(&place.cluster) else { return Some(msg::cluster_gone()) };
         if self.steps.contains(&JobKind::Init) {
-            let permit = cluster.permit(PermitKind::Init);
-            let holds = permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt + 1;
+            let lock = cluster.lock(LockKind::Init);
+            let holds = lock.holder.as_ref() == Some(&node.id) && lock.attempt == node.attempt + 1;
             return if cluster.initialised || !holds {
-                Some(msg::init_permit_not_held())
+                Some(msg::init_lock_not_held())
             } else if cluster.is_paused_for(crate::PauseReason::MayExist) {
                 Some(crate::PauseReason::MayExist.cause())
             } else if self.token.is_some() {

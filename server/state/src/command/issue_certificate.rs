@@ -28,7 +28,7 @@ impl IssueCertificate {
         let (node, wall_ms) = (state.node(&self.node)?, state.wall_ms(context.now_ms));
         node.check_unlocked()?;
         if !node.has_verified_key() {
-            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
+            return Err(Refusal::FactsChanged { what: msg::identity_key() });
         }
         if node.placement().is_none() {
             let problem = msg::node_not_approved();
@@ -40,7 +40,7 @@ impl IssueCertificate {
         } else if let Some(next) = node.identity.next.as_mut().filter(|next| next.key == self.key) {
             &mut next.certificate
         } else {
-            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
+            return Err(Refusal::FactsChanged { what: msg::identity_key() });
         };
         let has_run_out = slot.take_if(|stored| stored.not_after_ms <= wall_ms).is_some();
         // All certificates have the same lifetime, so one that expires after a new one is not valid
@@ -51,7 +51,7 @@ impl IssueCertificate {
         let stored = slot.get_or_insert(self.certificate).clone();
         if has_run_out {
             let text = msg::expired_certificate_replaced();
-            state.node_event(false, Reason::IdentityProved, text, &self.node);
+            state.node_event(false, Reason::IdentityVerified, text, &self.node);
         }
         state.changes.push(Change::Node(self.node));
         Ok(stored)

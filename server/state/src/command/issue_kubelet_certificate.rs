@@ -33,7 +33,7 @@ impl IssueKubeletCertificate {
         node.check_unlocked()?;
         let name = node.placement().ok_or_else(|| wrong(msg::node_not_approved()))?.name.clone();
         if !node.owns_key(&self.identity_key) {
-            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
+            return Err(Refusal::FactsChanged { what: msg::identity_key() });
         }
         let step = node.current_step().filter(|step| step.kind.begins_join() && step.is_open());
         if node.attempt != self.attempt || !step.is_some_and(|step| state.is_due(node, step)) {

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Refusal, State,
-    record::{Certificate, ServerStanding},
+    record::{Certificate, ServerStatus},
     state::{Change, Context},
 };
 
@@ -23,13 +23,13 @@ impl IssueServerCertificate {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<Certificate, Refusal> {
         let id = self.server;
         let Some(server) = state.servers.get_mut(&id) else { return Err(Refusal::not_found("server", id)) };
-        match server.standing {
-            ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
-            ServerStanding::Pending => return Err(Refusal::not_approved(id)),
-            ServerStanding::Learner | ServerStanding::Voter => {}
+        match server.approval_status {
+            ServerStatus::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
+            ServerStatus::Pending => return Err(Refusal::not_approved(id)),
+            ServerStatus::Learner | ServerStatus::Voter => {}
         }
         if server.key != self.key {
-            return Err(Refusal::FingerprintDiffers { server: id });
+            return Err(Refusal::FingerprintMismatch { server: id });
         }
         server.certificate.take_if(|stored| stored.not_after_ms <= context.now_ms);
         let stored = server.certificate.get_or_insert(self.certificate).clone();

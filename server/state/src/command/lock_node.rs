@@ -38,7 +38,7 @@ pub(super) fn lock(state: &mut State, id: &NodeId, reason: Message) {
 }
 
 /// Returns the node's cluster if the node is a control plane, whose lock affects other nodes that
-/// wait for permits. Returns `None` for a worker, whose lock affects no other node; a cluster can
+/// wait for locks. Returns `None` for a worker, whose lock affects no other node; a cluster can
 /// have thousands of workers.
 pub(super) fn control_plane_cluster(node: &Node) -> Option<ClusterId> {
     let place = node.placement().filter(|place| place.role == Role::ControlPlane)?;

@@ -66,7 +66,7 @@ impl MaintainNodes {
         }
         let only = self.nodes.first().filter(|_| self.nodes.len() == 1);
         for cluster in clusters {
-            state.event(false, Reason::MaintenanceAsked, text.clone(), Some(cluster.clone()), only.cloned());
+            state.event(false, Reason::MaintenanceRequested, text.clone(), Some(cluster.clone()), only.cloned());
             state.record_maintenance_progress(&cluster);
             state.refresh_cluster(&cluster);
         }
@@ -78,8 +78,7 @@ impl MaintainNodes {
             return Some(msg::node_has_no_cluster());
         };
         let (own, is_upgraded) = (&node.maintenance, cluster.maintenance.running().is_some());
-        let is_at_job =
-            node.attached.is_some() && node.maintenance_job().is_some_and(|job| job.kind.permit().is_some());
+        let is_at_job = node.attached.is_some() && node.maintenance_job().is_some_and(|job| job.kind.lock().is_some());
         let is_upgrades = |turn: &Turn| turn.purpose == Purpose::Upgrade && turn.step != Step::Uncordoning;
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
         let problem = match self.action {
@@ -102,7 +101,7 @@ impl MaintainNodes {
     }
 
     fn apply_to_node(&self, node: &mut Node, upgrade: u64, now_ms: u64) {
-        let is_away = node.attached.is_none();
+        let is_disconnected = node.attached.is_none();
         let (own, force, now) = (&mut node.maintenance, self.force, self.now);
         let is_rebooting = |turn: &Turn| turn.purpose == Purpose::Reboot && turn.step != Step::Uncordoning;
         match (self.action, &mut own.turn) {
@@ -134,8 +133,9 @@ impl MaintainNodes {
                 }
             }
             (NodeAction::Skip, turn) => {
-                let is_stuck =
-                    turn.as_ref().is_some_and(|it| it.purpose != Purpose::Upgrade && (is_away || it.is_at_work()));
+                let is_stuck = turn
+                    .as_ref()
+                    .is_some_and(|it| it.purpose != Purpose::Upgrade && (is_disconnected || it.is_at_work()));
                 own.skipped_in = upgrade;
                 if is_stuck {
                     node.hold(msg::skipped(), now_ms);

@@ -5,7 +5,7 @@ use crate::{
     etcd::check_removal,
     limits,
     message::{Message, msg},
-    record::{EtcdMember, EtcdProblem, EtcdRemoval, EtcdView, PermitKind, WatchedMember},
+    record::{EtcdMember, EtcdProblem, EtcdRemoval, EtcdView, LockKind, WatchedMember},
     state::Context,
 };
 
@@ -20,12 +20,12 @@ pub struct ObserveEtcd {
     /// evidence only for things that happened before the query.
     pub after: u64,
     /// The result of the query.
-    pub seen: EtcdSeen,
+    pub seen: EtcdObserved,
 }
 
 /// The result of querying etcd for its members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum EtcdSeen {
+pub enum EtcdObserved {
     /// All members, as listed by a quorum of etcd.
     Members(Vec<WatchedMember>),
     /// The query failed, with this error message.
@@ -38,8 +38,8 @@ impl ObserveEtcd {
         let Some(cluster) = state.clusters.get(&self.cluster) else { return false };
         let view = cluster.etcd.as_ref();
         match &self.seen {
-            EtcdSeen::Nothing(_) => view.is_none_or(|view| view.problem.is_none()),
-            EtcdSeen::Members(members) => {
+            EtcdObserved::Nothing(_) => view.is_none_or(|view| view.problem.is_none()),
+            EtcdObserved::Members(members) => {
                 let is_same =
                     view.is_some_and(|view| view.problem.is_none() && view.members == bounded(members.clone()));
                 !is_same
@@ -55,14 +55,14 @@ impl ObserveEtcd {
             return Ok(());
         }
         let members = match self.seen {
-            EtcdSeen::Nothing(message) => return record_query_failure(state, &self.cluster, &message, context),
-            EtcdSeen::Members(members) => checked(members)?,
+            EtcdObserved::Nothing(message) => return record_query_failure(state, &self.cluster, &message, context),
+            EtcdObserved::Members(members) => checked(members)?,
         };
         let about = holder_awaiting_evidence(state, &self.cluster, self.after);
         record_members(state, &self.cluster, &members, context);
         if let Some(about) = about {
             let members: Vec<EtcdMember> = members.into_iter().map(|watched| watched.member).collect();
-            release_permit_if_safe(state, &self.cluster, &about, &members);
+            release_lock_if_safe(state, &self.cluster, &about, &members);
         }
         state.refresh_cluster(&self.cluster);
         Ok(())
@@ -73,11 +73,11 @@ fn is_learner(watched: &WatchedMember) -> bool {
     watched.member.learner
 }
 
-/// Returns the `etcd-join` permit holder for which this observation counts as evidence, if any: one
+/// Returns the `etcd-join` lock holder for which this observation counts as evidence, if any: one
 /// whose join ended before the observation began.
 fn holder_awaiting_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId> {
-    let permit = state.clusters.get(cluster)?.permits.get(&PermitKind::EtcdJoin)?;
-    permit.holder.clone().filter(|_| permit.evidence_wanted && after >= permit.evidence_after)
+    let lock = state.clusters.get(cluster)?.locks.get(&LockKind::EtcdJoin)?;
+    lock.holder.clone().filter(|_| lock.etcd_check_requested && after >= lock.evidence_after)
 }
 
 fn record_query_failure(state: &mut State, id: &ClusterId, message: &str, context: Context) -> Result<(), Refusal> {
@@ -87,7 +87,7 @@ fn record_query_failure(state: &mut State, id: &ClusterId, message: &str, contex
         let view = cluster.etcd.get_or_insert_default();
         view.problem = Some(EtcdProblem { message, since_ms: context.now_ms });
     }
-    state.event(true, Reason::EtcdUnseen, text, Some(id.clone()), None);
+    state.event(true, Reason::EtcdUnreachable, text, Some(id.clone()), None);
     state.refresh_cluster(id);
     Ok(())
 }
@@ -126,7 +126,7 @@ fn record_members(state: &mut State, id: &ClusterId, members: &[WatchedMember], 
     let ended: Vec<_> = ended.into_iter().filter_map(|removal| removal_outcome(view, &removal)).collect();
     view.removals = kept;
     if returned {
-        state.event(false, Reason::EtcdSeen, msg::etcd_list_recovered(), Some(id.clone()), None);
+        state.event(false, Reason::EtcdObserved, msg::etcd_list_recovered(), Some(id.clone()), None);
     }
     for (warning, reason, text) in ended {
         state.event(warning, reason, text, Some(id.clone()), None);
@@ -140,38 +140,38 @@ fn removal_outcome(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reas
         return Some((false, Reason::EtcdMemberRemoved, msg::etcd_member_removed(&id)));
     };
     let problem = match check_removal(&view.members, id) {
-        _ if !removal.by_operator && !watched.is_unstarted_learner() => msg::etcd_member_changed(&watched.describe()),
+        _ if !removal.by_user && !watched.is_unstarted_learner() => msg::etcd_member_changed(&watched.describe()),
         Err(problem) => problem,
         Ok(()) => return None,
     };
-    Some((true, Reason::EtcdMemberKept, msg::etcd_member_not_removed(&id, &problem)))
+    Some((true, Reason::EtcdMemberRemovalAborted, msg::etcd_member_not_removed(&id, &problem)))
 }
 
-/// Releases the `etcd-join` permit if no learner is left. The next node may then join, regardless
+/// Releases the `etcd-join` lock if no learner is left. The next node may then join, regardless
 /// of the holder's outcome.
-fn release_permit_if_safe(state: &mut State, cluster: &ClusterId, about: &NodeId, members: &[EtcdMember]) {
+fn release_lock_if_safe(state: &mut State, cluster: &ClusterId, about: &NodeId, members: &[EtcdMember]) {
     let learners: Vec<&EtcdMember> = members.iter().filter(|member| member.learner).collect();
     let is_awaited = |record| matches!(&learners[..], [only] if state.is_reusable_learner(record, only));
     let is_awaited = state.clusters.get(cluster).is_some_and(is_awaited);
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     let name = record.spec.name.clone();
     let can_remove = record.keys.contains_key("etcd/ca.key");
-    let Some(permit) = record.permits.get_mut(&PermitKind::EtcdJoin) else { return };
+    let Some(lock) = record.locks.get_mut(&LockKind::EtcdJoin) else { return };
     let (reason, text) = if learners.is_empty() {
-        permit.holder = None;
-        permit.evidence_wanted = false;
-        (Reason::PermitReleased, msg::etcd_has_no_learner())
+        lock.holder = None;
+        lock.etcd_check_requested = false;
+        (Reason::LockReleased, msg::etcd_has_no_learner())
     } else if is_awaited {
-        permit.holder = None;
-        permit.evidence_wanted = false;
-        (Reason::PermitReleased, msg::etcd_learner_reused())
+        lock.holder = None;
+        lock.etcd_check_requested = false;
+        (Reason::LockReleased, msg::etcd_learner_reused())
     } else {
         let ids = Message::list(learners.iter().map(|learner| &learner.id));
         let remedy = if can_remove { msg::remove_with_muster(&name) } else { msg::remove_with_etcdctl() };
-        let text = msg::etcd_permit_kept(&ids, &remedy);
-        (Reason::EvidenceMissing, text)
+        let text = msg::etcd_lock_kept(&ids, &remedy);
+        (Reason::EtcdCheckFailed, text)
     };
-    if reason == Reason::PermitReleased {
+    if reason == Reason::LockReleased {
         // A holder whose failed step is kept for a retry must no longer run it.
         state.refresh_node(about);
     }
@@ -183,6 +183,6 @@ fn release_permit_if_safe(state: &mut State, cluster: &ClusterId, about: &NodeId
         .find(|event| event.node.as_ref() == Some(about))
         .is_some_and(|last| last.message == text);
     if !is_told {
-        state.event(reason == Reason::EvidenceMissing, reason, text, Some(cluster.clone()), Some(about.clone()));
+        state.event(reason == Reason::EtcdCheckFailed, reason, text, Some(cluster.clone()), Some(about.clone()));
     }
 }

@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Reason, Refusal, State, limits,
     message::msg,
-    record::ServerStanding,
+    record::ServerStatus,
     state::{Change, Context},
 };
 
@@ -19,16 +19,16 @@ pub struct PromoteServer {
 impl PromoteServer {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.server;
-        match state.server(id)?.standing {
-            ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
-            ServerStanding::Pending => return Err(Refusal::not_approved(id)),
-            ServerStanding::Voter => return Ok(()),
-            ServerStanding::Learner => {}
+        match state.server(id)?.approval_status {
+            ServerStatus::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
+            ServerStatus::Pending => return Err(Refusal::not_approved(id)),
+            ServerStatus::Voter => return Ok(()),
+            ServerStatus::Learner => {}
         }
-        if state.servers_with_standing(ServerStanding::Voter).count() >= limits::VOTERS_MAX {
+        if state.servers_with_approval_status(ServerStatus::Voter).count() >= limits::VOTERS_MAX {
             return Err(Refusal::full("voters", limits::VOTERS_MAX));
         }
-        state.set_standing(id, ServerStanding::Voter, context);
+        state.set_approval_status(id, ServerStatus::Voter, context);
         let text = msg::server_promoted(&id);
         state.server_event(false, Reason::ServerPromoted, text, id);
         state.changes.push(Change::Server(id));

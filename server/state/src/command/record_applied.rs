@@ -26,7 +26,7 @@ pub enum Applied {
     /// The RBAC objects for the leader and for joining nodes.
     Rbac,
     /// The role bindings for the groups in users' certificates.
-    OperatorBindings,
+    UserBindings,
     /// One revision of the cluster's manifests.
     Manifests {
         /// The revision. Any revision other than the pending one is ignored.
@@ -47,7 +47,7 @@ impl RecordApplied {
                 let text = msg::rbac_applied(&again);
                 state.event(false, Reason::RbacInstalled, text, Some(id), None);
             }
-            Applied::OperatorBindings => cluster.operators_bound = true,
+            Applied::UserBindings => cluster.users_bound = true,
             Applied::Manifests { revision, problem } if cluster.manifests_due() == Some(revision) => {
                 let outcome =
                     problem.map_or(ManifestsOutcome::Applied, |why| ManifestsOutcome::Failed(limits::clip(&why)));

@@ -31,9 +31,9 @@ impl RecordClock {
         let before_ms = std::mem::replace(&mut state.clock_lead_ms, self.lead_ms);
         for id in state.clusters.keys().cloned().collect::<Vec<_>>() {
             if self.lead_ms.saturating_sub(before_ms) > CLOCK_TOLERANCE_MS {
-                state.pause(&id, PauseReason::ClockWentBack);
+                state.pause(&id, PauseReason::ClockMovedBackwards);
             } else if self.lead_ms <= CLOCK_TOLERANCE_MS {
-                state.end_pause(&id, PauseReason::ClockWentBack);
+                state.end_pause(&id, PauseReason::ClockMovedBackwards);
             }
         }
         state.changes.push(Change::Other);

@@ -31,7 +31,7 @@ pub struct RecordHello {
     /// The result of the agent's preflight check.
     pub preflight: Preflight,
     /// Whether the agent is simulated: it does everything except run kubeadm.
-    pub rehearsed: bool,
+    pub simulated: bool,
     /// The kinds of jobs that the agent supports.
     pub job_kinds: JobKinds,
     /// The stream on which the hello arrived.
@@ -74,7 +74,7 @@ impl RecordHello {
         let rebooted = !node.boot_id.is_empty() && node.boot_id != boot_id;
         node.boot_id = boot_id;
         node.agent_version = limits::clip_to(&self.agent_version, limits::CLAIM_MAX);
-        node.rehearsed = self.rehearsed;
+        node.simulated = self.simulated;
         node.job_kinds = self.job_kinds;
         record_seen(node, self.stream, context);
         if node.preflight.as_ref().map(comparable) != Some(comparable(&preflight)) {
@@ -125,7 +125,7 @@ fn comparable(report: &Preflight) -> Preflight {
     let findings = report
         .findings
         .iter()
-        .filter(|finding| finding.check != super::judge_preflight::SERVER_CHECK)
+        .filter(|finding| finding.check != super::evaluate_preflight::SERVER_CHECK)
         .cloned()
         .collect();
     Preflight { clock_offset_ms, findings, ..report.clone() }

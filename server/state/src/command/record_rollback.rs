@@ -78,7 +78,7 @@ impl State {
     pub(super) fn begin_rollback(&mut self) {
         self.rollback.get_or_insert_default().proved_ms = self.now_ms;
         self.changes.push(Change::Fleet);
-        self.event(true, Reason::DataWentBack, warning(), None, None);
+        self.event(true, Reason::DataRolledBack, warning(), None, None);
         self.pause_outdated(PauseReason::RolledBack);
     }
 

@@ -1,13 +1,13 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    record_detached::forget_streams,
+    record_disconnection::forget_streams,
     request_server::{check_addresses, check_sealing_key, check_supported_version},
 };
 use crate::{
     Bytes, Digest, Reason, Refusal, State, limits,
     message::msg,
-    record::{ServerRecord, ServerStanding, ServerUrls},
+    record::{ServerRecord, ServerStatus, ServerUrls},
     state::{Change, Context},
     version::Version,
 };
@@ -75,10 +75,10 @@ impl RecordServer {
     }
 
     fn check_known(&self, known: &ServerRecord) -> Result<(), Refusal> {
-        match known.standing {
-            ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(self.server)),
-            ServerStanding::Pending => return Err(Refusal::not_approved(self.server)),
-            ServerStanding::Learner | ServerStanding::Voter => {}
+        match known.approval_status {
+            ServerStatus::Removed { .. } => return Err(Refusal::ServerRemoved(self.server)),
+            ServerStatus::Pending => return Err(Refusal::not_approved(self.server)),
+            ServerStatus::Learner | ServerStatus::Voter => {}
         }
         // A user approved these keys. Only the first server, which signs its own certificate, may
         // change its identity key. No server may change its sealing key here, because data keys are
@@ -86,11 +86,11 @@ impl RecordServer {
         let is_founder = known.token.is_none();
         let is_sealing_key_new = !known.sealing_key.0.is_empty() && known.sealing_key != self.sealing_key;
         if is_sealing_key_new || (known.key != self.key && !is_founder) {
-            return Err(Refusal::FingerprintDiffers { server: self.server });
+            return Err(Refusal::FingerprintMismatch { server: self.server });
         }
         if self.generation < known.generation {
             let (server, given, current) = (self.server, self.generation, known.generation);
-            return Err(Refusal::ServerWentBack { server, given, current });
+            return Err(Refusal::ServerRolledBack { server, given, current });
         }
         Ok(())
     }
@@ -114,7 +114,7 @@ impl RecordServer {
             version: String::new(),
             knows: Version::default(),
             generation: 0,
-            standing: ServerStanding::Voter,
+            approval_status: ServerStatus::Voter,
             requested_ms: context.now_ms,
             seen_ms: context.now_ms,
             since_ms: context.now_ms,

@@ -18,11 +18,11 @@ impl RecordSettings {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.cluster;
         let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
-        let checked_ms = &mut cluster.upkeep.settings.checked_ms;
+        let checked_ms = &mut cluster.drift.settings.checked_ms;
         let last_ms = std::mem::replace(checked_ms, self.started_ms.min(context.now_ms)).max(cluster.created_ms);
         if !self.corrected.is_empty() {
             let text = msg::detail(&state.drift_corrected_message(last_ms), &self.corrected);
-            state.event(true, Reason::SetAgain, text, Some(id.clone()), None);
+            state.event(true, Reason::DriftCorrected, text, Some(id.clone()), None);
         }
         state.changes.push(Change::Cluster(id));
         Ok(())

@@ -35,7 +35,7 @@ impl RecordTokenMisuse {
         else {
             return Err(Refusal::TokenUnknown);
         };
-        if token.standing(context.now_ms) == TokenStatus::Live {
+        if token.approval_status(context.now_ms) == TokenStatus::Live {
             return Err(Refusal::invalid("token", msg::token_still_valid()));
         }
         let (cluster, winner) = (token.cluster.clone(), token.used_by.last().cloned());

@@ -33,7 +33,7 @@ impl Release {
             return wrong(msg::node_not_approved());
         }
         if node.identity.key != self.key {
-            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
+            return Err(Refusal::FactsChanged { what: msg::identity_key() });
         }
         let is_offered = |job: &Job| {
             // A failed step stays in the node's instruction until it is retried.

@@ -20,8 +20,8 @@ impl ReleaseBackup {
         if state.fleet.is_none() {
             return Err(Refusal::Fleet(msg::no_fleet_to_back_up()));
         }
-        let text = msg::backup_released(&self.key, &self.caller, &self.server);
-        state.event(true, Reason::BackupReleased, text, None, None);
+        let text = msg::backup_exported(&self.key, &self.caller, &self.server);
+        state.event(true, Reason::BackupExported, text, None, None);
         Ok(())
     }
 }

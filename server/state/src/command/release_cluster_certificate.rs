@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterId, Digest, Refusal, State,
     message::{Message, msg},
-    record::OperatorRole,
+    record::UserRole,
     state::{Change, Context},
 };
 
@@ -17,12 +17,12 @@ pub struct ReleaseClusterCertificate {
     /// The SPIFFE ID of the user.
     pub caller: String,
     /// The user's name.
-    pub operator: String,
+    pub user: String,
     /// The SHA-256 of the SPKI of the key with which the user authenticated.
-    pub operator_key: Digest,
+    pub user_key: Digest,
     /// The role that determines the certificate's group. The command is rejected unless the user
     /// currently has this role.
-    pub role: OperatorRole,
+    pub role: UserRole,
     /// The SHA-256 of the SPKI of the key to certify.
     pub key: Digest,
     /// The certificate's expiry, in Unix milliseconds.
@@ -37,11 +37,11 @@ impl ReleaseClusterCertificate {
             return Err(Refusal::invalid("cluster", msg::cannot_issue_api_certificate()));
         }
         // The call was checked when it arrived, but a revocation may have been committed since.
-        if state.role_of_operator(&self.operator, &self.operator_key) != Some(self.role) {
-            return Err(Refusal::not_found(msg::kind_user_with_key(), self.operator));
+        if state.role_of_user(&self.user, &self.user_key) != Some(self.role) {
+            return Err(Refusal::not_found(msg::kind_user_with_key(), self.user));
         }
-        if let Some(operator) = state.operators.get_mut(&self.operator) {
-            let ends = &mut operator.made.certified_until_ms;
+        if let Some(user) = state.users.get_mut(&self.user) {
+            let ends = &mut user.made.certified_until_ms;
             ends.retain(|_, end_ms| *end_ms > context.now_ms);
             let end_ms = ends.entry(self.cluster).or_default();
             *end_ms = self.not_after_ms.max(*end_ms);

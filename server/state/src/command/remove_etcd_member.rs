@@ -57,11 +57,11 @@ pub(super) fn schedule_removal(
     state: &mut State,
     id: &ClusterId,
     member: &str,
-    by_operator: bool,
+    by_user: bool,
     context: Context,
 ) -> bool {
     let view = state.clusters.get_mut(id).and_then(|cluster| cluster.etcd.as_mut());
     let Some(view) = view.filter(|view| view.removal(member).is_none()) else { return false };
-    view.removals.push(EtcdRemoval { member: member.to_owned(), by_operator, since_ms: context.now_ms });
+    view.removals.push(EtcdRemoval { member: member.to_owned(), by_user, since_ms: context.now_ms });
     true
 }

@@ -4,13 +4,13 @@ use crate::{
     NodeId, Reason, Refusal, State,
     message::{Message, msg},
     node_phase::lost_membership,
-    record::PermitKind,
+    record::LockKind,
     state::{Change, Context},
 };
 
 /// Removes a node. Its identity is no longer accepted, its token is revoked, and no pool token
 /// admits the machine again. The machine and its Node object are not changed. If the node holds the
-/// `etcd-join` permit, the permit is released only when etcd lists no learner.
+/// `etcd-join` lock, the lock is released only when etcd lists no learner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {
@@ -48,10 +48,10 @@ pub(super) fn remove(state: &mut State, id: &NodeId, reason: Message) {
     let cluster = node.placement().map(|place| place.cluster.clone());
     if let Some(cluster) = cluster {
         if let Some(record) = state.clusters.get_mut(&cluster) {
-            let init = record.permits.get_mut(&PermitKind::Init).filter(|permit| permit.holder.as_ref() == Some(id));
-            // The removal frees the init permit for another node, unless init has succeeded.
-            if let Some(permit) = init.filter(|_| !record.initialised) {
-                permit.holder = None;
+            let init = record.locks.get_mut(&LockKind::Init).filter(|lock| lock.holder.as_ref() == Some(id));
+            // The removal frees the init lock for another node, unless init has succeeded.
+            if let Some(lock) = init.filter(|_| !record.initialised) {
+                lock.holder = None;
             }
         }
         state.want_etcd_evidence(&cluster, id, true);

@@ -1,10 +1,10 @@
 use serde::{Deserialize, Serialize};
 
-use super::record_detached::forget_streams;
+use super::record_disconnection::forget_streams;
 use crate::{
     Bytes, Reason, Refusal, State, limits,
     message::{Message, msg},
-    record::{ServerStanding, operator_of_host},
+    record::{ServerStatus, host_user},
     state::{Change, Context},
 };
 
@@ -24,21 +24,21 @@ pub struct RemoveServer {
 impl RemoveServer {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let (id, forced) = (self.server, self.force);
-        let before = state.server(id)?.standing;
-        if before == (ServerStanding::Removed { forced }) || before == (ServerStanding::Removed { forced: true }) {
+        let before = state.server(id)?.approval_status;
+        if before == (ServerStatus::Removed { forced }) || before == (ServerStatus::Removed { forced: true }) {
             return Ok(());
         }
-        if before == ServerStanding::Voter {
+        if before == ServerStatus::Voter {
             check_key_holder_remains(state, id)?;
         }
         let reason = Message::user_reason_or(&self.reason, msg::by_user());
         let what = match before {
-            ServerStanding::Pending => msg::was_rejected(),
-            ServerStanding::Removed { .. } => msg::was_force_removed(),
-            ServerStanding::Learner | ServerStanding::Voter => msg::was_removed(),
+            ServerStatus::Pending => msg::was_rejected(),
+            ServerStatus::Removed { .. } => msg::was_force_removed(),
+            ServerStatus::Learner | ServerStatus::Voter => msg::was_removed(),
         };
         state.server_event(true, Reason::ServerRemoved, msg::server_removal(&id, &what, &reason), id);
-        state.set_standing(id, ServerStanding::Removed { forced }, context);
+        state.set_approval_status(id, ServerStatus::Removed { forced }, context);
         if let Some(server) = state.servers.get_mut(&id) {
             // Only a tombstone remains: the server's ID, its key, and the last data key epoch that
             // it had.
@@ -57,19 +57,20 @@ impl RemoveServer {
 
 /// Revokes the user of the server's host, which existed only because the server was a voter.
 fn revoke_host_user(state: &mut State, id: u64, context: Context) {
-    let name = operator_of_host(id);
+    let name = host_user(id);
     if state.is_last_administrator(&name) {
         let text = msg::last_administrator_kept(&name);
-        state.server_event(true, Reason::OperatorKept, text, id);
+        state.server_event(true, Reason::LastAdminRetained, text, id);
     } else {
-        state.revoke_operator(&name, context);
+        state.revoke_user(&name, context);
     }
 }
 
 /// Checks that another voter remains that can decrypt every secret. Even `force` cannot remove the
 /// last one, because that would destroy the fleet.
 fn check_key_holder_remains(state: &State, id: u64) -> Result<(), Refusal> {
-    let mut others = state.servers_with_standing(ServerStanding::Voter).filter(|server| server.id != id).peekable();
+    let mut others =
+        state.servers_with_approval_status(ServerStatus::Voter).filter(|server| server.id != id).peekable();
     let problem = if others.peek().is_none() {
         msg::only_voter()
     } else if others.all(|server| !state.holds_data_keys(server.id)) {
@@ -77,7 +78,7 @@ fn check_key_holder_remains(state: &State, id: u64) -> Result<(), Refusal> {
     } else {
         return Ok(());
     };
-    Err(Refusal::ServerStanding { server: id, problem })
+    Err(Refusal::ServerStatus { server: id, problem })
 }
 
 /// Prunes the oldest tombstones of removed servers if there are too many. Always keeps `newest`.
@@ -85,7 +86,7 @@ fn prune_tombstones(state: &mut State, newest: u64) {
     let mut removed: Vec<(u64, u64)> = state
         .servers
         .values()
-        .filter(|server| server.standing.is_removed() && server.id != newest)
+        .filter(|server| server.approval_status.is_removed() && server.id != newest)
         .map(|server| (server.since_ms, server.id))
         .collect();
     removed.sort_unstable();

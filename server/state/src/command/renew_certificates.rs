@@ -42,7 +42,7 @@ impl RenewCertificates {
         }
         let how = self.force.then(msg::even_while_down);
         let text = msg::renewal_requested(&how);
-        state.event(false, Reason::JobOrdered, text, Some(self.cluster.clone()), None);
+        state.event(false, Reason::JobSubmitted, text, Some(self.cluster.clone()), None);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }

@@ -23,7 +23,7 @@ impl RenewEnrolmentToken {
         let Some(token) = state.enrolment_tokens.get_mut(&self.id) else {
             return Err(Refusal::not_found(msg::kind_enrolment_token(), self.id));
         };
-        match token.standing(context.now_ms) {
+        match token.approval_status(context.now_ms) {
             TokenStatus::Revoked => return Err(Refusal::TokenRevoked(self.id)),
             TokenStatus::Spent => return Err(Refusal::TokenSpent(self.id)),
             TokenStatus::Live | TokenStatus::Expired => {}

@@ -26,7 +26,7 @@ pub struct RenewIdentity {
     /// The device key that signed the new key. A device key in firmware is bound together with the
     /// new key, because it is created only once the node's pool is known.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub lasting_key: Option<VerifiedDeviceKey>,
+    pub device_key: Option<VerifiedDeviceKey>,
 }
 
 impl RenewIdentity {
@@ -41,7 +41,7 @@ impl RenewIdentity {
         }
         let identity = &node.identity;
         if identity.key != self.key {
-            return Err(Refusal::SeenDiffers { what: msg::identity_key() });
+            return Err(Refusal::FactsChanged { what: msg::identity_key() });
         }
         if identity.generation != self.generation {
             return Err(Refusal::WrongGeneration { given: self.generation, current: identity.generation });
@@ -54,14 +54,14 @@ impl RenewIdentity {
             lock_as_copied(state, &self.node, msg::conflicting_renewals());
             return Ok(0);
         }
-        state.check_device_key(node, self.lasting_key)?;
-        let first = self.lasting_key.filter(|proved| proved.in_firmware && state.wants_firmware_key(node));
+        state.check_device_key(node, self.device_key)?;
+        let first = self.device_key.filter(|proved| proved.in_firmware && state.wants_firmware_key(node));
         let (key, csr) = (self.new_key, self.csr);
         let generation = state.change_node(&self.node, |node| {
             node.identity
                 .next
-                .get_or_insert(NextIdentity { key, csr, certificate: None, lasting_key: None })
-                .lasting_key = first;
+                .get_or_insert(NextIdentity { key, csr, certificate: None, device_key: None })
+                .device_key = first;
             node.identity.generation + 1
         })?;
         state.changes.push(Change::Node(self.node));

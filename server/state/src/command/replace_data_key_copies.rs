@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::hand_data_keys::check_copy;
+use super::distribute_data_keys::check_copy;
 use crate::{
     Bytes, Refusal, State,
     message::{Message, msg},

@@ -78,7 +78,7 @@ impl Report {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
         let Some(job) = node.job(&self.job).filter(|job| self.changes_job(node, job)) else { return Ok(()) };
-        // A job that started under a permit may end without it, because its effects on the machine
+        // A job that started under a lock may end without it, because its effects on the machine
         // must still be recorded.
         if job.state != JobState::Running && !state.is_due(node, job) {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::step_not_open(&job.id) });
@@ -131,7 +131,7 @@ impl Report {
                 JobState::Running
             }
             JobOutcome::Succeeded { members, summary, .. } => {
-                if job.kind.permit().is_some() {
+                if job.kind.lock().is_some() {
                     job.evidence.members = members.iter().flatten().take(limits::ETCD_MEMBERS_MAX).cloned().collect();
                     job.evidence.members.iter_mut().for_each(EtcdMember::bound);
                 }

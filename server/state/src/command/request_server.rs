@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Bytes, Digest, Reason, Refusal, State, TokenId, limits,
     message::msg,
-    record::{Certificate, ServerRecord, ServerStanding, ServerUrls},
+    record::{Certificate, ServerRecord, ServerStatus, ServerUrls},
     state::{Change, Context},
     version::Version,
 };
@@ -60,22 +60,22 @@ impl RequestServer {
         };
         let server = state.server(id)?;
         let certificate = server.certificate.clone().filter(|issued| context.now_ms < issued.not_after_ms);
-        Ok(ServerRequested { server: id, admitted: server.standing.is_member(), certificate })
+        Ok(ServerRequested { server: id, admitted: server.approval_status.is_member(), certificate })
     }
 
     fn update_existing(self, state: &mut State, context: Context, id: u64) -> Result<u64, Refusal> {
         let Some(server) = state.servers.get_mut(&id) else { return Err(Refusal::not_found("server", id)) };
-        match server.standing {
-            ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
+        match server.approval_status {
+            ServerStatus::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
             // Both keys are generated together, so a mismatch means that part of a data directory
             // was replaced.
             _ if server.sealing_key != self.sealing_key => {
                 let problem = msg::server_sealing_key_changed();
-                return Err(Refusal::ServerStanding { server: id, problem });
+                return Err(Refusal::ServerStatus { server: id, problem });
             }
             // A member records its own addresses and version when it starts.
-            ServerStanding::Learner | ServerStanding::Voter => return Ok(id),
-            ServerStanding::Pending => {}
+            ServerStatus::Learner | ServerStatus::Voter => return Ok(id),
+            ServerStatus::Pending => {}
         }
         server.seen_ms = context.now_ms;
         let before = (server.csr.clone(), server.address.clone(), server.urls.clone(), server.version.clone());
@@ -93,12 +93,12 @@ impl RequestServer {
 
     fn register_new(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
         let token = self.check_token(state, context)?;
-        let waiting = state.servers_with_standing(ServerStanding::Pending).count();
+        let waiting = state.servers_with_approval_status(ServerStatus::Pending).count();
         if waiting >= limits::PENDING_SERVERS_MAX {
             let what = msg::pending_servers();
             return Err(Refusal::Full { what, limit: limits::PENDING_SERVERS_MAX as u64 });
         }
-        let living = state.servers.values().filter(|server| !server.standing.is_removed()).count();
+        let living = state.servers.values().filter(|server| !server.approval_status.is_removed()).count();
         if living >= limits::SERVERS_MAX {
             return Err(Refusal::full("servers", limits::SERVERS_MAX));
         }
@@ -140,7 +140,7 @@ impl RequestServer {
             version: limits::clip_to(&self.version, limits::CLAIM_MAX),
             knows: self.knows,
             generation: 0,
-            standing: ServerStanding::Pending,
+            approval_status: ServerStatus::Pending,
             requested_ms: context.now_ms,
             seen_ms: context.now_ms,
             since_ms: context.now_ms,
@@ -154,7 +154,7 @@ impl RequestServer {
 
 /// Rejects a server binary that is too old to apply the log's current entries.
 pub(super) fn check_supported_version(state: &State, knows: Version) -> Result<(), Refusal> {
-    if knows < state.version { Err(Refusal::ProgramTooOld { knows, in_force: state.version }) } else { Ok(()) }
+    if knows < state.version { Err(Refusal::VersionTooOld { knows, in_force: state.version }) } else { Ok(()) }
 }
 
 pub(super) fn check_sealing_key(key: &Bytes) -> Result<(), Refusal> {
@@ -171,8 +171,8 @@ pub(super) fn check_addresses(address: &str, urls: &ServerUrls) -> Result<(), Re
     if !is_fit(address) {
         return Err(Refusal::invalid("peer_address", msg::invalid_host_port()));
     }
-    let ServerUrls { enrolment, nodes, operators } = urls;
-    for (field, urls) in [("enrolment", enrolment), ("nodes", nodes), ("operators", operators)] {
+    let ServerUrls { enrolment, nodes, users } = urls;
+    for (field, urls) in [("enrolment", enrolment), ("nodes", nodes), ("users", users)] {
         if urls.len() > limits::SERVER_URLS_MAX
             || !urls.iter().all(|url| url.strip_prefix("https://").is_some_and(is_fit))
         {

@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     NodeId, Reason, Refusal, State,
     message::msg,
-    record::{Job, JobKind, JobState, PermitKind},
+    record::{Job, JobKind, JobState, LockKind},
     state::Context,
 };
 
@@ -50,23 +50,23 @@ impl RetryNode {
             }
             node.failures = if self.automatic { node.failures } else { 0 };
         }
-        self.carry_init_permit(state);
+        self.carry_init_lock(state);
         let who = if self.automatic { msg::after_backoff() } else { msg::on_user_request() };
         state.node_event(false, Reason::NodeRetried, msg::retry_started(&who), &self.node);
         state.refresh_node(&self.node);
         Ok(())
     }
 
-    /// Extends the init permit to the attempt that resumes `kubeadm init`. If a user has freed the
-    /// permit, the node starts over instead, because another node may have initialised the cluster.
-    fn carry_init_permit(&self, state: &mut State) {
+    /// Extends the init lock to the attempt that resumes `kubeadm init`. If a user has freed the
+    /// lock, the node starts over instead, because another node may have initialised the cluster.
+    fn carry_init_lock(&self, state: &mut State) {
         let Some(node) = state.nodes.get_mut(&self.node) else { return };
         if node.current_step().is_none_or(|step| step.kind != JobKind::Init) {
             return;
         }
         let cluster = node.placement().and_then(|place| state.clusters.get_mut(&place.cluster));
-        match cluster.and_then(|cluster| cluster.permits.get_mut(&PermitKind::Init)) {
-            Some(permit) if permit.holder.as_ref() == Some(&self.node) => permit.attempt = node.attempt,
+        match cluster.and_then(|cluster| cluster.locks.get_mut(&LockKind::Init)) {
+            Some(lock) if lock.holder.as_ref() == Some(&self.node) => lock.attempt = node.attempt,
             _ => node.steps.clear(),
         }
     }

@@ -2,7 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::hand_data_keys::check_copy;
+use super::distribute_data_keys::check_copy;
 use crate::{
     Bytes, Reason, Refusal, State, limits,
     message::{Message, msg},

@@ -4,14 +4,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     enrol::{is_return_due, readmit_returning_machines},
-    record_detached::detach,
+    record_disconnection::detach,
 };
 use crate::{
     NodeId, Reason, Refusal, State, TokenId, limits,
     message::msg,
     record::{
         ApprovalStatus, BootstrapToken, BootstrapTokenState, EnrolmentToken, Job, JobState, Node, ServerRecord,
-        ServerStanding, ServerToken, StreamEnd,
+        ServerStatus, ServerToken, StreamEnd,
     },
     state::{Change, Context},
 };
@@ -93,21 +93,21 @@ pub(super) fn forget_tokens<T>(
 /// Returns a predicate for user-requested jobs that have waited too long for their disconnected
 /// node.
 fn has_expired(node: &Node, now_ms: u64) -> impl Fn(&Job) -> bool + use<> {
-    let away_since_ms = node.attached.is_none().then_some(node.last_seen_ms);
+    let disconnected_since_ms = node.attached.is_none().then_some(node.last_seen_ms);
     move |job| {
-        let waited_ms = away_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms.max(job.created_ms)));
+        let waited_ms = disconnected_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms.max(job.created_ms)));
         job.is_order() && job.state == JobState::Waiting && waited_ms >= limits::JOB_START_TIMEOUT_MS
     }
 }
 
 fn cancel_expired_orders(state: &mut State, now_ms: u64) {
     let why = msg::disconnected_too_long();
-    let mut away = Vec::new();
+    let mut disconnected = Vec::new();
     for node in state.nodes.values_mut().filter(|node| node.jobs.iter().any(has_expired(node, now_ms))) {
         node.withdraw_jobs(has_expired(node, now_ms), why.clone(), now_ms);
-        away.push(node.id.clone());
+        disconnected.push(node.id.clone());
     }
-    for id in away {
+    for id in disconnected {
         state.node_event(true, Reason::JobCancelled, msg::waiting_jobs_cancelled(&why), &id);
         state.refresh_node(&id);
     }
@@ -133,7 +133,7 @@ fn is_server_token_forgotten(token: &ServerToken, now_ms: u64) -> bool {
 }
 
 fn is_stale_server_request(server: &ServerRecord, now_ms: u64) -> bool {
-    server.standing == ServerStanding::Pending && now_ms.saturating_sub(server.seen_ms) >= limits::PENDING_TTL_MS
+    server.approval_status == ServerStatus::Pending && now_ms.saturating_sub(server.seen_ms) >= limits::PENDING_TTL_MS
 }
 
 /// Checks whether a bootstrap token has expired. Kubernetes' token cleaner deletes any expired
@@ -161,7 +161,7 @@ fn is_forgotten(token: &EnrolmentToken, now_ms: u64) -> bool {
 fn is_stale_queue_entry(node: &Node, now_ms: u64) -> bool {
     let since_ms = |then_ms: u64| now_ms.saturating_sub(then_ms);
     node.locked.is_none()
-        && match node.standing {
+        && match node.approval_status {
             ApprovalStatus::Pending { .. } => {
                 node.is_silent(now_ms) || since_ms(node.last_seen_ms) >= limits::PENDING_TTL_MS
             }

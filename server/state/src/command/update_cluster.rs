@@ -107,7 +107,7 @@ fn removed_node_names(old: &ClusterSpec, new: &ClusterSpec) -> BTreeSet<NodeName
 fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeName>, context: Context) {
     let of_cluster = state.enrolment_tokens.values_mut().filter(|token| token.cluster == *cluster);
     let mut revoked = Vec::new();
-    for token in of_cluster.filter(|token| token.standing(context.now_ms) == TokenStatus::Live) {
+    for token in of_cluster.filter(|token| token.approval_status(context.now_ms) == TokenStatus::Live) {
         let Some(name) = token.node_name.as_ref().filter(|name| names.contains(*name)) else { continue };
         revoked.push(msg::token_revoked_for_unlisted_node(&token.id, &name));
         token.revoked_ms = Some(context.now_ms);

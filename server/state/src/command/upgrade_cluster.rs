@@ -57,7 +57,7 @@ impl UpgradeCluster {
         if let Some(cluster) = state.clusters.get_mut(&id) {
             cluster.maintenance.upgrade = Some(upgrade);
         }
-        state.event(false, Reason::ClusterUpgradeBegun, text, Some(id.clone()), None);
+        state.event(false, Reason::ClusterUpgradeStarted, text, Some(id.clone()), None);
         enter_stage(state, &id, Stage::Check);
         state.record_maintenance_progress(&id);
         Ok(())

@@ -22,7 +22,7 @@ use crate::{
     ClusterId, State, TokenId, limits,
     message::msg,
     record::{
-        BootstrapToken, BootstrapTokenState, Cluster, CsrApproval, Hold, Job, JobKind, JobState, JudgedRequest, Node,
+        BootstrapToken, BootstrapTokenState, Cluster, CsrApproval, CsrRecord, Hold, Job, JobKind, JobState, Node,
     },
 };
 
@@ -35,7 +35,7 @@ pub(super) struct Request<'a> {
     /// The bootstrap token that authenticated the CSR.
     pub(super) token: &'a BootstrapToken,
     /// The previous decision on the CSR, if any.
-    pub(super) seen: Option<&'a JudgedRequest>,
+    pub(super) seen: Option<&'a CsrRecord>,
     pub(super) now_ms: u64,
     /// Whether the machine has reported that its kubelet has started, so that the kubelet's own CSR
     /// has arrived or will soon.

@@ -10,7 +10,7 @@ use muster_cluster::{
 use super::{Etcd, Machine, Needs, View, poll_interval_ms};
 use crate::{
     State,
-    control_plane_permit::why_down,
+    control_plane_lock::why_down,
     record::{
         Cluster, JobKind, JobState, Node, Pool,
         maintenance::{ClusterUpgrade, Purpose, Step, Turn},
@@ -43,13 +43,13 @@ impl Node {
         let lacks = |kind| !self.has_done(upgrade, kind);
         // During the node's turn, the new kubelet may be installed but not running yet.
         let is_in_turn = self.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Upgrade);
-        let was_there = self.runs_at_least(version) && lacks(JobKind::FetchPrograms) && !is_in_turn;
+        let was_there = self.runs_at_least(version) && lacks(JobKind::FetchBinaries) && !is_in_turn;
         if is_left_out || was_there || !lacks(JobKind::UpgradeKubelet) {
             return Needs::default();
         }
         let is_old_member = |name: &String| self.placement().is_some_and(|place| place.name.as_str() == name);
         Needs {
-            fetch: !is_diskless && lacks(JobKind::FetchPrograms),
+            fetch: !is_diskless && lacks(JobKind::FetchBinaries),
             etcd: self.is_control_plane()
                 && lacks(JobKind::UpgradeEtcd)
                 && upgrade.old_members.iter().any(is_old_member),
@@ -74,7 +74,7 @@ impl Cluster {
 
 impl State {
     pub(super) fn view_of(&self, cluster: &Cluster, nodes: &[&Node], now_ms: u64) -> View {
-        let (record, upkeep) = (&cluster.maintenance, &cluster.upkeep);
+        let (record, drift) = (&cluster.maintenance, &cluster.drift);
         let upgrade = record.running();
         let version = upgrade.and_then(|upgrade| VersionNumbers::of(upgrade.version()));
         let machines: Vec<Machine> = nodes.iter().map(|node| self.machine(cluster, node, version, now_ms)).collect();
@@ -105,7 +105,7 @@ impl State {
             has_snapshot: upgrade.is_some_and(|upgrade| upgrade.no_snapshot)
                 || cluster.spec.has_external_etcd()
                 || self.newest_snapshot(cluster).is_some_and(|snapshot| snapshot.taken_ms >= record.stage_ms()),
-            settings_kept: (upkeep.upgraded_ms == 0 || upkeep.settings.checked_ms > upkeep.upgraded_ms)
+            settings_kept: (drift.upgraded_ms == 0 || drift.settings.checked_ms > drift.upgraded_ms)
                 && self.joined_control_planes(&cluster.id).all(reports_version),
             knows_who_is_down: now_ms.saturating_sub(record.round_ms) < ROUND_FRESH_MS,
             budgets: cluster.spec.pools.iter().zip(sizes).map(|(pool, size)| pool.budget(size)).collect(),
@@ -137,7 +137,7 @@ impl State {
         // A failed job may be the cause of a condition that names no node, and its retry the repair.
         let is_retry = || {
             let last = node.jobs.iter().rfind(|job| job.is_maintenance());
-            last.is_some_and(|job| job.state == JobState::Failed && job.kind.permit().is_some())
+            last.is_some_and(|job| job.state == JobState::Failed && job.kind.lock().is_some())
         };
         // A node that is already drained has no Pods to evict, and may be where DNS ran.
         let is_held_back = |evicts| cluster.blocking_condition(name.unwrap_or_default(), evicts).is_some();

@@ -68,8 +68,7 @@ impl<'a> Planner<'a> {
             pool.first_works |= machine.is_in_upgrade() && machine.is_at_work();
             has_failure |= machine.failed;
             has_plane_turn |= machine.control_plane && machine.is_in_turn();
-            if machine.control_plane && (machine.is_at_work() || machine.job.is_some_and(|job| job.permit().is_some()))
-            {
+            if machine.control_plane && (machine.is_at_work() || machine.job.is_some_and(|job| job.lock().is_some())) {
                 stopped.push(at);
             }
         }
@@ -100,14 +99,14 @@ impl<'a> Planner<'a> {
     /// Opens a job if the machine can take it now, and records the wait reason if not.
     fn open(&mut self, at: usize, kind: JobKind) {
         let machine = &self.view.machines[at];
-        let needs_permit = machine.control_plane && kind.permit().is_some();
+        let needs_lock = machine.control_plane && kind.lock().is_some();
         if machine.job.is_some() || machine.failed || self.moved[at] {
             return;
         }
         if !machine.able {
             return self.wait(Wait::Unable(at));
         }
-        if needs_permit && (machine.hindered || self.stopped.iter().any(|other| *other != at)) {
+        if needs_lock && (machine.hindered || self.stopped.iter().any(|other| *other != at)) {
             return self.wait(Wait::Hindered(at));
         }
         if machine.drained_long_ago && matches!(kind, JobKind::UpgradeKubelet | JobKind::Reboot) {
@@ -115,11 +114,11 @@ impl<'a> Planner<'a> {
             return self.plan.moves.push(Move::DrainAgain(at));
         }
         // Upgrade jobs check the other etcd members themselves.
-        if needs_permit && kind == JobKind::Reboot && !machine.others_answer {
+        if needs_lock && kind == JobKind::Reboot && !machine.others_answer {
             self.plan.survey = true;
             return self.wait(Wait::Etcd);
         }
-        self.stopped.extend(needs_permit.then_some(at));
+        self.stopped.extend(needs_lock.then_some(at));
         self.pools[machine.pool].first_works |= machine.is_in_upgrade();
         self.moved[at] = true;
         self.plan.moves.push(Move::Open(at, kind));
@@ -158,7 +157,7 @@ impl<'a> Planner<'a> {
         let view = self.view;
         // A machine that joins later downloads immediately, regardless of the stage.
         for (at, _) in self.machines().filter(|(_, it)| stage > Stage::Check && it.needs.fetch && !it.is_at_work()) {
-            if view.paused { self.wait(Wait::Paused) } else { self.open(at, JobKind::FetchPrograms) }
+            if view.paused { self.wait(Wait::Paused) } else { self.open(at, JobKind::FetchBinaries) }
         }
         let next = match stage {
             Stage::Check => self.etcd(Stage::Fetch, Some(Stage::Fetch)),

@@ -46,7 +46,7 @@ impl State {
             node.maintenance.upgraded_to = upgrade.version().to_owned();
         }
         if job.kind == JobKind::UpgradeControlPlane {
-            (cluster.upkeep.settings.changed_ms, cluster.upkeep.upgraded_ms) = (now_ms, now_ms);
+            (cluster.drift.settings.changed_ms, cluster.drift.upgraded_ms) = (now_ms, now_ms);
         }
         if let Some(upgrade) = cluster.maintenance.running_mut().filter(|_| job.kind != JobKind::Reboot) {
             node.note_done(upgrade.run, job.kind);
@@ -167,7 +167,7 @@ impl State {
             turn.waits_for = msg::detail(&own, &left.waits_for);
             if turn.is_slow(now_ms) && !std::mem::replace(&mut turn.wait_told, true) {
                 let text = turn.waits_for.clone();
-                self.node_event(true, Reason::MaintenanceWaits, text, id);
+                self.node_event(true, Reason::MaintenanceWaiting, text, id);
             }
         } else if turn.purpose == Purpose::Drain {
             turn.enter(Step::Held, now_ms);
@@ -276,8 +276,12 @@ impl Node {
         if is_of_reboot {
             return;
         }
-        let is_away = self.attached.is_none();
-        self.withdraw_jobs(|job| job.is_maintenance() && (is_away || job.kind == JobKind::FetchPrograms), why, now_ms);
+        let is_disconnected = self.attached.is_none();
+        self.withdraw_jobs(
+            |job| job.is_maintenance() && (is_disconnected || job.kind == JobKind::FetchBinaries),
+            why,
+            now_ms,
+        );
         let has_job = self.maintenance_job().is_some();
         self.maintenance.failure = None;
         let Some(turn) = self.maintenance.turn.as_mut().filter(|turn| turn.purpose == Purpose::Upgrade) else { return };

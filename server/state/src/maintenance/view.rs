@@ -64,7 +64,7 @@ pub struct Machine {
     pub able: bool,
     /// Whether the machine is unavailable for a reason other than its own maintenance.
     pub down: bool,
-    /// For a control plane: whether another one is down, is joining or holds the permit.
+    /// For a control plane: whether another one is down, is joining or holds the lock.
     pub hindered: bool,
     /// Whether an unhealthy cluster condition blocks the machine's control plane jobs.
     pub degraded: bool,
@@ -103,7 +103,7 @@ pub struct Machine {
 /// The jobs that a machine still needs for one upgrade version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Needs {
-    /// Whether the job `fetch-programs` is needed.
+    /// Whether the job `fetch-binaries` is needed.
     pub fetch: bool,
     /// Whether the job `upgrade-etcd` is needed.
     pub etcd: bool,

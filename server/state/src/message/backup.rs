@@ -8,7 +8,7 @@ messages! {
         "the fleet's data was rolled back: a machine holds a certificate or a log position that this fleet issued but \
          has no record of. Later locks, removals and revocations are lost, and tokens used since then are valid again";
     no_fleet_to_back_up() = "there is no fleet to back up yet";
-    backup_released(key, caller, server) = "a full backup, sealed to key {key}, was released to {caller} by {server}";
+    backup_exported(key, caller, server) = "a full backup, sealed to key {key}, was released to {caller} by {server}";
     fleet_restored(old, id) =
         "fleet {old} was restored from a backup as {id}; its nodes must enrol and be approved again";
     restore_command() = "muster restore";

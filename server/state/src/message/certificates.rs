@@ -6,7 +6,7 @@ messages! {
     clock_ahead() = "its clock is ahead, so other nodes would reject its new certificates";
     renewed_certificates_already_due() =
         "the new certificates are already due for renewal: the node's clock may be behind";
-    ca_rotation_finished(count) =
+    ca_ca_rotation_finished(count) =
         "certificates of the previous CAs are no longer accepted; {count} machines still had one";
     cannot_issue_api_certificate() = "is not running, or Muster does not have its CA key";
     kind_user_with_key() = "user with this key and role";
@@ -22,7 +22,7 @@ messages! {
     even_while_down() = ", even while some are down";
     renewal_requested(how) = "a user requested certificate renewal on all control planes{how}";
     no_fleet() = "there is no fleet yet";
-    ca_rotation_in_progress() = "a CA rotation is already in progress; run `muster authority finish` first";
+    ca_rotation_in_progress() = "a CA rotation is already in progress; run `muster ca finish` first";
     cas_changed_concurrently() = "the fleet's CAs changed concurrently; try again";
     ca_rotation_started() = "the fleet has new CAs; machines, servers and users switch to them when they next connect";
 }

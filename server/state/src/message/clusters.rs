@@ -7,7 +7,7 @@ messages! {
     kind_bootstrap_token() = "bootstrap token";
     kubeconfig_needs_import() = "is only allowed for an imported cluster";
     cluster_deleted(name, nodes, reason) = "cluster {name} was deleted, with {nodes} nodes and its CA keys: {reason}";
-    version_followed(version, before) =
+    version_change_detected(version, before) =
         "the control planes now run {version} instead of {before}: new machines are checked against that version";
     no_drift_check_due() = "no drift check is due";
     nodes_per_command() = "Nodes per command";

@@ -10,7 +10,7 @@ messages! {
     force_removes_node() = "--force removes a working node";
     replaced_node_being_probed(node) = "{node} is being probed: try again in a few seconds";
     replaced_node_connected(node) =
-        "{node} is connected, so this is another machine: approve it with --beside, under another name. A machine \
+        "{node} is connected, so this is another machine: approve it with --alongside, under another name. A machine \
          that lost power counts as connected for 30 seconds. Replacing a working node requires --force";
     replaces_several_nodes(count, first, second) =
         "this would remove {count} nodes with the same hardware or name, including {first} and {second}: that \
@@ -33,7 +33,7 @@ messages! {
     pool_required() = "is required unless the cluster has exactly one pool";
     name_in_other_pool(its, pool) = "is listed in pool {its:?}, not in {pool:?}";
     duplicate_is_connected(what, node) =
-        "it has the same {what} as {node}, which is connected: approve it with --beside";
+        "it has the same {what} as {node}, which is connected: approve it with --alongside";
     cannot_replace_only_control_plane(label) =
         "{label} is the only control plane of its cluster, and no machine can join in its place: see \
          docs/clusters/replace-control-plane.md";

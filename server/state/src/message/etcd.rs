@@ -15,8 +15,8 @@ messages! {
     etcd_learner_reused() = "etcd's only learner has never started, and its machine is back and will reuse it";
     remove_with_muster(name) = "`muster etcd remove {name} …`";
     remove_with_etcdctl() = "etcdctl (docs/clusters/replace-control-plane.md)";
-    etcd_permit_kept(ids, remedy) =
-        "permit etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone";
+    etcd_lock_kept(ids, remedy) =
+        "lock etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone";
     no_etcd_ca_key() = "Muster does not hold the etcd CA key; use etcdctl on a control plane";
     etcd_not_listed_yet() = "the members have not been listed yet";
     etcd_unreachable(message) = "cannot list etcd members: {message}; use etcdctl on a control plane";

@@ -5,21 +5,21 @@ use super::messages;
 messages! {
     adopt_needs_control_plane() = "only a machine that was approved as a control plane can be adopted";
     adopt_needs_initialised_cluster() = "its cluster has never had a control plane";
-    init_permit_held_by_other() =
-        "another node holds the init permit: wait for its result, or run `muster permit free`";
+    init_lock_held_by_other() =
+        "another node holds the init lock: wait for its result, or run `muster lock release`";
     already_joining() = "it has already joined or is joining";
     agent_never_connected() = "its agent has not connected yet";
     adoption_started(attempt) = "attempt {attempt} started: adopting the running control plane";
-    permit_holder(kind) = "the holder of permit {kind}";
+    lock_holder(kind) = "the holder of lock {kind}";
     init_already_succeeded() = "kubeadm init has already succeeded";
-    permit_holder_connected(node) =
+    lock_holder_connected(node) =
         "the agent of {node} is connected and may be running a job: wait for its report, power off the machine, or \
          remove the node";
-    job_permit_freed() = "a user freed the job's permit";
-    permit_freed(kind, holder, reason) = "permit {kind} was taken from {holder} by a user: {reason}";
-    permit_not_grantable() = "is held implicitly by a job and cannot be granted";
-    permit(kind) = "permit {kind}";
-    not_eligible_for_permit() = "it is not a control plane of that cluster, is locked, or has no verified identity";
+    job_lock_force_released() = "a user freed the job's lock";
+    lock_force_released(kind, holder, reason) = "lock {kind} was taken from {holder} by a user: {reason}";
+    lock_not_grantable() = "is held implicitly by a job and cannot be granted";
+    lock(kind) = "lock {kind}";
+    not_eligible_for_lock() = "it is not a control plane of that cluster, is locked, or has no verified identity";
     cluster_already_initialised() = "the cluster is already initialised";
     not_ready_for_init() = "it is not ready to run kubeadm init";
     not_waiting_for_etcd() = "it is not waiting to join etcd";
@@ -29,7 +29,7 @@ messages! {
     name_has_ready_node() = "the cluster already has a Ready Node with its name";
     steps_do_not_match_role() = "the steps do not match its role";
     cluster_gone() = "its cluster no longer exists";
-    init_permit_not_held() = "it does not hold the init permit";
+    init_lock_not_held() = "it does not hold the init lock";
     init_with_bootstrap_token() = "the first control plane must not have a bootstrap token";
     bootstrap_token_not_in_cluster() = "its bootstrap token is not in the cluster";
     not_at_first_step() = "it is not at the first step of this join attempt";
@@ -61,7 +61,7 @@ messages! {
     first_control_plane_up() = "the first control plane is up";
     external_etcd() = "the cluster uses external etcd";
     etcd_member_is_voter() = "its etcd member is a voter";
-    etcd_permit_held() = "permit etcd-join is held until etcd shows no learner";
+    etcd_lock_held() = "lock etcd-join is held until etcd shows no learner";
     retry_not_needed(message) = "it has not failed and needs no retry: {message}";
     retry_not_due() = "no automatic retry is due";
     after_backoff() = "after the backoff";

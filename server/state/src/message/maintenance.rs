@@ -61,7 +61,7 @@ messages! {
     pause_rolled_back() = "the servers' data was rolled back, so recorded work may already be done";
     pause_restored() = "the records were restored from a backup and may be out of date";
     pause_clock_mismatch() = "the clocks of the servers and of the control planes differ by more than 5 minutes";
-    pause_clock_went_back() = "the servers' clock went back, so it was wrong before or is wrong now";
+    pause_clock_moved_backwards() = "the servers' clock went back, so it was wrong before or is wrong now";
     init_paused() = "kubeadm init is not run";
     disruptions_paused() = "no reboot, certificate renewal, upgrade or drift correction starts";
     pause_ended(reason) = "the pause for {reason} has ended: its cause is gone";

@@ -27,7 +27,7 @@ messages! {
          about a minute and need not be deleted";
     retried_automatically() = "; retried automatically";
     join_failed(cause, step, next) = "{cause} in {step}{next}";
-    waiting_for_etcd_permit(holder) = "nodes join etcd one at a time; {holder}";
+    waiting_for_etcd_lock(holder) = "nodes join etcd one at a time; {holder}";
     step(id) = "step {id}";
     approved_not_connected() = "approved; its agent has not connected yet";
     approved_with_wrong_clock(day) = "approved; its clock shows {day}, and it cannot connect until that is corrected";

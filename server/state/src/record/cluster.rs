@@ -1,8 +1,8 @@
-//! Kubernetes clusters and their permits.
+//! Kubernetes clusters and their locks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{ClusterSpec, PermitKind};
+use muster_cluster::{ClusterSpec, LockKind};
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterHealth, EtcdView, LinkStatus, Manifests, SealedSecret, Snapshots};
@@ -22,19 +22,19 @@ pub enum Origin {
 /// holder is unreachable.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Permit {
-    /// The node that holds the permit; `None` while it is free.
+pub struct ClusterLock {
+    /// The node that holds the lock; `None` while it is free.
     pub holder: Option<NodeId>,
-    /// The holder's join attempt for which the permit was granted.
+    /// The holder's join attempt for which the lock was granted.
     pub attempt: u32,
-    /// When the permit was granted, in Unix milliseconds.
+    /// When the lock was granted, in Unix milliseconds.
     pub since_ms: u64,
-    /// The number of times that the permit has been granted.
+    /// The number of times that the lock has been granted.
     pub grants: u64,
-    /// Whether the holder's join has ended, and a new etcd member list is needed before the permit
+    /// Whether the holder's join has ended, and a new etcd member list is needed before the lock
     /// can be released.
-    pub evidence_wanted: bool,
-    /// The sequence number of the last event when `evidence_wanted` was set. Only a member list
+    pub etcd_check_requested: bool,
+    /// The sequence number of the last event when `etcd_check_requested` was set. Only a member list
     /// that was requested after that event counts.
     pub evidence_after: u64,
     /// Whether the holder's machine was reset or its node was removed, so that an unstarted member
@@ -89,8 +89,8 @@ pub struct Cluster {
     /// The bootstrap token that was generated with the cluster, whose Secret `kubeadm init`
     /// creates.
     pub first_token: Option<TokenId>,
-    /// The permits for steps that only one node may run at a time.
-    pub permits: BTreeMap<PermitKind, Permit>,
+    /// The locks for steps that only one node may run at a time.
+    pub locks: BTreeMap<LockKind, ClusterLock>,
     /// Whether `kubeadm init` has succeeded, or the cluster already existed.
     pub initialised: bool,
     /// The last known status of the link to the cluster's API.
@@ -113,13 +113,13 @@ pub struct Cluster {
     /// Whether Muster has created the role bindings for users' certificates. If they are deleted,
     /// Muster recreates them only at an administrator's request.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub operators_bound: bool,
+    pub users_bound: bool,
     /// Previously used node names, which no machine can get by claiming them.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub past_names: PastNames,
     /// The timestamps of the cluster's drift checks.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub upkeep: super::ClusterUpkeep,
+    pub drift: super::ClusterDrift,
     /// The state of the cluster's upgrade, drains and reboots.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub maintenance: super::maintenance::ClusterMaintenance,
@@ -194,9 +194,9 @@ impl Cluster {
         self.initialised && self.keys.contains_key("ca.key")
     }
 
-    /// Returns the stored permit of the given kind, or a free one if it was never granted.
-    pub fn permit(&self, kind: PermitKind) -> Permit {
-        self.permits.get(&kind).cloned().unwrap_or_default()
+    /// Returns the stored lock of the given kind, or a free one if it was never granted.
+    pub fn lock(&self, kind: LockKind) -> ClusterLock {
+        self.locks.get(&kind).cloned().unwrap_or_default()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{JudgedRequest, Role, SealedSecret};
+use super::{CsrRecord, Role, SealedSecret};
 use crate::{
     ClusterId, Digest, NodeId, NodeName, TokenId,
     facts::Selector,
@@ -55,7 +55,7 @@ pub enum TokenStatus {
 
 impl EnrolmentToken {
     /// Returns the token's status at `now_ms`.
-    pub fn standing(&self, now_ms: u64) -> TokenStatus {
+    pub fn approval_status(&self, now_ms: u64) -> TokenStatus {
         if self.revoked_ms.is_some() {
             TokenStatus::Revoked
         } else if self.used_by.len() >= self.uses as usize {
@@ -183,7 +183,7 @@ pub struct BootstrapToken {
     /// `expires_ms` once the write succeeds.
     pub renewal_ms: u64,
     /// For a join command that is bound to a node name: the CSRs made with the token, oldest first.
-    pub requests: Vec<JudgedRequest>,
+    pub requests: Vec<CsrRecord>,
     /// For a node's token: the number of kubelet certificates that Muster issued in the attempt. If
     /// set, every CSR made with the token is denied. `None` if the kubelet submits a CSR instead.
     #[serde(default, skip_serializing_if = "crate::is_default")]

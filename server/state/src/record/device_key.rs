@@ -56,12 +56,12 @@ impl Node {
     /// because its Node object may be new. The Node may not exist any earlier. The machine's own
     /// settings need no check, because the join has just written them.
     pub(crate) fn end_return(&mut self, now_ms: u64) {
-        if self.identity.lasting_key.as_mut().and_then(|lasting| lasting.returning_since_ms.take()).is_some() {
-            self.upkeep.settings = DriftCheck { changed_ms: now_ms, checked_ms: now_ms + 1 };
+        if self.identity.device_key.as_mut().and_then(|device| device.returning_since_ms.take()).is_some() {
+            self.drift.settings = DriftCheck { changed_ms: now_ms, checked_ms: now_ms + 1 };
         }
     }
 
     pub(crate) fn returning_since_ms(&self) -> Option<u64> {
-        self.identity.lasting_key?.returning_since_ms
+        self.identity.device_key?.returning_since_ms
     }
 }

@@ -23,7 +23,7 @@ impl DriftCheck {
 /// The drift check state of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ClusterUpkeep {
+pub struct ClusterDrift {
     /// The check of role bindings and add-ons, which is triggered when a control plane reports a
     /// new version.
     pub settings: DriftCheck,
@@ -38,7 +38,7 @@ pub struct ClusterUpkeep {
 /// The drift check state of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct NodeUpkeep {
+pub struct NodeDrift {
     /// The check of patches and kubeconfigs, which is triggered when the node reports a new
     /// version.
     pub settings: DriftCheck,

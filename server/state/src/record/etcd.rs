@@ -77,7 +77,7 @@ pub struct EtcdRemoval {
     /// The etcd member ID, in hex.
     pub member: String,
     /// Whether a user requested the removal. Otherwise the member was left behind by a failed join.
-    pub by_operator: bool,
+    pub by_user: bool,
     /// When the removal was scheduled, in Unix milliseconds.
     pub since_ms: u64,
 }

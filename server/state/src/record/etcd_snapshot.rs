@@ -65,7 +65,7 @@ pub struct SnapshotContent {
     /// The etcd revision of the snapshot.
     pub revision: u64,
     /// Whether the snapshot is a fake one from a simulated machine.
-    pub rehearsed: bool,
+    pub simulated: bool,
     /// The cluster's stored PKI files, such as `ca.crt`, whose keys differ from those on the
     /// control plane. An export contains the stored files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

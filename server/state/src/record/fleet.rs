@@ -24,25 +24,25 @@ pub struct Fleet {
     /// The fleet ID, which is part of every SPIFFE ID and of all associated data.
     pub id: FleetId,
     /// When the fleet was created, in Unix milliseconds.
-    pub founded_ms: u64,
+    pub created_ms: u64,
     /// The root CA certificate, as DER. Machines pin the hash of its SPKI.
     pub root: Bytes,
-    /// The intermediate CA certificates as DER, by role: `server`, `node` and `operator`.
+    /// The intermediate CA certificates as DER, by role: `server`, `node` and `user`.
     pub intermediates: BTreeMap<String, Bytes>,
-    /// The sealed CA private keys, by role: `root`, `server`, `node` and `operator`.
+    /// The sealed CA private keys, by role: `root`, `server`, `node` and `user`.
     pub keys: BTreeMap<String, SealedSecret>,
     /// The data keys by epoch and voter ID, each wrapped with that voter's seal key.
     pub epochs: BTreeMap<u32, BTreeMap<u64, Bytes>>,
     /// The epoch under which new secrets are sealed.
     pub epoch: u32,
     /// The previous CAs, while their certificates are still accepted.
-    pub former: Option<FormerAuthorities>,
+    pub former: Option<PreviousCas>,
 }
 
 /// The CAs from before a rotation. Machines and users may still trust only these.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct FormerAuthorities {
+pub struct PreviousCas {
     /// When the CAs were replaced, in Unix milliseconds.
     pub since_ms: u64,
     /// The previous root CA certificate, as DER.

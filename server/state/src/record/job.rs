@@ -59,7 +59,7 @@ pub struct Job {
     pub id: JobId,
     /// The node whose agent runs the job.
     pub node: NodeId,
-    /// The kind of job, which also determines the permit that it needs, if any.
+    /// The kind of job, which also determines the lock that it needs, if any.
     pub kind: JobKind,
     /// The job's category and input.
     #[serde(default, skip_serializing_if = "is_default")]

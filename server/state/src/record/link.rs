@@ -43,7 +43,7 @@ pub struct LinkStatus {
 /// The recorded decision on a CSR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct JudgedRequest {
+pub struct CsrRecord {
     /// The UID of the CSR object.
     pub uid: String,
     /// The name of the CSR object.

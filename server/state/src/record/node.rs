@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ApiObservation, Attachment, Disconnection, Job, JobKind, JobKinds, JobState, JudgedRequest, Labelling, Observation,
+    ApiObservation, Attachment, CsrRecord, Disconnection, Job, JobKind, JobKinds, JobState, Labelling, Observation,
     Role,
 };
 use crate::{
@@ -104,7 +104,7 @@ pub struct Identity {
     pub previous: Vec<Digest>,
     /// The device key, which survives a power loss and signs the other keys.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub lasting_key: Option<super::DeviceKey>,
+    pub device_key: Option<super::DeviceKey>,
 }
 
 impl Identity {
@@ -134,7 +134,7 @@ pub struct NextIdentity {
     pub certificate: Option<Certificate>,
     /// A device key in firmware, which is bound to the node when the new key is first used.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub lasting_key: Option<super::VerifiedDeviceKey>,
+    pub device_key: Option<super::VerifiedDeviceKey>,
 }
 
 /// The last two agent processes that connected for a node. A replaced process never reconnects
@@ -227,7 +227,7 @@ pub struct Node {
     /// The keys that the node is bound to.
     pub identity: Identity,
     /// The machine's approval status.
-    pub standing: ApprovalStatus,
+    pub approval_status: ApprovalStatus,
     /// The enrolment token that the machine used, if any.
     pub enrolment_token: Option<TokenId>,
     /// The current phase, which is the last entry of the timeline.
@@ -253,7 +253,7 @@ pub struct Node {
     /// The agent's version.
     pub agent_version: String,
     /// Whether the machine is simulated.
-    pub rehearsed: bool,
+    pub simulated: bool,
     /// When the agent last sent a hello or a report, or its stream was found to have ended, in Unix
     /// milliseconds.
     pub last_seen_ms: u64,
@@ -272,7 +272,7 @@ pub struct Node {
     pub labelling: Labelling,
     /// The timestamps of the node's drift checks.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub upkeep: super::NodeUpkeep,
+    pub drift: super::NodeDrift,
     /// The state of the node's drain, reboot or upgrade.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub maintenance: super::maintenance::NodeMaintenance,
@@ -301,7 +301,7 @@ pub struct Node {
     /// The Node object, as last observed in the cluster's API.
     pub api: Option<ApiObservation>,
     /// The decisions on the node's CSRs, oldest first.
-    pub requests: Vec<JudgedRequest>,
+    pub requests: Vec<CsrRecord>,
     /// The record's revision, which increases whenever the node's instructions or status may have
     /// changed.
     pub revision: u64,
@@ -310,7 +310,7 @@ pub struct Node {
 impl Node {
     /// Returns the node's placement, if the machine is approved.
     pub fn placement(&self) -> Option<&Placement> {
-        match &self.standing {
+        match &self.approval_status {
             ApprovalStatus::Admitted(placement) => Some(placement),
             ApprovalStatus::Pending { .. } | ApprovalStatus::Denied(_) => None,
         }
@@ -318,7 +318,7 @@ impl Node {
 
     /// Returns the machine's source address, if it is pending approval.
     pub fn pending_from(&self) -> Option<&str> {
-        match &self.standing {
+        match &self.approval_status {
             ApprovalStatus::Pending { from, .. } => Some(from),
             ApprovalStatus::Admitted(_) | ApprovalStatus::Denied(_) => None,
         }
@@ -365,7 +365,7 @@ impl Node {
             && self.has_joined()
             && self.has_verified_key()
             && self.locked.is_none()
-            && !self.rehearsed
+            && !self.simulated
     }
 
     /// Checks whether the agent may offer tunnels and is connected.

@@ -9,7 +9,7 @@ use crate::{Bytes, Digest, TokenId, version::Version};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
 #[strum(serialize_all = "lowercase")]
 #[serde(deny_unknown_fields)]
-pub enum ServerStanding {
+pub enum ServerStatus {
     /// The server has requested to join and is waiting for approval.
     Pending,
     /// The server replicates the log and serves agents, but holds no data keys.
@@ -23,7 +23,7 @@ pub enum ServerStanding {
     },
 }
 
-impl ServerStanding {
+impl ServerStatus {
     /// Checks whether the server is, or is about to become, a member of the Raft group.
     pub fn is_member(self) -> bool {
         match self {
@@ -50,7 +50,7 @@ pub struct ServerUrls {
     /// The URLs of the listener for node agents (port 9444).
     pub nodes: Vec<String>,
     /// The URLs of the listener for users (port 9445).
-    pub operators: Vec<String>,
+    pub users: Vec<String>,
 }
 
 /// One of Muster's servers.
@@ -78,12 +78,12 @@ pub struct ServerRecord {
     /// server has never run as a member.
     pub generation: u64,
     /// The server's desired role.
-    pub standing: ServerStanding,
+    pub approval_status: ServerStatus,
     /// When the server first requested to join, in Unix milliseconds.
     pub requested_ms: u64,
     /// When the server last requested to join or started, in Unix milliseconds.
     pub seen_ms: u64,
-    /// When `standing` last changed, in Unix milliseconds.
+    /// When `approval_status` last changed, in Unix milliseconds.
     pub since_ms: u64,
     /// The source address of the join request. Empty for the first server.
     pub from: String,

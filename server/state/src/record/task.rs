@@ -1,6 +1,6 @@
 //! Tasks: host work that the leader assigns to a joined machine.
 
-use muster_cluster::upkeep::MachineSettings;
+use muster_cluster::drift::MachineSettings;
 use serde::{Deserialize, Serialize};
 
 /// The input of a job that the leader planned, as opposed to a join step, a user-requested job or
@@ -11,5 +11,5 @@ pub enum Task {
     /// Take an etcd snapshot, encrypted to the key with this ID.
     TakeSnapshot(String),
     /// Restore the settings that the machine has lost.
-    KeepMachine(MachineSettings),
+    ReconcileMachine(MachineSettings),
 }

@@ -3,7 +3,7 @@
 
 use muster_state::{
     NodeId,
-    command::{EndEtcdRemoval, EtcdSeen, ObserveEtcd, RemoveNode},
+    command::{EndEtcdRemoval, EtcdObserved, ObserveEtcd, RemoveNode},
     record::JobKind,
 };
 use proptest::prelude::*;
@@ -24,9 +24,11 @@ fn random_command(world: &World, [what, a, b]: [u8; 3]) -> muster_state::Command
                 watched(&format!("{n:x}"), n + 1, bits & 3 != 0, n > 0 && bits & 4 != 0, bits & 24 != 0)
             });
             let after = world.state.last_event - u64::from(b % 3);
-            ObserveEtcd { cluster: c1(), after, seen: EtcdSeen::Members(some.collect()) }.into()
+            ObserveEtcd { cluster: c1(), after, seen: EtcdObserved::Members(some.collect()) }.into()
         }
-        3 if b % 4 == 0 => ObserveEtcd { cluster: c1(), after: 0, seen: EtcdSeen::Nothing("refused".into()) }.into(),
+        3 if b % 4 == 0 => {
+            ObserveEtcd { cluster: c1(), after: 0, seen: EtcdObserved::Nothing("refused".into()) }.into()
+        }
         3 | 4 => drop_learner(&id, a % 5 + 1).into(),
         5 => remove(&id).into(),
         6 if b % 2 == 0 => EndEtcdRemoval { cluster: c1(), member: id, problem: "etcd refuses".into() }.into(),

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, fs};
 
 use muster_state::{
     CommandEnvelope, Refusal, Reply, State,
-    record::{EtcdView, JudgedRequest, Permit},
+    record::{ClusterLock, CsrRecord, EtcdView},
     version::newest,
 };
 use serde::de::DeserializeOwned;
@@ -86,8 +86,8 @@ fn stored_types_keep_their_fields_and_reject_unknown_ones() {
         ("reply/", decode_error::<Result<Reply, Refusal>>),
         ("refusal/", decode_error::<Result<Reply, Refusal>>),
         ("record/EtcdView.json", decode_error::<EtcdView>),
-        ("record/Permit", decode_error::<Permit>),
-        ("record/JudgedRequest", decode_error::<JudgedRequest>),
+        ("record/Lock", decode_error::<ClusterLock>),
+        ("record/CsrRecord", decode_error::<CsrRecord>),
     ];
     let mut expected = BTreeSet::new();
     let mut probe = |refuses, text: &str| {
@@ -96,8 +96,8 @@ fn stored_types_keep_their_fields_and_reject_unknown_ones() {
         expected.extend(prober.expected);
     };
     for (kind, refuses) in kinds {
-        let folder = golden(kind.split('/').next().expect("a folder"));
-        for entry in fs::read_dir(&folder).expect("a folder") {
+        let directory = golden(kind.split('/').next().expect("a directory"));
+        for entry in fs::read_dir(&directory).expect("a directory") {
             let path = entry.expect("an entry").path();
             if path.to_string_lossy().contains(kind) {
                 probe(refuses, &fs::read_to_string(&path).expect("a golden file"));

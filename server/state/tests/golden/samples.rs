@@ -1,6 +1,7 @@
 //! Sample values of every stored type.
 
 mod certificates;
+mod drift;
 mod importing;
 mod kubectl;
 pub(super) mod linking;
@@ -9,22 +10,21 @@ pub(super) mod refusals;
 pub(crate) mod rotating;
 mod servers;
 mod snapshots;
-mod upkeep;
 
 use std::collections::BTreeMap;
 
 use muster_state::{
     Bytes, CommandEnvelope, JobId, Reply, Request, Stamp, State,
     command::{
-        ApproveNode, CancelJob, DeleteCluster, DenyNode, Enrolled, FoundFleet, FreePermit, GrantPermit, Instruct,
-        IssueCertificate, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, OrderJob, RecordDetached,
-        RecordHello, RecordLabels, RecordRollback, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand,
-        RemoveNode, RemoveWaiting, RenewAuthorities, RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey, Report,
-        RetryNode, RevokeToken, ServerRequested, Sweep, UnlockNode, UpdateCluster,
+        ApproveNode, CancelJob, CreateFleet, DeleteCluster, DenyNode, Enrolled, EvaluatePreflight, GrantLock, Instruct,
+        IssueCertificate, JobOutcome, LockNode, MintBootstrapToken, RecordDisconnection, RecordHello, RecordLabels,
+        RecordRollback, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand, ReleaseLock, RemoveNode,
+        RemovePendingNodes, RenewCaCertificates, RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey, Report,
+        RetryNode, RevokeToken, ServerRequested, SubmitJob, Sweep, UnlockNode, UpdateCluster,
     },
     facts::{Dropped, Finding, Preflight, Selector},
     record::{
-        Attachment, CaCertificate, Certificate, EtcdMember, JobKind, Observation, Origin, PermitKind, Purpose, Role,
+        Attachment, CaCertificate, Certificate, EtcdMember, JobKind, LockKind, Observation, Origin, Purpose, Role,
         StreamEnd,
     },
     version::Version,
@@ -42,7 +42,7 @@ fn certificate() -> Certificate {
     Certificate { chain: vec![Bytes(vec![1, 2, 3]), Bytes(vec![4])], not_after_ms: START_MS + DAY_MS }
 }
 
-fn authority() -> CaCertificate {
+fn ca() -> CaCertificate {
     let pins = vec!["sha256:00".into()];
     CaCertificate { name: "ca.crt".into(), pem: "PEM".into(), pins, not_after_ms: START_MS + DAY_MS }
 }
@@ -78,25 +78,25 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     all.extend(kubectl::commands());
     all.extend(certificates::commands());
     all.extend(snapshots::commands());
-    all.extend(upkeep::commands());
+    all.extend(drift::commands());
     all.extend(maintenance::commands());
     all.extend(linking::commands().into_iter().chain(importing::commands()));
     all
 }
 
 fn clusters_and_tokens() -> Vec<(&'static str, CommandEnvelope)> {
-    let request = Request { caller: "spiffe://fleet/operator/anna".into(), id: "r-1".into(), digest: digest(1) };
+    let request = Request { caller: "spiffe://fleet/user/anna".into(), id: "r-1".into(), digest: digest(1) };
     let imported =
         muster_state::command::CreateCluster { origin: Origin::Imported, first_token: None, ..world::create("c2") };
     let selector = Selector { labels: BTreeMap::from([("rack".into(), "7".into())]), ..Selector::default() };
     let bound =
         muster_state::command::CreateEnrolmentToken { selector, ..world::token("t2", "c1", "control", Some("cp1"), 1) };
     vec![
-        ("FoundFleet", plain(FoundFleet { version: Version(1), ..world::found() })),
+        ("CreateFleet", plain(CreateFleet { version: Version(1), ..world::found() })),
         ("CreateCluster", CommandEnvelope { request: Some(request), command: world::create("c1").into() }),
         ("CreateCluster-imported", plain(imported)),
         ("UpdateCluster", plain(UpdateCluster::new("c1".into(), 3, world::spec("c1")))),
-        ("RenewAuthorities", plain(RenewAuthorities { cluster: "c1".into(), certificates: vec![authority()] })),
+        ("RenewCaCertificates", plain(RenewCaCertificates { cluster: "c1".into(), certificates: vec![ca()] })),
         ("DeleteCluster", plain(DeleteCluster { id: "c1".into(), force: true, reason: "built anew".into() })),
         ("CreateEnrolmentToken", plain(world::token("t1", "c1", "workers", None, 20))),
         ("CreateEnrolmentToken-bound", plain(bound)),
@@ -128,14 +128,14 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
         pool: Some("workers".into()),
         name: Some(name("w1")),
         replace: true,
-        beside: false,
+        alongside: false,
         undo: false,
         force: false,
         workers_only: false,
     };
     let plain_approve = ApproveNode { cluster: None, pool: None, name: None, replace: false, ..approve.clone() };
     let renew =
-        RenewIdentity { node: node(), key, generation: 1, new_key: digest(2), csr: Bytes(vec![9]), lasting_key: None };
+        RenewIdentity { node: node(), key, generation: 1, new_key: digest(2), csr: Bytes(vec![9]), device_key: None };
     vec![
         ("Enrol", plain(enrol)),
         ("Enrol-without-token", plain(world::enrol(2, None))),
@@ -145,7 +145,7 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
         ("ApproveNode-as-suggested", plain(plain_approve)),
         ("DenyNode", plain(DenyNode { node: node(), reason: "not ours".into() })),
         ("RetryNode", plain(RetryNode { node: node(), automatic: true })),
-        ("RemoveWaiting", plain(RemoveWaiting { nodes: vec![node()] })),
+        ("RemovePendingNodes", plain(RemovePendingNodes { nodes: vec![node()] })),
         ("RecordRollback", plain(RecordRollback { node: node(), key: digest(1), not_after_ms: 1 })),
         ("RecordClock", plain(muster_state::command::RecordClock { lead_ms: DAY_MS })),
         ("RecordLostEntries", plain(muster_state::command::RecordLostEntries { node: node(), issued_ms: 1 })),
@@ -156,9 +156,15 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
         ("RecordHello-by-a-stream", plain(RecordHello { stream: Some(stream()), ..hello() })),
         ("RecordHello-that-confirms", plain(RecordHello { key: Some(key), ..hello() })),
         ("RecordHello-of-one-start", plain(RecordHello { key: Some(key), instance: 7, ..hello() })),
-        ("RecordDetached", plain(RecordDetached { node: node(), stream: stream(), how: StreamEnd::Unseen })),
-        ("RecordDetached-silent", plain(RecordDetached { node: node(), stream: stream(), how: StreamEnd::Silent })),
-        ("JudgePreflight", plain(JudgePreflight { node: node(), revision: 2, problem: "kubelet too new".into() })),
+        ("RecordDisconnection", plain(RecordDisconnection { node: node(), stream: stream(), how: StreamEnd::Unseen })),
+        (
+            "RecordDisconnection-silent",
+            plain(RecordDisconnection { node: node(), stream: stream(), how: StreamEnd::Silent }),
+        ),
+        (
+            "EvaluatePreflight",
+            plain(EvaluatePreflight { node: node(), revision: 2, problem: "kubelet too new".into() }),
+        ),
     ]
 }
 
@@ -206,23 +212,22 @@ fn planning() -> Vec<(&'static str, CommandEnvelope)> {
         caller: "spiffe://fleet/server/1".into(),
     };
     let join_line =
-        ReleaseJoinCommand { token: "b1".into(), role: Role::Worker, caller: "spiffe://fleet/operator/ann".into() };
+        ReleaseJoinCommand { token: "b1".into(), role: Role::Worker, caller: "spiffe://fleet/user/ann".into() };
     let backup = ReleaseBackup {
         key: digest(4),
-        caller: "spiffe://fleet/operator/ann".into(),
+        caller: "spiffe://fleet/user/ann".into(),
         server: "spiffe://fleet/server/1".into(),
     };
-    let free =
-        FreePermit { cluster: cluster(), kind: PermitKind::EtcdJoin, holder: node(), reason: "it burned".into() };
+    let free = ReleaseLock { cluster: cluster(), kind: LockKind::EtcdJoin, holder: node(), reason: "it burned".into() };
     vec![
         (
             "Instruct",
             plain(Instruct { node: node(), steps: every_step, token: Some("b1".into()), certify_kubelet: false }),
         ),
-        ("GrantPermit-init", plain(GrantPermit { cluster: cluster(), kind: PermitKind::Init, node: node() })),
-        ("GrantPermit-etcd-join", plain(GrantPermit { cluster: cluster(), kind: PermitKind::EtcdJoin, node: node() })),
-        ("FreePermit", plain(free)),
-        ("OrderJob", plain(OrderJob { after: Some("job-6".into()), ..crate::jobs::inspect(&node()) })),
+        ("GrantLock-init", plain(GrantLock { cluster: cluster(), kind: LockKind::Init, node: node() })),
+        ("GrantLock-etcd-join", plain(GrantLock { cluster: cluster(), kind: LockKind::EtcdJoin, node: node() })),
+        ("ReleaseLock", plain(free)),
+        ("SubmitJob", plain(SubmitJob { after: Some("job-6".into()), ..crate::jobs::inspect(&node()) })),
         ("CancelJob", plain(CancelJob { job: "job-7".into(), by_administrator: false })),
         ("RecordLabels", plain(RecordLabels { cluster: cluster(), relabel: crate::jobs::mk_relabel() })),
         ("ReleaseJoinCommand", plain(join_line)),
@@ -253,7 +258,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     let enrolled = |it| Enrolled { node: "n1".into(), admitted: true, certificate: it, message: "admitted".into() };
     let requested = |certificate| ServerRequested { server: 2, admitted: true, certificate };
     let mut all = vec![
-        ("FoundFleet", Reply::FoundFleet(())),
+        ("CreateFleet", Reply::CreateFleet(())),
         ("CreateCluster", Reply::CreateCluster("c1".into())),
         ("UpdateCluster", Reply::UpdateCluster(4)),
         ("CreateEnrolmentToken", Reply::CreateEnrolmentToken(())),
@@ -266,26 +271,26 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("ApproveNode", Reply::ApproveNode(())),
         ("DenyNode", Reply::DenyNode(())),
         ("RetryNode", Reply::RetryNode(())),
-        ("RemoveWaiting", Reply::RemoveWaiting(1)),
+        ("RemovePendingNodes", Reply::RemovePendingNodes(1)),
         ("RecordRollback", Reply::RecordRollback(())),
         ("RemoveNode", Reply::RemoveNode(())),
         ("LockNode", Reply::LockNode(())),
         ("UnlockNode", Reply::UnlockNode(())),
         ("RecordHello", Reply::RecordHello(())),
-        ("RecordDetached", Reply::RecordDetached(())),
-        ("JudgePreflight", Reply::JudgePreflight(())),
+        ("RecordDisconnection", Reply::RecordDisconnection(())),
+        ("EvaluatePreflight", Reply::EvaluatePreflight(())),
         ("Instruct", Reply::Instruct(3)),
-        ("GrantPermit", Reply::GrantPermit(())),
+        ("GrantLock", Reply::GrantLock(())),
         ("MintBootstrapToken", Reply::MintBootstrapToken(())),
         ("Release", Reply::Release(())),
         ("ReleaseJoinCommand", Reply::ReleaseJoinCommand(())),
         ("ReleaseBackup", Reply::ReleaseBackup(())),
         ("Report", Reply::Report(())),
-        ("OrderJob", Reply::OrderJob(13)),
+        ("SubmitJob", Reply::SubmitJob(13)),
         ("CancelJob", Reply::CancelJob(())),
         ("RecordLabels", Reply::RecordLabels(())),
         ("ReplaceCertificateKey", Reply::ReplaceCertificateKey(())),
-        ("FreePermit", Reply::FreePermit(())),
+        ("ReleaseLock", Reply::ReleaseLock(())),
         ("RecordTokenMisuse", Reply::RecordTokenMisuse(())),
         ("Sweep", Reply::Sweep(())),
         ("CreateServerToken", Reply::CreateServerToken(())),
@@ -297,23 +302,23 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("RemoveServer", Reply::RemoveServer(())),
         ("RecordServer", Reply::RecordServer(())),
         ("RecordCopy", Reply::RecordCopy(())),
-        ("HandDataKeys", Reply::HandDataKeys(())),
+        ("DistributeDataKeys", Reply::DistributeDataKeys(())),
         ("StartEpoch", Reply::StartEpoch(())),
         ("CompareState", Reply::CompareState(())),
         ("ResealSecrets", Reply::ResealSecrets(7)),
         ("EndEpoch", Reply::EndEpoch(())),
         ("ReplaceDataKeyCopies", Reply::ReplaceDataKeyCopies(())),
-        ("RenewOperator", Reply::RenewOperator(())),
-        ("AddOperator", Reply::AddOperator(())),
-        ("RevokeOperator", Reply::RevokeOperator(())),
-        ("RenewAuthorities", Reply::RenewAuthorities(())),
-        ("RotateAuthorities", Reply::RotateAuthorities(())),
-        ("FinishRotation", Reply::FinishRotation(())),
-        ("FinishUpgrade", Reply::FinishUpgrade(Version(2))),
+        ("RenewUser", Reply::RenewUser(())),
+        ("AddUser", Reply::AddUser(())),
+        ("RevokeUser", Reply::RevokeUser(())),
+        ("RenewCaCertificates", Reply::RenewCaCertificates(())),
+        ("RotateCa", Reply::RotateCa(())),
+        ("FinishCaRotation", Reply::FinishCaRotation(())),
+        ("FinishServerUpgrade", Reply::FinishServerUpgrade(Version(2))),
         ("DeleteCluster", Reply::DeleteCluster(())),
     ];
     all.extend(kubectl::replies().into_iter().chain(maintenance::replies()));
-    all.extend(certificates::replies().into_iter().chain(snapshots::replies()).chain(upkeep::replies()));
+    all.extend(certificates::replies().into_iter().chain(snapshots::replies()).chain(drift::replies()));
     all.extend(linking::replies().into_iter().chain(importing::replies()));
     all
 }
@@ -336,14 +341,14 @@ pub(crate) fn rich() -> State {
         generation: 1,
         new_key: digest(201),
         csr: Bytes(vec![7]),
-        lasting_key: None,
+        device_key: None,
     };
     world.done(renews.clone());
     world.done(world.confirmation(&"01node".into(), digest(201)));
     world.done(RenewIdentity { key: digest(201), generation: 2, new_key: digest(202), ..renews });
     world.done(LockNode { node: "05node".into(), reason: "looked at".into() });
-    let twin = muster_state::command::Enrol { facts: world::facts(1), ..world::enrol(9, None) };
-    world.done(twin);
+    let duplicate = muster_state::command::Enrol { facts: world::facts(1), ..world::enrol(9, None) };
+    world.done(duplicate);
     let denied = world.pending(10);
     world.done(DenyNode { node: denied, reason: "not ours".into() });
     world.done(RevokeToken { id: "t-late".into() });
@@ -354,9 +359,9 @@ pub(crate) fn rich() -> State {
     linking::add_to(&mut world);
     certificates::add_to(&mut world);
     snapshots::add_to(&mut world);
-    upkeep::add_to(&mut world);
+    drift::add_to(&mut world);
     maintenance::add_to(&mut world);
-    let request = Request { caller: "spiffe://fleet/operator/anna".into(), id: "r-1".into(), digest: digest(1) };
+    let request = Request { caller: "spiffe://fleet/user/anna".into(), id: "r-1".into(), digest: digest(1) };
     let command = CommandEnvelope { request: Some(request), command: Sweep {}.into() };
     world.state.apply(Stamp { now_ms: world.now_ms }, command).reply.expect("swept");
     world.state

@@ -9,7 +9,7 @@ fn failure_without_reset_keeps_finished_steps_and_revokes_token() {
     world.report(&holder, failure("Timeout", false));
     assert!(!world.state.bootstrap_tokens[&token].state.is_wanted());
     world.done(RetryNode { node: holder.clone(), automatic: false });
-    world.done(grant(PermitKind::EtcdJoin, &holder));
+    world.done(grant(LockKind::EtcdJoin, &holder));
     let node = world.node(&holder);
     assert_eq!((node.attempt, node.phase), (2, Phase::JoiningEtcd));
     assert_eq!(node.current_step().unwrap().kind, JobKind::JoinEtcd);

@@ -44,7 +44,7 @@ fn unhealthy_control_plane_blocks_upgrades_and_drains() {
     fleet.world.done(upgrade(&[NEW]));
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
     fleet.run();
-    assert_eq!((fleet.done.len(), fleet.jobs(JobKind::FetchPrograms).len()), (5, 5), "fetching stops nothing");
+    assert_eq!((fleet.done.len(), fleet.jobs(JobKind::FetchBinaries).len()), (5, 5), "fetching stops nothing");
     for kind in CONTROL_PLANE_CONDITIONS {
         for status in [False, Unknown] {
             fleet.observe(kind, status, &[]);
@@ -151,7 +151,7 @@ fn at_settings() -> Fleet {
 }
 
 #[test]
-fn kubelet_upgrade_waits_for_all_api_server_versions() {
+fn kubelet_upgrade_blocked_for_all_api_server_versions() {
     let mut fleet = at_settings();
     [1, 2].into_iter().for_each(|machine| fleet.api_server_reports(&id(machine), NEW));
     for version in ["", OLD] {

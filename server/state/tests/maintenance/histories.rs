@@ -38,7 +38,7 @@ fn needs(machine: &Machine) -> Needs {
 }
 
 fn is_stopped(machine: &Machine) -> bool {
-    let has_job = machine.job.is_some_and(|job| job != JobKind::FetchPrograms);
+    let has_job = machine.job.is_some_and(|job| job != JobKind::FetchBinaries);
     machine.control_plane && (has_job || matches!(machine.turn, Some((_, Step::Working | Step::Returning))))
 }
 
@@ -124,7 +124,7 @@ impl History {
             }
             10 if is_rare && has_room => self.add(usize::from(!now || is_any_stopped)),
             11 => self.view.knows_who_is_down = false,
-            // The node was locked, or a user freed its permit.
+            // The node was locked, or a user freed its lock.
             12 if !machine.able => machine.job = None,
             20 => machine.drained_long_ago = true,
             21 => self.unhealthy = is_rare.then_some(u32::from(machine.control_plane) << at),
@@ -168,7 +168,7 @@ impl History {
             machine.able && machine.job.is_none() && !machine.failed,
             "{kind} was assigned to a machine that cannot run it"
         );
-        if machine.control_plane && kind != JobKind::FetchPrograms {
+        if machine.control_plane && kind != JobKind::FetchBinaries {
             let others = view.machines.iter().enumerate().filter(|(other, it)| *other != at && it.control_plane);
             assert!(
                 others.into_iter().all(|(_, it)| it.able && !is_stopped(it)),
@@ -192,7 +192,7 @@ impl History {
                 kind == JobKind::UpgradeEtcd || self.etcd == Etcd::Fit,
                 "upgrade to etcd 3.6 without the intermediate version"
             );
-        } else if kind != JobKind::FetchPrograms {
+        } else if kind != JobKind::FetchBinaries {
             let (purpose, step) = machine.turn.expect("stopped without a turn");
             assert!(!machine.drained_long_ago, "stopped, and may have Pods again");
             assert!(step == Step::Working || (step == Step::Drained && (machine.urgent || !has_failure)));
@@ -279,7 +279,7 @@ impl History {
         (machine.job, machine.failed) = (None, fails);
         match kind {
             _ if fails => {}
-            JobKind::FetchPrograms => machine.needs.fetch = false,
+            JobKind::FetchBinaries => machine.needs.fetch = false,
             JobKind::UpgradeControlPlane => machine.needs.control_plane = false,
             JobKind::UpgradeKubelet => self.finish(at),
             JobKind::UpgradeEtcd => {

@@ -272,11 +272,11 @@ fn restore_from_backup_pauses_running_maintenance() {
 /// Returns the enrolment of machine 9 (diskless, with a TPM) after a boot, with new keys derived
 /// from `keys`.
 fn boot(keys: u8) -> Enrol {
-    let lasting_key = Some(VerifiedDeviceKey { key: world::digest(200), in_firmware: false });
-    Enrol { facts: Facts { ephemeral_state: true, ..world::facts(9) }, lasting_key, ..world::enrol(keys, None) }
+    let device_key = Some(VerifiedDeviceKey { key: world::digest(200), in_firmware: false });
+    Enrol { facts: Facts { ephemeral_state: true, ..world::facts(9) }, device_key, ..world::enrol(keys, None) }
 }
 
-fn with_lasting_key() -> (Fleet, NodeId) {
+fn with_device_key() -> (Fleet, NodeId) {
     let mut fleet = Fleet::new();
     let token = Some(fleet.world.token("t-pool", "workers", None, 1));
     let worker = fleet.world.done(Enrol { token, ..boot(9) }).node;
@@ -293,7 +293,7 @@ fn boots_again(fleet: &mut Fleet, worker: &NodeId) {
 
 #[test]
 fn worker_with_device_key_reboots_once_and_is_uncordoned() {
-    let (mut fleet, worker) = with_lasting_key();
+    let (mut fleet, worker) = with_device_key();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_to(&worker, JobKind::Reboot);
     boots_again(&mut fleet, &worker);
@@ -313,7 +313,7 @@ fn worker_with_device_key_reboots_once_and_is_uncordoned() {
 
 #[test]
 fn rejoining_worker_counts_as_down_and_is_awaited() {
-    let (mut fleet, worker) = with_lasting_key();
+    let (mut fleet, worker) = with_device_key();
     boots_again(&mut fleet, &worker);
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();

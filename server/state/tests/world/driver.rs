@@ -4,11 +4,11 @@
 use muster_state::{
     Bytes, ClusterId, Command, CommandEnvelope, JobId, NodeId, State, TokenId,
     command::{
-        EtcdSeen, FreePermit, GrantPermit, Instruct, IssueCertificate, JobOutcome, JudgePreflight, MintBootstrapToken,
-        MoveTokens, ObserveEtcd, Report, RetryNode, Sweep, TokenStep, UnlockNode,
+        AdvanceTokens, EtcdObserved, EvaluatePreflight, GrantLock, Instruct, IssueCertificate, JobOutcome,
+        MintBootstrapToken, ObserveEtcd, ReleaseLock, Report, RetryNode, Sweep, TokenStep, UnlockNode,
     },
     record::{
-        BootstrapTokenState, Certificate, EtcdMember, Job, JobKind, JobState, Node, Observation, PermitKind, Placement,
+        BootstrapTokenState, Certificate, EtcdMember, Job, JobKind, JobState, LockKind, Node, Observation, Placement,
         Purpose, Role, WatchedMember,
     },
 };
@@ -27,7 +27,7 @@ pub(crate) fn next(state: &State) -> Vec<Command> {
 
 /// Returns whether a command of [`next`] is the leader's API work, or reports on a task or an order.
 pub(crate) fn is_background(command: &Command) -> bool {
-    matches!(command, Command::MoveTokens(_) | Command::ObserveEtcd(_))
+    matches!(command, Command::AdvanceTokens(_) | Command::ObserveEtcd(_))
         || matches!(command, Command::Report(report) if report.attempt == 0)
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn next_for(state: &State, node: &Node) -> Option<Command> {
         Some(step) => at_step(state, node, place, step),
         None if !node.steps.is_empty() => None,
         None if !node.preflight_passed => {
-            Some(JudgePreflight { node: id, revision: node.preflight_revision, problem: String::new() }.into())
+            Some(EvaluatePreflight { node: id, revision: node.preflight_revision, problem: String::new() }.into())
         }
         None => begin(state, node, place),
     }
@@ -66,16 +66,16 @@ fn begin(state: &State, node: &Node, place: &Placement) -> Option<Command> {
     let cluster = &state.clusters[&place.cluster];
     let id = node.id.clone();
     if !cluster.initialised {
-        let permit = cluster.permit(PermitKind::Init);
+        let lock = cluster.lock(LockKind::Init);
         if place.role == Role::Worker {
             return None;
         }
-        if permit.holder.as_ref() == Some(&id) && permit.attempt == node.attempt + 1 {
+        if lock.holder.as_ref() == Some(&id) && lock.attempt == node.attempt + 1 {
             let steps = vec![JobKind::Init, JobKind::WaitReady];
             return Some(Instruct { node: id, steps, token: None, certify_kubelet: false }.into());
         }
-        let mine = permit.holder.is_none() || permit.holder.as_ref() == Some(&id);
-        return mine.then(|| GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node: id }.into());
+        let mine = lock.holder.is_none() || lock.holder.as_ref() == Some(&id);
+        return mine.then(|| GrantLock { cluster: cluster.id.clone(), kind: LockKind::Init, node: id }.into());
     }
     let token = node.bootstrap_token.as_ref().and_then(|token| state.bootstrap_tokens.get(token));
     match token.map(|token| (token, token.state)) {
@@ -115,11 +115,11 @@ fn mint(state: &State, node: &Node, place: &Placement) -> Command {
 
 fn at_step(state: &State, node: &Node, place: &Placement, step: &Job) -> Option<Command> {
     if step.state == JobState::Waiting && !state.may_run(node, step.kind) {
-        let kind = step.kind.permit()?;
-        let permit = state.clusters[&place.cluster].permit(kind);
-        let mine = permit.holder.is_none() || permit.holder.as_ref() == Some(&node.id);
+        let kind = step.kind.lock()?;
+        let lock = state.clusters[&place.cluster].lock(kind);
+        let mine = lock.holder.is_none() || lock.holder.as_ref() == Some(&node.id);
         let (cluster, node) = (place.cluster.clone(), node.id.clone());
-        return mine.then(|| GrantPermit { cluster, kind, node }.into());
+        return mine.then(|| GrantLock { cluster, kind, node }.into());
     }
     let outcome = if step.state == JobState::Waiting {
         JobOutcome::Running { phase: "preflight".into(), observation: None }
@@ -145,7 +145,7 @@ pub(crate) fn has_api(state: &State, cluster: &ClusterId) -> bool {
 pub(crate) fn observe_etcd(state: &State, cluster: &ClusterId, members: Vec<EtcdMember>) -> ObserveEtcd {
     let watch =
         |member: EtcdMember| WatchedMember { healthy: !member.name.is_empty(), version: "3.6.5".into(), member };
-    let seen = EtcdSeen::Members(members.into_iter().map(watch).collect());
+    let seen = EtcdObserved::Members(members.into_iter().map(watch).collect());
     ObserveEtcd { cluster: cluster.clone(), after: state.last_event, seen }
 }
 
@@ -154,7 +154,7 @@ pub(crate) fn api_work(state: &State, cluster: &ClusterId) -> Vec<Command> {
     if !has_api(state, cluster) {
         return Vec::new();
     }
-    let is_wanted = state.clusters[cluster].permit(PermitKind::EtcdJoin).evidence_wanted;
+    let is_wanted = state.clusters[cluster].lock(LockKind::EtcdJoin).etcd_check_requested;
     let evidence = is_wanted.then(|| observe_etcd(state, cluster, vec![member("old", false)]).into());
     let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster).filter_map(|token| {
         let to = match token.state {
@@ -163,13 +163,13 @@ pub(crate) fn api_work(state: &State, cluster: &ClusterId) -> Vec<Command> {
             BootstrapTokenState::Ending => TokenStep::Deleted,
             BootstrapTokenState::Present | BootstrapTokenState::Deleted => return None,
         };
-        Some(MoveTokens { cluster: cluster.clone(), tokens: vec![token.id.clone()], to }.into())
+        Some(AdvanceTokens { cluster: cluster.clone(), tokens: vec![token.id.clone()], to }.into())
     });
     evidence.into_iter().chain(tokens).collect()
 }
 
 impl World {
-    /// Applies the next commands until the state stops changing. Force-releases an etcd permit that
+    /// Applies the next commands until the state stops changing. Force-releases an etcd lock that
     /// is stuck because no control plane is left.
     #[track_caller]
     pub(crate) fn settle(&mut self) {
@@ -203,13 +203,13 @@ impl World {
         self.state.bootstrap_tokens.values().filter(live).any(|token| has_api(&self.state, &token.cluster))
     }
 
-    fn freed(&self) -> Option<FreePermit> {
+    fn freed(&self) -> Option<ReleaseLock> {
         self.state.clusters.values().find_map(|cluster| {
-            let permit = cluster.permit(PermitKind::EtcdJoin);
-            let stuck = permit.evidence_wanted && !has_api(&self.state, &cluster.id);
-            let (cluster, kind) = (cluster.id.clone(), PermitKind::EtcdJoin);
+            let lock = cluster.lock(LockKind::EtcdJoin);
+            let stuck = lock.etcd_check_requested && !has_api(&self.state, &cluster.id);
+            let (cluster, kind) = (cluster.id.clone(), LockKind::EtcdJoin);
             let reason = "no control plane is left".into();
-            Some(FreePermit { cluster, kind, holder: permit.holder.filter(|_| stuck)?, reason })
+            Some(ReleaseLock { cluster, kind, holder: lock.holder.filter(|_| stuck)?, reason })
         })
     }
 

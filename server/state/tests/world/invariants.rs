@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use muster_state::{
     Applied, Change, Command, CommandEnvelope, Digest, JobId, NodeId, NodeName, Stamp, State, limits,
-    record::{ApprovalStatus, Job, JobKind, JobState, Node, Origin, PermitKind, Purpose, Role},
+    record::{ApprovalStatus, Job, JobKind, JobState, LockKind, Node, Origin, Purpose, Role},
 };
 use serde::Serialize;
 
@@ -26,7 +26,7 @@ pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEn
     }
     assert!(state.now_ms >= before.now_ms, "time went back");
     check_notifications(&before, state, &applied.changes, &envelope);
-    check_permits(&before, state, &envelope);
+    check_locks(&before, state, &envelope);
     assert_no_composed_text(&(&before, &envelope), &(&*state, &applied.reply));
     check_placements(&before, state);
     etcd::check_step(&before, state);
@@ -87,13 +87,13 @@ pub(crate) fn check(state: &State) {
         );
         let planes = cluster.spec.pools.iter().any(|pool| pool.role == Role::ControlPlane);
         assert!(cluster.workers_only.is_empty() || !planes, "a pool of control planes where none can be added");
-        for kind in [PermitKind::Init, PermitKind::EtcdJoin] {
+        for kind in [LockKind::Init, LockKind::EtcdJoin] {
             let free = |node: &&Node| {
-                let step = node.current_step().filter(|step| step.kind.permit() == Some(kind));
+                let step = node.current_step().filter(|step| step.kind.lock() == Some(kind));
                 step.is_some_and(|step| state.may_run(node, step.kind))
             };
             let running = state.nodes_of(&cluster.id).filter(free).count();
-            assert!(running <= 1, "{running} nodes may run the step guarded by permit {kind}");
+            assert!(running <= 1, "{running} nodes may run the step guarded by lock {kind}");
         }
         let snapshots = state.tasks(&cluster.id).filter(|(job, _)| job.is_open() && job.kind == JobKind::TakeSnapshot);
         assert!(snapshots.count() <= 1, "two snapshots are taken at once");
@@ -112,7 +112,10 @@ fn check_jobs(state: &State) {
             assert!(is_member && node.has_verified_key() && node.locked.is_none(), "{} can't do {}", node.id, job.id);
             assert!(node.job_kinds.contains(job.kind));
             assert!(
-                job.is_order() || job.is_maintenance() || job.kind == JobKind::KeepWorker || node.is_control_plane()
+                job.is_order()
+                    || job.is_maintenance()
+                    || job.kind == JobKind::ReconcileWorker
+                    || node.is_control_plane()
             );
         }
         let due = node.open_jobs().filter(|job| job.is_order() && state.is_due(node, job)).count();
@@ -133,11 +136,11 @@ fn check_keys_and_names(state: &State) {
             assert!(keys.insert(key), "key {key} is known twice");
         }
     }
-    let mut lasting_keys: BTreeSet<Digest> = BTreeSet::new();
+    let mut device_keys: BTreeSet<Digest> = BTreeSet::new();
     for node in state.nodes.values().filter(|node| node.placement().is_some()) {
-        let Some(lasting) = node.identity.lasting_key else { continue };
-        assert!(!node.is_control_plane(), "control plane {} has a lasting key", node.id);
-        assert!(lasting_keys.insert(lasting.proved.key), "the lasting key of {} is bound twice", node.id);
+        let Some(device) = node.identity.device_key else { continue };
+        assert!(!node.is_control_plane(), "control plane {} has a device key", node.id);
+        assert!(device_keys.insert(device.proved.key), "the device key of {} is bound twice", node.id);
     }
     for node in state.nodes.values() {
         if let Some(place) = node.placement() {
@@ -166,7 +169,7 @@ fn check_tokens(state: &State) {
 
 /// Checks that nothing refers to a deleted cluster, except revoked enrolment tokens.
 fn check_clusters(state: &State) {
-    let places = state.nodes.values().filter_map(|node| match &node.standing {
+    let places = state.nodes.values().filter_map(|node| match &node.approval_status {
         ApprovalStatus::Admitted(place) => Some(&place.cluster),
         ApprovalStatus::Pending { suggested, .. } => suggested.as_ref().map(|to| &to.cluster),
         ApprovalStatus::Denied(_) => None,
@@ -246,34 +249,34 @@ fn check_notifications(before: &State, after: &State, changes: &[Change], envelo
     );
 }
 
-/// Checks that a permit changes its holder only for an allowed reason.
-fn check_permits(before: &State, after: &State, envelope: &CommandEnvelope) {
+/// Checks that a lock changes its holder only for an allowed reason.
+fn check_locks(before: &State, after: &State, envelope: &CommandEnvelope) {
     for (id, cluster) in &after.clusters {
         let Some(was) = before.clusters.get(id) else { continue };
-        for kind in [PermitKind::Init, PermitKind::EtcdJoin] {
-            let (old, new) = (was.permit(kind), cluster.permit(kind));
-            assert!(!was.initialised || kind != PermitKind::Init || old.grants == new.grants, "init was granted again");
+        for kind in [LockKind::Init, LockKind::EtcdJoin] {
+            let (old, new) = (was.lock(kind), cluster.lock(kind));
+            assert!(!was.initialised || kind != LockKind::Init || old.grants == new.grants, "init was granted again");
             let Some(holder) = old.holder.filter(|holder| new.holder.as_ref() != Some(holder)) else { continue };
             if came_back(before, &holder, new.holder.as_ref(), envelope) {
                 continue;
             }
-            assert_eq!(new.holder, None, "permit {kind} went from one holder to another in one step");
+            assert_eq!(new.holder, None, "lock {kind} went from one holder to another in one step");
             let has_reason = match &envelope.command {
                 Command::Report(report) => report.node == holder && before.job(&report.job).is_none(),
                 // An etcd member may remain after the node is gone, unless etcd is external.
                 Command::RemoveNode(_) | Command::ApproveNode(_) => {
-                    kind == PermitKind::Init || was.spec.has_external_etcd()
+                    kind == LockKind::Init || was.spec.has_external_etcd()
                 }
-                Command::ObserveEtcd(_) => kind == PermitKind::EtcdJoin && old.evidence_wanted,
-                Command::FreePermit(_) => before.nodes.get(&holder).is_none_or(|node| node.attached.is_none()),
+                Command::ObserveEtcd(_) => kind == LockKind::EtcdJoin && old.etcd_check_requested,
+                Command::ReleaseLock(_) => before.nodes.get(&holder).is_none_or(|node| node.attached.is_none()),
                 _ => false,
             };
-            assert!(has_reason, "permit {kind} left {holder} by {envelope:?}");
+            assert!(has_reason, "lock {kind} left {holder} by {envelope:?}");
         }
     }
 }
 
-/// Returns whether the new permit holder is the same machine, re-approved under a new ID after a
+/// Returns whether the new lock holder is the same machine, re-approved under a new ID after a
 /// restore.
 fn came_back(before: &State, old: &NodeId, new: Option<&NodeId>, envelope: &CommandEnvelope) -> bool {
     let approved = matches!(&envelope.command, Command::ApproveNode(approval) if Some(&approval.node) == new);

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use muster_state::{
     Bytes, Command, CommandEnvelope, Digest, Sealed, State,
     command::{
-        ApproveServer, CompareState, CreateServerToken, HandDataKeys, IssueServerCertificate, PromoteServer,
+        ApproveServer, CompareState, CreateServerToken, DistributeDataKeys, IssueServerCertificate, PromoteServer,
         RecordServer, RequestServer, ResealSecrets, Resealed, StartEpoch,
     },
-    record::{Certificate, SealedSecret, ServerRecord, ServerStanding, ServerUrls},
+    record::{Certificate, SealedSecret, ServerRecord, ServerStatus, ServerUrls},
     version,
 };
 
@@ -22,7 +22,7 @@ pub(crate) fn server_token(id: &str) -> CreateServerToken {
 
 fn urls(server: u8) -> ServerUrls {
     let url = |port: u16| vec![format!("https://10.0.1.{server}:{port}")];
-    ServerUrls { enrolment: url(9443), nodes: url(9444), operators: url(9445) }
+    ServerUrls { enrolment: url(9443), nodes: url(9444), users: url(9445) }
 }
 
 pub(crate) fn request_server(server: u8, token: Option<&str>) -> RequestServer {
@@ -93,9 +93,9 @@ fn copy(server: u64, epoch: u32) -> Bytes {
     Bytes(vec![2, u8::try_from(server % 256).unwrap_or(0), u8::try_from(epoch % 256).unwrap_or(0)])
 }
 
-pub(crate) fn hand_over(state: &State, server: u64) -> HandDataKeys {
+pub(crate) fn hand_over(state: &State, server: u64) -> DistributeDataKeys {
     let epochs = state.fleet.iter().flat_map(|fleet| fleet.epochs.keys());
-    HandDataKeys { server, keys: epochs.map(|epoch| (*epoch, copy(server, *epoch))).collect() }
+    DistributeDataKeys { server, keys: epochs.map(|epoch| (*epoch, copy(server, *epoch))).collect() }
 }
 
 pub(crate) fn compare(server: u64, index: u64, digest: u8) -> CompareState {
@@ -131,14 +131,14 @@ pub(super) fn next(state: &State) -> Vec<Command> {
 
 fn next_for(state: &State, server: &ServerRecord) -> Option<Command> {
     let id = server.id;
-    match server.standing {
-        ServerStanding::Pending => Some(ApproveServer { server: id, fingerprint: server.key }.into()),
-        ServerStanding::Learner | ServerStanding::Voter if server.certificate.is_none() && server.token.is_some() => {
+    match server.approval_status {
+        ServerStatus::Pending => Some(ApproveServer { server: id, fingerprint: server.key }.into()),
+        ServerStatus::Learner | ServerStatus::Voter if server.certificate.is_none() && server.token.is_some() => {
             let certificate = certificate(state);
             Some(IssueServerCertificate { server: id, key: server.key, certificate }.into())
         }
-        ServerStanding::Voter if !state.holds_data_keys(id) => Some(hand_over(state, id).into()),
-        ServerStanding::Learner | ServerStanding::Voter | ServerStanding::Removed { .. } => None,
+        ServerStatus::Voter if !state.holds_data_keys(id) => Some(hand_over(state, id).into()),
+        ServerStatus::Learner | ServerStatus::Voter | ServerStatus::Removed { .. } => None,
     }
 }
 

@@ -28,8 +28,8 @@ def add(archive, path, content, mode=0o755):
 def layer(files):
     made = io.BytesIO()
     with tarfile.open(fileobj=made, mode="w") as archive:
-        for folder in ("tmp", "etc"):
-            entry = tarfile.TarInfo(folder)
+        for directory in ("tmp", "etc"):
+            entry = tarfile.TarInfo(directory)
             entry.type, entry.mode = tarfile.DIRTYPE, 0o755
             archive.addfile(entry)
         for path, file in sorted(files.items()):

@@ -7,7 +7,7 @@ use super::*;
 use crate::simulation::linearizability::Model as _;
 use crate::simulation::objects::SingleCopy;
 
-const COUNTS: Counts = Counts { permits: 2, registers: 2, counters: 2 };
+const COUNTS: Counts = Counts { locks: 2, registers: 2, counters: 2 };
 
 fn prepared() -> State {
     let mut state = State::default();
@@ -25,7 +25,7 @@ fn random_operation(random: &mut fastrand::Rng, value: u32) -> (Object, Op) {
         0 => (Object::Token(number), [Op::Mint, Op::Redeem { machine: random.u32(0..CONTENDERS) }][random.usize(0..2)]),
         1 => {
             let node = random.u32(0..CONTENDERS);
-            (Object::Permit(number), [Op::Grant { node }, Op::Free { node }][random.usize(0..2)])
+            (Object::Lock(number), [Op::Grant { node }, Op::Free { node }][random.usize(0..2)])
         }
         2 => (Object::Register(number), Op::Replace { seen: random.u64(1..6), value }),
         _ => (Object::Counter(number), Op::Add { serial: value }),

@@ -19,7 +19,7 @@ fn answered(at: u64, answer: Answer) -> Completion {
 }
 
 const TOKEN: Object = Object::Token(0);
-const PERMIT: Object = Object::Permit(0);
+const LOCK: Object = Object::Lock(0);
 const REGISTER: Object = Object::Register(0);
 const COUNTER: Object = Object::Counter(0);
 
@@ -51,7 +51,7 @@ fn token_race_allows_only_one_winner() {
 #[test]
 #[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn non_linearizable_histories_are_rejected_for_all_object_kinds() {
-    let held = |node| Answer::Seen(Value::Permit(node));
+    let held = |node| Answer::Seen(Value::Lock(node));
     let replace = |seen, value| Op::Replace { seen, value };
     let register = |revision, value| Answer::Seen(Value::Register(revision, value));
     let count = |count| Answer::Seen(Value::Counter(count));
@@ -82,16 +82,16 @@ fn non_linearizable_histories_are_rejected_for_all_object_kinds() {
             &[(1, Op::Mint, answered(2, Answer::Done)), (3, redeem(0), answered(4, Answer::Spent))],
         ),
         (
-            "a permit held by two",
-            PERMIT,
+            "a lock held by two",
+            LOCK,
             &[
                 (1, Op::Grant { node: 0 }, answered(4, Answer::Done)),
                 (2, Op::Grant { node: 1 }, answered(3, Answer::Done)),
             ],
         ),
         (
-            "a permit freed twice",
-            PERMIT,
+            "a lock freed twice",
+            LOCK,
             &[
                 (1, Op::Grant { node: 0 }, answered(2, Answer::Done)),
                 (3, Op::Free { node: 0 }, answered(4, Answer::Done)),
@@ -99,8 +99,8 @@ fn non_linearizable_histories_are_rejected_for_all_object_kinds() {
             ],
         ),
         (
-            "a permit whose holder is forgotten",
-            PERMIT,
+            "a lock whose holder is forgotten",
+            LOCK,
             &[(1, Op::Grant { node: 0 }, answered(2, Answer::Done)), (3, Op::Look, answered(4, held(None)))],
         ),
         (
@@ -178,7 +178,7 @@ fn unknown_outcome_may_or_may_not_be_applied() {
 
 #[test]
 fn objects_are_checked_independently() {
-    let mut mixed = history(PERMIT, &[(1, Op::Grant { node: 0 }, answered(2, Answer::Done))]);
+    let mut mixed = history(LOCK, &[(1, Op::Grant { node: 0 }, answered(2, Answer::Done))]);
     mixed.operations.extend(history(COUNTER, &[(3, Op::Add { serial: 1 }, answered(4, Answer::Done))]).operations);
     assert_eq!(mixed.verify(), Ok(()));
     mixed

@@ -1,4 +1,4 @@
-//! A control plane receives its cluster's keys, so admitting one requires the `administer` role and
+//! A control plane receives its cluster's keys, so admitting one requires the `admin` role and
 //! more than an unverified claim.
 
 use anyhow::{Result, ensure};
@@ -10,20 +10,20 @@ use super::{Fixture, text};
 #[ignore = "e2e: slow"]
 fn approve_role_can_admit_workers_but_not_control_planes() -> Result<()> {
     let fixture = Fixture::new()?;
-    let folder = fixture.home().join("ann").display().to_string();
-    fixture.run(&format!("operator add ann --role approve --to {folder}"))?;
-    let ann = format!("--config {folder}/config.toml");
+    let directory = fixture.home().join("ann").display().to_string();
+    fixture.run(&format!("user add ann --role approver --to {directory}"))?;
+    let ann = format!("--config {directory}/config.toml");
     let laptop = fixture.boot(fixture.machine("laptop")?, Some(&fixture.token("--pool cp")?))?;
     let id = text(&fixture.waiting(&laptop)?, "id").to_owned();
     for place in ["", "--pool cp", "--role control-plane", "--name cp-1 --replace", "--pool worker --force"] {
-        fixture.refused(&format!("node approve {id} {place} --yes {ann}"), "role administer")?;
+        fixture.refused(&format!("node approve {id} {place} --yes {ann}"), "role admin")?;
     }
     ensure!(fixture.run("get nodes")?.contains("--fingerprint"));
     ensure!(!fixture.run(&format!("get nodes {ann}"))?.contains("--fingerprint"));
     fixture.run(&format!("node approve {id} --pool worker --yes {ann}"))?;
-    fixture.refused(&format!("node lock cp-1 {ann}"), "role administer")?;
+    fixture.refused(&format!("node lock cp-1 {ann}"), "role admin")?;
     fixture.run("node lock cp-1")?;
-    fixture.refused(&format!("node unlock cp-1 {ann}"), "role administer").map(drop)
+    fixture.refused(&format!("node unlock cp-1 {ann}"), "role admin").map(drop)
 }
 
 /// Imports an inventory that lists the machine `name` in `pool`.
@@ -75,6 +75,6 @@ fn copied_control_plane_hardware_does_not_imply_its_pool() -> Result<()> {
     let fixture = Fixture::new()?;
     let stranger = fixture.boot(fixture.machine("stranger")?.with_hardware_of(&fixture.control_plane), None)?;
     let entry = fixture.waiting(&stranger)?;
-    ensure!(text(&entry, "next").ends_with("--pool POOL --beside"), "{entry}");
-    fixture.refused(&format!("node approve {} --beside --yes", text(&entry, "id")), "pool: is required").map(drop)
+    ensure!(text(&entry, "next").ends_with("--pool POOL --alongside"), "{entry}");
+    fixture.refused(&format!("node approve {} --alongside --yes", text(&entry, "id")), "pool: is required").map(drop)
 }

@@ -56,14 +56,14 @@ fn rack_is_admitted_by_approval_or_token_under_host_names() -> Result<()> {
     // A diskless machine keeps its name after a reboot.
     rack[0].lose_state()?;
     rack[0].run(&fixture.endpoint()?, Some(&token), &[])?;
-    fixture.node("w1 is back", |node| node["returnsAs"] == "w1")?;
+    fixture.node("w1 is back", |node| node["previousName"] == "w1")?;
     fixture.refused("node approve --all --yes", "--returned")?;
     ensure!(fixture.run("node approve --returned --yes")?.contains("approved as w1"));
 
     fixture.run("node lock w2 w3")?;
     fixture
         .until("both are locked", |all| (all.iter().filter(|it| it["locked"] == true).count() == 2).then_some(()))?;
-    fixture.run(&format!("operator add ann.miller --role look --to {}", fixture.home().join("ann").display()))?;
+    fixture.run(&format!("user add ann.miller --role viewer --to {}", fixture.home().join("ann").display()))?;
     fixture.run(&format!("get nodes --config {}", fixture.home().join("ann/config.toml").display()))?;
     ensure!(fixture.run("server finish-upgrade")?.contains("no upgrade to finish"));
     check_inventory_mismatch_is_reported(&fixture)

@@ -10,8 +10,8 @@ use super::{Fixture, prod, text};
 fn suggested_command_admits_duplicate_hardware_beside_original() -> Result<()> {
     let fixture = Fixture::new()?;
     let first = fixture.worker("w1")?;
-    let twin = fixture.boot(fixture.machine("twin")?.with_hardware_of(&first), None)?;
-    let entry = fixture.waiting(&twin)?;
+    let duplicate = fixture.boot(fixture.machine("duplicate")?.with_hardware_of(&first), None)?;
+    let entry = fixture.waiting(&duplicate)?;
     fixture.run(text(&entry, "next"))?;
     fixture.node("the machine with duplicate hardware is Ready", |node| {
         node["id"] == entry["id"] && node["phase"] == "Ready"
@@ -26,10 +26,10 @@ fn suggested_command_admits_second_hardware_duplicate() -> Result<()> {
     let fixture = Fixture::new()?;
     let node = fixture.worker("w1")?;
     let [first, second] = ["a", "b"].map(|name| fixture.boot(fixture.machine(name)?.with_hardware_of(&node), None));
-    let twins = [first?, second?];
-    twins.iter().try_for_each(|twin| fixture.waiting(twin).map(drop))?;
-    for twin in &twins {
-        fixture.run(text(&fixture.waiting(twin)?, "next"))?;
+    let duplicates = [first?, second?];
+    duplicates.iter().try_for_each(|duplicate| fixture.waiting(duplicate).map(drop))?;
+    for duplicate in &duplicates {
+        fixture.run(text(&fixture.waiting(duplicate)?, "next"))?;
     }
     ensure!(fixture.ready("w1")?["keyFingerprint"] == node.fingerprint()?, "w1 was removed");
     Ok(())
@@ -78,7 +78,7 @@ fn quickly_rebooted_worker_is_not_treated_as_duplicate() -> Result<()> {
     before.freeze()?;
     let after = fixture.boot(fixture.machine("rebooted")?.with_hardware_of(&before), None)?;
     let entry = fixture.waiting(&after)?;
-    ensure!(entry["returnsAs"] == "w1", "the first command that is offered: {entry}");
+    ensure!(entry["previousName"] == "w1", "the first command that is offered: {entry}");
     fixture.run("node approve --returned --yes")?;
     ensure!(fixture.ready("w1")?["id"] == entry["id"]);
     Ok(())
@@ -105,7 +105,7 @@ fn returning_worker_is_not_moved_to_another_cluster() -> Result<()> {
     ClusterFile::new("stage").pool("worker", "worker", "token", &[]).apply(&fixture)?;
     worker.lose_state()?;
     let _worker = fixture.boot(worker, Some(&fixture.token("--cluster stage --pool worker")?))?;
-    fixture.node("the machine is recognised", |node| node["returnsAs"] == "w1")?;
+    fixture.node("the machine is recognised", |node| node["previousName"] == "w1")?;
     fixture.refused("node approve --returned --yes", "it was in cluster prod")?;
     ensure!(fixture.node("w1", |node| node["name"] == "w1")?["cluster"] == "prod");
     Ok(())

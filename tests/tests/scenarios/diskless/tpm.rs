@@ -49,8 +49,8 @@ impl Worker {
     }
 }
 
-fn has_lasting_key(node: &Value) -> bool {
-    node["lastingKey"].as_str().is_some_and(|key| key.ends_with("in its TPM"))
+fn has_device_key(node: &Value) -> bool {
+    node["deviceKey"].as_str().is_some_and(|key| key.ends_with("in its TPM"))
 }
 
 fn is_attached(node: &Value) -> bool {
@@ -59,7 +59,7 @@ fn is_attached(node: &Value) -> bool {
 
 fn node_assignments(server: &Server) -> Result<Vec<[Value; 4]>> {
     let placed = server.nodes()?.into_iter().filter(|node| node["phase"] != "PendingApproval");
-    Ok(placed.map(|node| ["id", "name", "pool", "lastingKey"].map(|field| node[field].clone())).collect())
+    Ok(placed.map(|node| ["id", "name", "pool", "deviceKey"].map(|field| node[field].clone())).collect())
 }
 
 #[test]
@@ -128,28 +128,28 @@ fn agent_tolerates_hung_missing_locked_or_cleared_tpm() -> Result<()> {
     hangs.tpm.hang(true)?;
     hangs.run(&endpoint, None)?;
     // `DictionaryAttackParameters` with 0 allowed tries, then `HierarchyChangeAuth`.
-    locked.tpm.administer(0x13a, LOCKOUT, &[0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 9, 0])?;
-    owned.tpm.administer(0x129, OWNER, b"\0\x01x")?;
+    locked.tpm.admin(0x13a, LOCKOUT, &[0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 9, 0])?;
+    owned.tpm.admin(0x129, OWNER, b"\0\x01x")?;
     let mut missing = Worker { machine: server.machine("missing")?, tpm: Swtpm::new()? };
     for (worker, has_key) in [(&mut locked, true), (&mut cleared, true), (&mut owned, false), (&mut missing, false)] {
         worker.run(&endpoint, Some(&token))?;
         let node = worker.record(&server, is_attached)?;
-        ensure!(has_lasting_key(&node) == has_key, "{node} {}", worker.machine.log());
+        ensure!(has_device_key(&node) == has_key, "{node} {}", worker.machine.log());
     }
     owned.machine.wait_log(MEDIUM_TIMEOUT, &["owner password", "tpm2_changeauth"])?;
 
     cleared.lose_power()?;
     // `TPM_CC_Clear`.
-    cleared.tpm.administer(0x126, LOCKOUT, &[])?;
+    cleared.tpm.admin(0x126, LOCKOUT, &[])?;
     cleared.run(&endpoint, None)?;
     let lacks_key = |node: &Value| {
         node["message"].as_str().is_some_and(|text| text.contains("has not proved that it holds the device key"))
     };
-    cleared.record(&server, |node| lacks_key(node) && has_lasting_key(node))?;
+    cleared.record(&server, |node| lacks_key(node) && has_device_key(node))?;
 
-    hangs.record(&server, |node| node["phase"] == "PendingApproval" && !has_lasting_key(node))?;
+    hangs.record(&server, |node| node["phase"] == "PendingApproval" && !has_device_key(node))?;
     hangs.tpm.hang(false)?;
-    hangs.record(&server, has_lasting_key).map(drop)
+    hangs.record(&server, has_device_key).map(drop)
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn tpm_key_is_created_early_and_required_for_renewal() -> Result<()> {
     let has_made_key = || Some(worker.tpm.commands()).filter(|seen| *seen == [CREATE_PRIMARY]);
     eventually("the key", MEDIUM_TIMEOUT, || has_made_key().ok_or_else(|| format!("{:x?}", worker.tpm.commands())))?;
     server.resume()?;
-    worker.record(&server, |node| is_attached(node) && has_lasting_key(node))?;
+    worker.record(&server, |node| is_attached(node) && has_device_key(node))?;
 
     // Renew with the node's key files but without its TPM, as a thief would. Then renew with the
     // TPM.

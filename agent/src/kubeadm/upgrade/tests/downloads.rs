@@ -12,7 +12,7 @@ async fn endless_download_stops_at_size_or_disk_limit() {
         let (host, mut target) = mk_machine(false);
         host.world().disk_bytes = Some(disk_mib << 20);
         target.files = vec![mk_file(name, "endless")];
-        let failure = execute(&host, FetchPrograms, &target).await.unwrap_err();
+        let failure = execute(&host, FetchBinaries, &target).await.unwrap_err();
         assert!(failure.message.contains(words), "{failure:?}");
         assert!(host.world().download_bytes <= mib_max << 20 && !host.exists(programs::PARTIAL));
     }
@@ -30,8 +30,8 @@ async fn partial_download_is_deleted_at_startup() {
 async fn wrong_architecture_image_fails_fetch_until_archive_replaces_it() {
     let (host, mut target) = mk_machine(false);
     host.world().foreign_images.insert("r/pause:3".to_owned());
-    let failure = execute(&host, FetchPrograms, &target).await.unwrap_err();
+    let failure = execute(&host, FetchBinaries, &target).await.unwrap_err();
     assert!(failure.message.contains("r/pause:3 is for s390x"), "{failure:?}");
     target.files = vec![mk_file("a.tar", "pause:3")];
-    execute(&host, FetchPrograms, &target).await.unwrap();
+    execute(&host, FetchBinaries, &target).await.unwrap();
 }

@@ -239,7 +239,7 @@ impl Host for Scripted {
         Ok(Vec::new())
     }
     fn entries(&self, dir: &str) -> io::Result<Vec<Entry>> {
-        let kind = |path: &str| if path.contains('/') { EntryKind::Folder } else { EntryKind::File };
+        let kind = |path: &str| if path.contains('/') { EntryKind::Directory } else { EntryKind::File };
         let entry = |path: &str| Entry { name: path.split('/').next().unwrap().to_owned(), kind: kind(path) };
         Ok(self.world().files.keys().filter_map(|path| path.strip_prefix(dir)?.strip_prefix('/')).map(entry).collect())
     }

@@ -143,8 +143,8 @@ fn expired_node_certificate_triggers_tls_alert() {
 #[test]
 fn user_certificate_is_rejected_by_node_listener() {
     let fleet = mk_fleet();
-    let operator = fleet.identity(Role::Operator, "o");
-    let outcome = run_handshake(client(&fleet, Some(operator)), node_listener(&fleet), 0);
+    let user = fleet.identity(Role::User, "o");
+    let outcome = run_handshake(client(&fleet, Some(user)), node_listener(&fleet), 0);
     let found = VerifyError::find(&outcome.server_error.unwrap());
     assert!(matches!(found, Some(VerifyError::Chain { .. })), "{found:?}");
 }

@@ -28,9 +28,9 @@ fn listener_accepts_only_its_own_role() {
 #[test]
 fn wrong_role_from_trusted_intermediate_is_rejected() {
     let fleet = mk_fleet();
-    let leaf = mk_leaf(&mk_leaf_params(Role::Operator, "o"), &fleet.node);
+    let leaf = mk_leaf(&mk_leaf_params(Role::User, "o"), &fleet.node);
     let error = listener(&fleet, Role::Node).check(&leaf.der, now()).unwrap_err();
-    assert_eq!(error, VerifyError::WrongRole { expected: Role::Node, seen: Role::Operator });
+    assert_eq!(error, VerifyError::WrongRole { expected: Role::Node, seen: Role::User });
 }
 
 #[test]

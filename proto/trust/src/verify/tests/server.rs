@@ -5,13 +5,13 @@ use std::time::Duration;
 use crate::pin::Pin;
 use crate::spiffe::{Role, SpiffeError};
 use crate::testing::{
-    Authority, FLEET, Fleet, NOW_S, at, mk_fleet, mk_intermediate, mk_leaf, mk_leaf_params, mk_params, mk_root, now,
-    uri,
+    CertificateAuthority, FLEET, Fleet, NOW_S, at, mk_fleet, mk_intermediate, mk_leaf, mk_leaf_params, mk_params,
+    mk_root, now, uri,
 };
 use crate::verify::{Anchor, ServerVerifier, VerifyError};
 
-fn pin_of(authority: &Authority) -> Pin {
-    Pin::of_certificate(authority.der()).unwrap()
+fn pin_of(ca: &CertificateAuthority) -> Pin {
+    Pin::of_certificate(ca.der()).unwrap()
 }
 
 fn pinned(fleet: &Fleet) -> ServerVerifier {
@@ -105,7 +105,7 @@ fn root_reissued_with_same_key_is_accepted() {
     let mut params = mk_params("fleet root", 100_000);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
     let key = KeyPair::try_from(fleet.root.key().serialize_der()).unwrap();
-    let reissued = Authority::self_signed(params, key).unwrap();
+    let reissued = CertificateAuthority::self_signed(params, key).unwrap();
     // Long after the original root has expired.
     let (at, hours) = (at(2_000 * 3600), 3_000);
     let server = mk_intermediate(&reissued, Role::Server, hours);
@@ -184,7 +184,7 @@ fn leaf_signed_directly_by_root_is_rejected() {
 #[test]
 fn other_roles_cannot_impersonate_server() {
     let fleet = mk_fleet();
-    for role in [Role::Node, Role::Operator] {
+    for role in [Role::Node, Role::User] {
         let rest = [fleet.issuer(role).der().clone(), fleet.root.der().clone()];
         for verifier in verifiers(&fleet) {
             // An unmodified certificate of that role.

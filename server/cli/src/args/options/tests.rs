@@ -40,9 +40,9 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 
 #[test]
 fn cluster_option_is_accepted_only_where_it_selects() {
-    let selecting = "describe, events, get, job list, job order, join-command, logs, node adopt, node approve, \
+    let selecting = "describe, events, get, job list, job submit, join-command, logs, node adopt, node approve, \
         node deny, node describe, node drain, node import, node list, node lock, node reboot, node remove, \
-        node retry, node skip, node uncordon, node unlock, permit free, permit list, token create, token list, wait";
+        node retry, node skip, node uncordon, node unlock, lock release, lock list, token create, token list, wait";
     check("--cluster other", true, selecting);
 }
 
@@ -51,7 +51,7 @@ fn offline_commands_reject_client_options() {
     let without_config = "cluster import, completion, help, manual, pin, demo, server init";
     let without_context = format!(
         "{without_config}, context add, context list, context use, restore, serve, server join, storage backup, \
-         storage lead-alone"
+         storage force-new-cluster"
     );
     let without_server = format!("{without_context}, audit verify, backup verify");
     check("--config c.toml", false, without_config);
@@ -63,21 +63,21 @@ fn offline_commands_reject_client_options() {
 
 #[test]
 fn commands_reject_unsupported_output_options() {
-    let without_console = "manual, demo, serve, server init, server join, storage lead-alone";
+    let without_console = "manual, demo, serve, server init, server join, storage force-new-cluster";
     check("--quiet", false, without_console);
     check("--no-color", false, without_console);
     let text = format!("{without_console}, completion, dashboard, help, restore");
     check("--output json", false, &format!("{text}, cluster import, cluster rbac"));
     check("--output yaml", false, &format!("{text}, audit export"));
     let tables = "cluster list, cluster snapshot list, cluster snapshot take, events, get, job cancel, job list, \
-        job order, logs, node list, permit list, server list, token list";
+        job submit, logs, node list, lock list, server list, token list";
     check("--output wide", true, tables);
 }
 
 #[test]
 fn option_without_effect_is_rejected() {
     for (line, option) in [
-        ("operator add team --role administer --to team", "--cluster dev"),
+        ("user add team --role admin --to team", "--cluster dev"),
         ("cluster delete prod", "--cluster dev"),
         ("cluster upgrade prod --to v1.34.3", "--cluster dev"),
         ("wait cluster/prod --for workers=1", "--cluster dev"),
@@ -90,12 +90,12 @@ fn option_without_effect_is_rejected() {
         ("get events 7", "--watch"),
         ("cluster import --kubeadm k.yaml", "--pod-subnet 10.0.0.0/16"),
         ("version --client", "--context lab"),
-        ("operator list", "--output name"),
+        ("user list", "--output name"),
     ] {
         parse_line(&format!("muster {line}")).unwrap();
         let error = parse_line(&format!("muster {line} {option}")).unwrap_err().to_string();
         assert!(error.contains(&format!("does not accept this {}", option.split(' ').next().unwrap())), "{error}");
     }
-    assert!(parse_line("muster --cluster dev operator list").is_err(), "also rejected before the subcommand");
+    assert!(parse_line("muster --cluster dev user list").is_err(), "also rejected before the subcommand");
     parse_line("muster --cluster prod cluster delete prod").unwrap();
 }

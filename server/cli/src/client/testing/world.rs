@@ -14,11 +14,11 @@ pub(crate) struct World {
     /// Node updates applied one at a time after a watch has sent its initial list.
     pub(crate) node_updates: Vec<Node>,
     pub(crate) tokens: Vec<Token>,
-    pub(crate) permits: Vec<Permit>,
+    pub(crate) locks: Vec<ClusterLock>,
     pub(crate) events: Vec<Event>,
     pub(crate) logs: Vec<LogLine>,
     pub(crate) audit: Vec<String>,
-    pub(crate) authorities: Authorities,
+    pub(crate) authorities: CaStatus,
     pub(crate) applied: ApplyClusterResponse,
     pub(crate) apply_requests: Vec<ApplyClusterRequest>,
     /// Number of calls received.
@@ -43,13 +43,16 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(super) fn free_permit(&mut self, request: &FreePermitRequest) -> Result<Response<FreePermitResponse>, Refusal> {
+    pub(super) fn release_lock(
+        &mut self,
+        request: &ReleaseLockRequest,
+    ) -> Result<Response<ReleaseLockResponse>, Refusal> {
         if !request.dry_run {
-            self.changes.push(format!("free-permit {} {}", request.kind, request.holder));
+            self.changes.push(format!("release-lock {} {}", request.kind, request.holder));
         }
-        let permit = self.permits.iter().find(|permit| permit.kind == request.kind).cloned();
-        let permit = permit.ok_or_else(|| Refusal::not_found("no such permit"))?;
-        Ok(Response::new(FreePermitResponse { permit: Some(permit), etcd: self.clusters[0].etcd.clone() }))
+        let lock = self.locks.iter().find(|lock| lock.kind == request.kind).cloned();
+        let lock = lock.ok_or_else(|| Refusal::not_found("no such lock"))?;
+        Ok(Response::new(ReleaseLockResponse { lock: Some(lock), etcd: self.clusters[0].etcd.clone() }))
     }
 
     pub(super) fn node(&self, id: &str) -> Result<Response<Node>, Refusal> {

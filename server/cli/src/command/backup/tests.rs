@@ -10,16 +10,16 @@ use crate::client::testing::{Fake, World, mk_session};
 use crate::console::testing::{Written, mk_console, mk_terminal};
 
 struct BackupFixture {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl BackupFixture {
     fn new() -> Self {
-        Self { folder: tempfile::tempdir().unwrap() }
+        Self { directory: tempfile::tempdir().unwrap() }
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn backup(&self) -> PathBuf {
@@ -28,7 +28,7 @@ impl BackupFixture {
 
     /// Returns the sorted names of the files in the test directory.
     fn names(&self) -> Vec<String> {
-        let names = std::fs::read_dir(self.folder.path()).unwrap();
+        let names = std::fs::read_dir(self.directory.path()).unwrap();
         let mut names: Vec<_> = names.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         names.sort();
         names
@@ -63,14 +63,14 @@ impl BackupFixture {
 
 #[tokio::test]
 async fn truncated_snapshot_export_leaves_no_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let (file, (session, _fake)) = (folder.path().join("prod.tar"), mk_session(World::default()).await);
+    let directory = tempfile::tempdir().unwrap();
+    let (file, (session, _fake)) = (directory.path().join("prod.tar"), mk_session(World::default()).await);
     let export =
         crate::args::SnapshotCommand::Export { name: "prod".into(), file, number: None, key: BackupKeyArgs::default() };
     let (command, (mut console, _)) = (crate::args::ClusterCommand::Snapshot(export), mk_console(Format::Table));
     let failure = crate::command::cluster::run(command, &session, None, &mut console).await.unwrap_err();
     assert!(failure.message.contains("ended before the last part"), "{failure}");
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }
 
 fn parts(recipient: &str) -> Vec<BackupPart> {

@@ -45,7 +45,7 @@ pub(super) fn check(args: &ImportArgs) -> Result<(), Failure> {
 }
 
 pub(super) async fn run(args: ImportArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let pki = args.pki.as_deref().map(|folder| read_pki(folder, console)).transpose()?.unwrap_or_default();
+    let pki = args.pki.as_deref().map(|directory| read_pki(directory, console)).transpose()?.unwrap_or_default();
     let kubeconfig = args.kubeconfig.as_deref().map(|path| read_kubeconfig(path, console)).transpose()?;
     let name = args.name.clone().unwrap_or_default();
     let request = ImportClusterRequest {
@@ -76,7 +76,7 @@ pub(in crate::command) fn print_cluster_file(
     let invalid = |why: &str| Failure::new(Exit::Invalid, format!("{}: {why}", path.display()));
     let content = Zeroizing::new(read_file(path, cluster_file::BYTES_MAX, console)?);
     let text = Zeroizing::new(muster_common::text::read(&content));
-    let ConvertedConfig { mut spec, left_out, warnings } =
+    let ConvertedConfig { mut spec, excluded, warnings } =
         kubeadm_file::read(&text).map_err(|error| invalid(&plain(&error.to_string())))?;
     if let Some(name) = name {
         spec.name = name;
@@ -92,7 +92,7 @@ pub(in crate::command) fn print_cluster_file(
         ));
     }
     console.data(cluster_file::write(&spec)?.trim_end())?;
-    for field in &left_out {
+    for field in &excluded {
         console.info(&format!("left out {}", plain(field)));
     }
     warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
@@ -159,12 +159,12 @@ fn read_kubeconfig(path: &Path, console: &mut Console) -> Result<Kubeconfig, Fai
 
 /// Reads the shared files of a PKI directory, and checks them before they are sent.
 /// Machine-specific files are not sent.
-fn read_pki(folder: &Path, console: &mut Console) -> Result<Vec<PkiFile>, Failure> {
+fn read_pki(directory: &Path, console: &mut Console) -> Result<Vec<PkiFile>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
-    let files = pki::read_dir(folder).map_err(|error| invalid(format!("cannot read the PKI: {error}")))?;
+    let files = pki::read_dir(directory).map_err(|error| invalid(format!("cannot read the PKI: {error}")))?;
     let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or(0);
     let imported = pki::import(&files, now_ms)
-        .map_err(|error| invalid(format!("{}: {}", folder.display(), plain(&error.to_string()))))?;
+        .map_err(|error| invalid(format!("{}: {}", directory.display(), plain(&error.to_string()))))?;
     report(&imported.report, console);
     let files = imported.pki.files.iter();
     Ok(files.map(|(name, file)| PkiFile { name: (*name).to_owned(), content: file.expose().into() }).collect())
@@ -177,13 +177,13 @@ fn report(report: &pki::ImportReport, console: &mut Console) {
             report.missing.join(", ")
         ));
     }
-    for authority in &report.authorities {
-        if authority.key == pki::KeyReport::External {
-            let file = authority.authority.certificate_file();
+    for ca in &report.cas {
+        if ca.key == pki::KeyReport::External {
+            let file = ca.ca.certificate_file();
             console.info(&format!("{file} has no private key: treating it as an external CA"));
         }
         let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or(0);
-        for certificate in authority.certificates.iter().filter(|certificate| certificate.expires_soon) {
+        for certificate in ca.certificates.iter().filter(|certificate| certificate.expires_soon) {
             let when = if certificate.not_after_ms < now_ms { "has expired" } else { "expires within 90 days" };
             console.warn(&format!("warning: {} {when}", plain(&certificate.subject)));
         }
@@ -198,22 +198,22 @@ mod tests {
     use crate::args::Format;
     use crate::console::testing::{mk_console, noon};
 
-    fn mk_folder() -> tempfile::TempDir {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::create_dir(folder.path().join("etcd")).unwrap();
+    fn mk_directory() -> tempfile::TempDir {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::create_dir(directory.path().join("etcd")).unwrap();
         let now_ms = noon().as_millisecond().try_into().unwrap();
         for (name, file) in ClusterPki::generate(KeyAlgorithm::EcdsaP256, now_ms).unwrap().files {
-            std::fs::write(folder.path().join(name), file.expose()).unwrap();
+            std::fs::write(directory.path().join(name), file.expose()).unwrap();
         }
-        folder
+        directory
     }
 
     #[test]
     fn only_shared_pki_files_are_read() {
-        let folder = mk_folder();
-        std::fs::write(folder.path().join("apiserver.key"), "of one machine").unwrap();
+        let directory = mk_directory();
+        std::fs::write(directory.path().join("apiserver.key"), "of one machine").unwrap();
         let (mut console, written) = mk_console(Format::Table);
-        let pki = read_pki(folder.path(), &mut console).unwrap();
+        let pki = read_pki(directory.path(), &mut console).unwrap();
         let names: Vec<&str> = pki.iter().map(|file| file.name.as_str()).collect();
         assert_eq!(names.len(), 8);
         assert!(names.contains(&"etcd/ca.key") && !names.contains(&"apiserver.key"), "{names:?}");
@@ -222,28 +222,28 @@ mod tests {
 
     #[test]
     fn missing_pki_files_are_reported() {
-        let folder = mk_folder();
-        std::fs::remove_file(folder.path().join("ca.key")).unwrap();
-        std::fs::remove_file(folder.path().join("sa.key")).unwrap();
+        let directory = mk_directory();
+        std::fs::remove_file(directory.path().join("ca.key")).unwrap();
+        std::fs::remove_file(directory.path().join("sa.key")).unwrap();
         let (mut console, written) = mk_console(Format::Table);
-        assert_eq!(read_pki(folder.path(), &mut console).unwrap().len(), 6);
+        assert_eq!(read_pki(directory.path(), &mut console).unwrap().len(), 6);
         assert!(written.err().contains("not in the PKI: sa.key"), "{}", written.err());
         assert!(written.err().contains("ca.crt has no private key"), "{}", written.err());
     }
 
     #[test]
     fn mismatched_ca_key_is_rejected_locally() {
-        let folder = mk_folder();
-        std::fs::copy(folder.path().join("etcd/ca.key"), folder.path().join("ca.key")).unwrap();
-        let failure = read_pki(folder.path(), &mut mk_console(Format::Table).0).unwrap_err();
+        let directory = mk_directory();
+        std::fs::copy(directory.path().join("etcd/ca.key"), directory.path().join("ca.key")).unwrap();
+        let failure = read_pki(directory.path(), &mut mk_console(Format::Table).0).unwrap_err();
         assert_eq!(failure.exit, Exit::Invalid);
         assert!(failure.message.contains("ca.key"), "{failure}");
     }
 
     #[test]
     fn pki_directory_without_ca_is_rejected() {
-        let folder = tempfile::tempdir().unwrap();
-        let failure = read_pki(folder.path(), &mut mk_console(Format::Table).0).unwrap_err();
+        let directory = tempfile::tempdir().unwrap();
+        let failure = read_pki(directory.path(), &mut mk_console(Format::Table).0).unwrap_err();
         assert!(failure.message.contains("ca.crt"), "{failure}");
     }
 }

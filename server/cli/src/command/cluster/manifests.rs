@@ -24,15 +24,19 @@ pub(super) fn warn_on_pod_subnet_mismatch(cluster: &Cluster, manifests: Option<&
     }
 }
 
-/// Reads the manifest files at `paths`, which are relative to `folder`.
-pub(super) fn read(folder: &Path, paths: &[impl AsRef<Path>], console: &mut Console) -> Result<ManifestFiles, Failure> {
+/// Reads the manifest files at `paths`, which are relative to `directory`.
+pub(super) fn read(
+    directory: &Path,
+    paths: &[impl AsRef<Path>],
+    console: &mut Console,
+) -> Result<ManifestFiles, Failure> {
     let (mut files, mut bytes) = (Vec::new(), 0);
     for path in paths.iter().map(AsRef::<Path>::as_ref) {
         let invalid = |why: &str| Failure::new(Exit::Invalid, format!("manifest {}: {why}", path.display()));
         if path.to_string_lossy().contains("://") {
             return Err(invalid("URLs are not supported; download the file and use its local path"));
         }
-        let content = read_file(&folder.join(path), FILES_BYTES_MAX as u64, console)?;
+        let content = read_file(&directory.join(path), FILES_BYTES_MAX as u64, console)?;
         bytes += content.len();
         if bytes > FILES_BYTES_MAX {
             return Err(invalid("the manifests exceed 3 MiB in total; apply some with kubectl"));

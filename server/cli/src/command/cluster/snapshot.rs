@@ -89,7 +89,7 @@ async fn export(
     let message = format!("{name}: written; snapshot {number}, revision {revision}, taken {taken} by {node}");
     console.print_result("EtcdSnapshot", &snapshot, &name, &message)?;
     warn_of_stale_pki(&snapshot, console);
-    if snapshot.rehearsed {
+    if snapshot.simulated {
         console.warn("warning: this snapshot comes from a simulated machine and cannot be restored");
     }
     console.next(if is_encrypted {

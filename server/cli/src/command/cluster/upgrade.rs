@@ -41,13 +41,13 @@ pub(super) async fn run(
         no_snapshot: args.no_snapshot,
     };
     let plan = plan(&request, session, console).await?;
-    if args.dry_run || !plan.reasons_against.is_empty() {
+    if args.dry_run || !plan.blockers.is_empty() {
         console.print_result("UpgradePlan", &plan, &format!("cluster/{name}"), &show::upgrade_plan(&name, &plan))?;
     } else {
         console.warn(&show::upgrade_plan(&name, &plan));
     }
-    if !plan.reasons_against.is_empty() {
-        let reasons: String = plan.reasons_against.iter().map(|why| format!("\n  {}", plain(why))).collect();
+    if !plan.blockers.is_empty() {
+        let reasons: String = plan.blockers.iter().map(|why| format!("\n  {}", plain(why))).collect();
         return Err(Failure::new(Exit::Invalid, format!("the upgrade can't begin:{reasons}")));
     }
     if args.dry_run {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use muster_cluster::Facts;
-use muster_proto::admin::v1::{Cluster, EtcdSnapshot, Event, Job, Kind, Node, Permit, Server, Token, put};
+use muster_proto::admin::v1::{Cluster, ClusterLock, EtcdSnapshot, Event, Job, Kind, Node, Server, Token, put};
 use serde::Serialize;
 
 use crate::args::Format;
@@ -90,14 +90,15 @@ impl Item for Node {
     }
 
     fn is_new_machine(&self) -> bool {
-        self.offer.is_some() && !self.has_twin && self.undo_as.is_empty()
+        self.offer.is_some() && !self.has_duplicate_hardware && self.restorable_name.is_empty()
     }
 
     fn note(&self) -> Option<String> {
         let is_special = |facts: &Facts| !facts.refused_token.is_empty() || !facts.was_node.is_empty();
-        let is_due = self.has_twin || self.next.is_empty() || self.facts.as_deref().is_some_and(is_special);
+        let is_due =
+            self.has_duplicate_hardware || self.next.is_empty() || self.facts.as_deref().is_some_and(is_special);
         let lacks_name = !self.pool.is_empty() && self.offer.as_ref().is_some_and(|offer| !offer.note.is_empty());
-        let is_due = is_due || self.has_remark || lacks_name || self.like_removed;
+        let is_due = is_due || self.has_caveat || lacks_name || self.matches_removed_node;
         (is_due && !self.from.is_empty()).then(|| format!("{}: {}", self.id, self.message))
     }
 
@@ -171,21 +172,21 @@ impl Item for Token {
     }
 }
 
-impl Item for Permit {
+impl Item for ClusterLock {
     const KIND: &'static str = "";
-    const LIST: &'static str = "PermitList";
-    const WATCHED: Kind = Kind::Permit;
+    const LIST: &'static str = "LockList";
+    const WATCHED: Kind = Kind::Lock;
 
     fn of(item: put::Item) -> Vec<Self> {
-        if let put::Item::Permit(one) = item { vec![one] } else { Vec::new() }
+        if let put::Item::Lock(one) = item { vec![one] } else { Vec::new() }
     }
 
     fn name(&self) -> String {
-        format!("permit/{}/{}", self.cluster, self.kind)
+        format!("lock/{}/{}", self.cluster, self.kind)
     }
 
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
-        show::permit_table(items, wide, now)
+        show::lock_table(items, wide, now)
     }
 }
 

@@ -35,7 +35,7 @@ const RETRY_DELAY_S: i64 = 60;
 #[derive(Serialize, Deserialize)]
 struct CachedCredential {
     /// Fingerprint of the user's key. A different key may have a different role.
-    operator: String,
+    user: String,
     /// The requested lifetime in seconds, or 0 for the default.
     ttl_s: u32,
     certificate: String,
@@ -129,7 +129,7 @@ impl Source<'_> {
         // Subtract 1 second, because all these times are rounded down.
         let (got_s, left_s) = (now_s(), until_s.saturating_sub(at_s).clamp(1, i64::from(u32::MAX)) - 1);
         let cached = CachedCredential {
-            operator: self.operator()?,
+            user: self.user()?,
             ttl_s: self.ttl_s(),
             certificate: issued.certificate_pem.clone(),
             key: pair.serialize_pem(),
@@ -145,8 +145,8 @@ impl Source<'_> {
         self.ttl.map_or(0, |ttl| u32::try_from(ttl.as_secs().max(1)).unwrap_or(u32::MAX))
     }
 
-    fn operator(&self) -> Result<String, Failure> {
-        Ok(renewal::operator(self.context)?.spki_fingerprint.to_string())
+    fn user(&self) -> Result<String, Failure> {
+        Ok(renewal::user(self.context)?.spki_fingerprint.to_string())
     }
 
     fn path(&self) -> PathBuf {
@@ -156,7 +156,7 @@ impl Source<'_> {
 
     fn read(&self) -> Option<CachedCredential> {
         let cached: CachedCredential = serde_json::from_slice(&Zeroizing::new(fs::read(self.path()).ok()?)).ok()?;
-        (cached.ttl_s == self.ttl_s() && self.operator().ok()? == cached.operator).then_some(cached)
+        (cached.ttl_s == self.ttl_s() && self.user().ok()? == cached.user).then_some(cached)
     }
 
     /// Writes the cache, ignoring errors. The directory may be read-only, as in CI; each kubectl

@@ -26,7 +26,7 @@ pub(super) fn add(environment: &Environment, own: &Value) -> Result<PathBuf, Fai
     // credentials it refers to.
     let owner = path.ancestors().find_map(|path| fs::metadata(path).ok()).map(|metadata| metadata.uid());
     if environment.is_sudo && owner.is_some_and(|owner| owner != 0) {
-        let next = "run it as that user with their own Muster account (muster operator add), or write root's kubeconfig: \
+        let next = "run it as that user with their own Muster account (muster user add), or write root's kubeconfig: \
              sudo muster kubeconfig";
         return Err(failed("it belongs to another user".to_owned()).with_next(next));
     }
@@ -132,8 +132,8 @@ contexts:
 
     #[test]
     fn merge_preserves_other_entries_and_symlink() {
-        let folder = tempfile::tempdir().unwrap();
-        let [file, link] = ["file", "link"].map(|name| folder.path().join(name));
+        let directory = tempfile::tempdir().unwrap();
+        let [file, link] = ["file", "link"].map(|name| directory.path().join(name));
         fs::write(&file, EXISTING_KUBECONFIG).unwrap();
         symlink(&file, &link).unwrap();
         let (before, after): (Value, Value) =
@@ -143,20 +143,20 @@ contexts:
         assert_eq!([&after["clusters"], &after["current-context"]], [&mk_own()["clusters"], &json!("own")]);
         assert_eq!(add_to(&link).unwrap(), after);
         assert!(link.is_symlink() && fs::metadata(&file).unwrap().permissions().mode() & 0o777 == 0o600);
-        assert_eq!(add_to(&folder.path().join("new/config")).unwrap(), mk_own());
+        assert_eq!(add_to(&directory.path().join("new/config")).unwrap(), mk_own());
     }
 
     #[test]
     fn invalid_or_locked_kubeconfig_is_not_modified() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("config");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("config");
         for text in ["users: [hunter2", "hunter2", "kind: Secret", "users: hunter2", "a: 1\n---\nb: 2"] {
             fs::write(&file, text).unwrap();
             let message = add_to(&file).unwrap_err().message;
             assert!(message.ends_with("it is not a valid kubeconfig"), "{message}");
             assert_eq!(fs::read_to_string(&file).unwrap(), text);
         }
-        fs::write(folder.path().join("config.lock"), "").unwrap();
+        fs::write(directory.path().join("config.lock"), "").unwrap();
         assert!(add_to(&file).unwrap_err().message.contains("config.lock"));
     }
 }

@@ -2,7 +2,7 @@
 //! the user saw, and is rejected if either has changed.
 
 use muster_cluster::names::check_subdomain;
-use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, NameOffer, Node};
+use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, NameSuggestion, Node};
 
 use super::approved;
 use crate::args::ApproveArgs;
@@ -54,7 +54,7 @@ pub(super) async fn run(
         pool: destination.pool,
         name,
         replace: args.replace,
-        beside: args.beside,
+        alongside: args.alongside,
         undo: args.undo,
         force: args.force,
     };
@@ -73,16 +73,17 @@ pub(super) async fn run(
 }
 
 /// Returns the node name that the fleet suggests for the machine in the target pool.
-async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Result<Option<NameOffer>, Failure> {
+async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Result<Option<NameSuggestion>, Failure> {
     let Some(to) = to.filter(|_| node.offer.is_some()) else { return Ok(node.offer.clone()) };
-    let request = ListNodesRequest { node: node.id.clone(), offer_for: to.path(), ..ListNodesRequest::default() };
+    let request =
+        ListNodesRequest { node: node.id.clone(), suggest_name_for: to.path(), ..ListNodesRequest::default() };
     let found = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
     Ok(found.into_iter().find(|found| found.id == node.id).and_then(|found| found.offer))
 }
 
 /// Prompts until the user enters a valid name. Empty input accepts the suggestion; if that is also
 /// empty, the fleet generates a name.
-fn prompt_for_name(offer: &NameOffer, console: &mut Console) -> Result<String, Failure> {
+fn prompt_for_name(offer: &NameSuggestion, console: &mut Console) -> Result<String, Failure> {
     if !offer.note.is_empty() {
         console.warn(&format!("Note: {}.", plain(&offer.note)));
     }

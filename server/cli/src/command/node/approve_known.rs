@@ -53,8 +53,8 @@ pub(super) async fn run(
     if !known.is_empty() {
         console.warn(table(&known).render(false).trim_end());
     }
-    let left_out = almost.len() + known.iter().filter(|known| known.left_out.is_some()).count();
-    known.retain(|known| known.left_out.is_none());
+    let excluded = almost.len() + known.iter().filter(|known| known.excluded.is_some()).count();
+    known.retain(|known| known.excluded.is_none());
     console.confirm(
         &match known.len() {
             1 => "Approve this machine with that name?".to_owned(),
@@ -65,19 +65,19 @@ pub(super) async fn run(
     let approvals: Vec<ApproveNodeRequest> = known.iter().map(RecognisedMachine::approval).collect();
     let advice =
         "muster get nodes; or repeat with --fingerprints FILE, lines of `NAME sha256:HEX` from the machines' consoles";
-    approve_each(&approvals, left_out, advice, session, console).await
+    approve_each(&approvals, excluded, advice, session, console).await
 }
 
 /// Sends all approval requests. Afterwards, fails with the hint `advice` if any was rejected or
-/// `left_out` is nonzero.
+/// `excluded` is nonzero.
 pub(super) async fn approve_each(
     approvals: &[ApproveNodeRequest],
-    left_out: usize,
+    excluded: usize,
     advice: &str,
     session: &Session,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let mut refused = left_out;
+    let mut refused = excluded;
     for request in approvals {
         match session.call(async |mut client| client.approve_node(request.clone()).await).await {
             Ok(after) => approved(&after, console)?,

@@ -23,7 +23,7 @@ struct Candidate {
     /// A note for the user about the name.
     note: String,
     /// The reason for excluding the machine from the batch, if any.
-    left_out: Option<&'static str>,
+    excluded: Option<&'static str>,
 }
 
 pub(super) async fn run(
@@ -39,11 +39,11 @@ pub(super) async fn run(
         console.next("muster get nodes");
         return Ok(Exit::Done);
     }
-    all.iter_mut().for_each(|one| one.left_out = one.exclusion_reason(fingerprints.as_ref(), !args.nodes.is_empty()));
+    all.iter_mut().for_each(|one| one.excluded = one.exclusion_reason(fingerprints.as_ref(), !args.nodes.is_empty()));
     resolve_name_conflicts(&mut all);
     all.sort_by_cached_key(|one| (one.to.cluster.clone(), one.name.clone()));
     console.warn(table(&all).render(false).trim_end());
-    let approvals: Vec<_> = all.iter().filter(|one| one.left_out.is_none()).map(Candidate::approval).collect();
+    let approvals: Vec<_> = all.iter().filter(|one| one.excluded.is_none()).map(Candidate::approval).collect();
     let question = format!(
         "Do the machines' own consoles show exactly these keys? Approve these {} with the listed names?",
         approvals.len()
@@ -52,8 +52,9 @@ pub(super) async fn run(
     approve_each(&approvals, all.len() - approvals.len(), "muster get nodes", session, console).await
 }
 
-async fn waiting(session: &Session, offer_for: String) -> Result<BTreeMap<String, Node>, Failure> {
-    let request = ListNodesRequest { phase: Phase::PendingApproval.into(), offer_for, ..ListNodesRequest::default() };
+async fn waiting(session: &Session, suggest_name_for: String) -> Result<BTreeMap<String, Node>, Failure> {
+    let request =
+        ListNodesRequest { phase: Phase::PendingApproval.into(), suggest_name_for, ..ListNodesRequest::default() };
     let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
     // A node restored from a backup is also in this phase, but has no machine yet.
     let machines = nodes.into_iter().filter(|node| node.phase() == Phase::PendingApproval && node.name.is_empty());
@@ -110,7 +111,7 @@ impl Candidate {
             note = format!("without --yes, the suggested name is {name}");
         }
         let name = if is_unread || name.is_empty() { NodeName::generate(&to.pool, &machine.id).into() } else { name };
-        Self { machine, to, name, note, left_out: None }
+        Self { machine, to, name, note, excluded: None }
     }
 
     /// Returns the reason to exclude the machine from the batch, if any. `is_named` is true if the
@@ -122,9 +123,9 @@ impl Candidate {
         // With `--yes`, the assigned name may differ from the suggested name that the file lists.
         let as_offered = machine.offer.as_ref().and_then(|offer| has_key_of(&offer.name));
         let is_proved = is_named || is_listed == Some(true) || machine.has_own_token;
-        Some(if !machine.returns_as.is_empty() {
+        Some(if !machine.previous_name.is_empty() {
             "it was a node before: muster node approve --returned"
-        } else if machine.has_twin || !machine.undo_as.is_empty() || machine.probed {
+        } else if machine.has_duplicate_hardware || !machine.restorable_name.is_empty() || machine.probed {
             "it resembles an existing or removed node: see muster get nodes"
         } else if self.to.pool.is_empty() {
             "it has no pool: give --role or --pool"
@@ -134,7 +135,7 @@ impl Candidate {
             "the fingerprint file does not list it"
         } else if self.to.role == Role::ControlPlane.word() && !is_proved {
             "a control plane gets its cluster's keys: name it in the command, or give --fingerprints"
-        } else if machine.has_remark && !is_named {
+        } else if machine.has_caveat && !is_named {
             "read its note in muster get nodes, then name it in the command"
         } else {
             return None;
@@ -160,12 +161,12 @@ impl Candidate {
 fn resolve_name_conflicts(all: &mut [Candidate]) {
     let name_key = |one: &Candidate| (one.to.cluster.clone(), one.name.clone());
     let mut claims: BTreeMap<(String, String), usize> = BTreeMap::new();
-    all.iter().filter(|one| one.left_out.is_none()).for_each(|one| *claims.entry(name_key(one)).or_default() += 1);
-    for one in all.iter_mut().filter(|one| one.left_out.is_none()) {
+    all.iter().filter(|one| one.excluded.is_none()).for_each(|one| *claims.entry(name_key(one)).or_default() += 1);
+    for one in all.iter_mut().filter(|one| one.excluded.is_none()) {
         let Some(count) = claims.get(&name_key(one)).filter(|count| **count > 1) else { continue };
         one.note = format!("{count} machines claim the name {}", one.name);
         if one.machine.suggested_name == one.name {
-            one.left_out = Some("compare their fingerprints with its console");
+            one.excluded = Some("compare their fingerprints with its console");
         } else {
             one.name = NodeName::generate(&one.to.pool, &one.machine.id).into();
         }
@@ -174,12 +175,12 @@ fn resolve_name_conflicts(all: &mut [Candidate]) {
 
 fn table(all: &[Candidate]) -> Table {
     let mut table = Table::new(["NAME", "HOSTNAME", "CLUSTER", "POOL", "ID", "FINGERPRINT", "REMARK"]);
-    for Candidate { machine, to, name, note, left_out } in all {
+    for Candidate { machine, to, name, note, excluded } in all {
         let host = machine.facts.as_ref().map(|facts| muster_cluster::claim::word(&facts.hostname)).unwrap_or_default();
-        let left_out = left_out.map(|why| format!("SKIPPED: {why}"));
-        let name = if left_out.is_some() { "" } else { name.as_str() };
+        let excluded = excluded.map(|why| format!("SKIPPED: {why}"));
+        let name = if excluded.is_some() { "" } else { name.as_str() };
         let remarks: Vec<&str> =
-            left_out.iter().chain([note]).map(String::as_str).filter(|it| !it.is_empty()).collect();
+            excluded.iter().chain([note]).map(String::as_str).filter(|it| !it.is_empty()).collect();
         let cells = [name, &host, &to.cluster, &to.pool, &machine.id, &machine.key_fingerprint, &remarks.join("; ")];
         table.row(cells.map(plain));
     }

@@ -24,7 +24,7 @@ pub(crate) struct RecognisedMachine<'a> {
     /// The evidence of the machine's identity, or `None` if there are only self-reported facts.
     pub(crate) proof: Option<&'static str>,
     /// The reason for excluding the machine from the batch, if any.
-    pub(crate) left_out: Option<String>,
+    pub(crate) excluded: Option<String>,
 }
 
 /// Returns the pending machines that are returning workers or named in a cluster file, sorted by
@@ -37,10 +37,10 @@ pub(crate) fn recognised_machines<'a>(
     let placed = nodes.clone().filter(|node| !node.name.is_empty());
     let placed: BTreeMap<_, _> = placed.map(|node| ((node.cluster.as_str(), node.name.as_str()), node)).collect();
     let mut by_name: BTreeMap<(&str, &str), Vec<RecognisedMachine<'a>>> = BTreeMap::new();
-    for machine in nodes.filter(|node| !node.returns_as.is_empty() || !node.suggested_name.is_empty()) {
-        let replaces = !machine.returns_as.is_empty();
-        let name: &str = if replaces { &machine.returns_as } else { &machine.suggested_name };
-        let differs = match placed.get(&(machine.returns_from.as_str(), name)).filter(|_| replaces) {
+    for machine in nodes.filter(|node| !node.previous_name.is_empty() || !node.suggested_name.is_empty()) {
+        let replaces = !machine.previous_name.is_empty();
+        let name: &str = if replaces { &machine.previous_name } else { &machine.suggested_name };
+        let differs = match placed.get(&(machine.previous_cluster.as_str(), name)).filter(|_| replaces) {
             Some(former) => {
                 former.facts.as_ref().zip(machine.facts.as_ref()).map(|(was, is)| diff_from_former_node(was, is))
             }
@@ -51,9 +51,9 @@ pub(crate) fn recognised_machines<'a>(
         let has_token = machine.has_own_token && machine.suggested_name == name;
         let proof = if is_listed == Some(true) { Some("fingerprint") } else { has_token.then_some("own token") };
         let mut known =
-            RecognisedMachine { machine, name, replaces, differs: differs.unwrap_or_default(), proof, left_out: None };
+            RecognisedMachine { machine, name, replaces, differs: differs.unwrap_or_default(), proof, excluded: None };
         let is_unlisted = fingerprints.is_some() && proof.is_none();
-        known.left_out = known
+        known.excluded = known
             .exclusion_reason(is_listed, placed.contains_key(&(machine.cluster.as_str(), name)))
             .or_else(|| is_unlisted.then(|| "the fingerprint file does not list it".to_owned()));
         by_name.entry((&machine.cluster, name)).or_default().push(known);
@@ -82,10 +82,10 @@ pub(super) fn partial_matches<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> V
 /// Excludes machines that claim the same name. If exactly one of them has proof of identity, that
 /// one is kept.
 fn exclude_name_conflicts(contenders: &mut [RecognisedMachine<'_>]) {
-    let is_proved = |contender: &RecognisedMachine<'_>| contender.proof.is_some() && contender.left_out.is_none();
+    let is_proved = |contender: &RecognisedMachine<'_>| contender.proof.is_some() && contender.excluded.is_none();
     let (all, proved) = (contenders.len(), contenders.iter().filter(|contender| is_proved(contender)).count());
     for contender in contenders.iter_mut().filter(|contender| proved != 1 || !is_proved(contender)) {
-        contender.left_out =
+        contender.excluded =
             Some(format!("{all} machines claim this name: compare their fingerprints with its console"));
     }
 }
@@ -97,13 +97,13 @@ impl RecognisedMachine<'_> {
         let machine = self.machine;
         let why = if is_listed == Some(false) {
             "its fingerprint is not the one in the file"
-        } else if self.replaces && machine.returns_from != machine.cluster {
-            return Some(format!("it was in cluster {}: approve it alone to move it", machine.returns_from));
+        } else if self.replaces && machine.previous_cluster != machine.cluster {
+            return Some(format!("it was in cluster {}: approve it alone to move it", machine.previous_cluster));
         } else if machine.probed {
             "a liveness probe is still in progress"
-        } else if !machine.undo_as.is_empty() {
+        } else if !machine.restorable_name.is_empty() {
             "a user removed it: approve it alone"
-        } else if !self.replaces && (machine.has_twin || is_name_taken) {
+        } else if !self.replaces && (machine.has_duplicate_hardware || is_name_taken) {
             "another node has the same name or hardware identifiers: approve it alone"
         } else if machine.role == Role::ControlPlane.word() && self.proof.is_none() {
             "a control plane gets its cluster's keys: it needs its fingerprint, or a token of its own"
@@ -115,9 +115,9 @@ impl RecognisedMachine<'_> {
 
     /// Returns the exclusion reason and the differences that the user should read before approving.
     pub(crate) fn remarks(&self) -> String {
-        let left_out = self.left_out.as_ref().map(|why| format!("SKIPPED: {why}"));
+        let excluded = self.excluded.as_ref().map(|why| format!("SKIPPED: {why}"));
         let differs = Some(self.differs.clone()).filter(|differs| !differs.is_empty());
-        left_out.into_iter().chain(differs).collect::<Vec<_>>().join("; ")
+        excluded.into_iter().chain(differs).collect::<Vec<_>>().join("; ")
     }
 
     /// Builds the approval request for the key and facts that were shown. The server rejects it if

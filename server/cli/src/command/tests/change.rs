@@ -16,11 +16,11 @@ spec:
 ";
 
 fn mk_file(text: &str) -> (tempfile::TempDir, String) {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("cluster.yaml");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("cluster.yaml");
     std::fs::write(&path, text).unwrap();
     let path = path.to_str().unwrap().to_owned();
-    (folder, path)
+    (directory, path)
 }
 
 fn applied(outcome: &str, changes: &[&str]) -> ApplyClusterResponse {
@@ -72,10 +72,10 @@ async fn invalid_arguments_are_rejected_before_calling_server() {
 
 #[tokio::test]
 async fn cluster_import_sends_validated_pki() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let certificate = mk_ca();
-    std::fs::write(folder.path().join("ca.crt"), format!("# a comment\n{certificate}")).unwrap();
-    let line = format!("cluster import old --endpoint a:1 --kubernetes v1.31.0 --pki {}", folder.path().display());
+    std::fs::write(directory.path().join("ca.crt"), format!("# a comment\n{certificate}")).unwrap();
+    let line = format!("cluster import old --endpoint a:1 --kubernetes v1.31.0 --pki {}", directory.path().display());
     let result = run(&line, mk_world()).await;
     assert!(result.out.starts_with("cluster/old imported\n"), "{} {:?}", result.out, result.outcome);
     assert!(result.err.contains("not in the PKI: "), "{}", result.err);
@@ -86,10 +86,10 @@ async fn cluster_import_sends_validated_pki() {
 /// Writes a kubeconfig with a token for the current user and a second user's secret.
 fn mk_kubeconfig() -> (tempfile::TempDir, String) {
     use base64::Engine as _;
-    let authority = base64::engine::general_purpose::STANDARD.encode(mk_ca());
+    let ca = base64::engine::general_purpose::STANDARD.encode(mk_ca());
     let text = format!(
         "apiVersion: v1\nkind: Config\ncurrent-context: c\n\
-         clusters:\n- name: k\n  cluster:\n    server: https://192.0.2.11:6443\n    certificate-authority-data: {authority}\n\
+         clusters:\n- name: k\n  cluster:\n    server: https://192.0.2.11:6443\n    certificate-authority-data: {ca}\n\
          contexts:\n- name: c\n  context: {{cluster: k, user: muster}}\n\
          users:\n- name: muster\n  user: {{token: abc}}\n- name: other\n  user: {{token: canary}}\n"
     );
@@ -98,7 +98,7 @@ fn mk_kubeconfig() -> (tempfile::TempDir, String) {
 
 #[tokio::test]
 async fn cluster_import_sends_only_current_kubeconfig_user() {
-    let (_folder, path) = mk_kubeconfig();
+    let (_directory, path) = mk_kubeconfig();
     let result = run(&format!("cluster import old --kubeconfig {path}"), mk_world()).await;
     assert!(result.out.starts_with("cluster/old imported\n"), "{} {:?}", result.out, result.outcome);
     let world = result.fake.world();
@@ -109,9 +109,9 @@ async fn cluster_import_sends_only_current_kubeconfig_user() {
 
 #[tokio::test]
 async fn kubeconfig_with_exec_plugin_is_rejected_locally() {
-    let (_folder, path) = mk_kubeconfig();
+    let (_directory, path) = mk_kubeconfig();
     let text = std::fs::read_to_string(&path).unwrap().replace("{token: abc}", "{exec: {command: aws}}");
-    let (_folder, path) = mk_file(&text);
+    let (_directory, path) = mk_file(&text);
     for line in ["cluster import old", "cluster credentials old"] {
         let result = run(&format!("{line} --kubeconfig {path}"), mk_world()).await;
         let failure = result.outcome.unwrap_err();
@@ -123,7 +123,7 @@ async fn kubeconfig_with_exec_plugin_is_rejected_locally() {
 
 #[tokio::test]
 async fn cluster_credentials_replaces_kubeconfig() {
-    let (_folder, path) = mk_kubeconfig();
+    let (_directory, path) = mk_kubeconfig();
     let result = run(&format!("cluster credentials old --kubeconfig {path}"), mk_world()).await;
     assert_eq!(result.out, "cluster/old has new credentials\n", "{:?}", result.outcome);
     assert!(result.fake.world().kubeconfigs[0].contains("abc"));
@@ -138,7 +138,7 @@ fn mk_ca() -> String {
 
 #[tokio::test]
 async fn apply_prints_enrolment_command_per_missing_named_node() {
-    let (_folder, path) = mk_file(FILE);
+    let (_directory, path) = mk_file(FILE);
     let mut world = mk_world();
     world.nodes[0].cluster = "prod".into();
     world.applied = applied("configured", &["pool w: count 1 -> 2"]);
@@ -171,7 +171,7 @@ async fn apply_prints_enrolment_command_per_missing_named_node() {
 
 #[tokio::test]
 async fn apply_replaces_valid_token_only_with_new_tokens_flag() {
-    let (_folder, path) = mk_file(FILE);
+    let (_directory, path) = mk_file(FILE);
     let token = |id: &str, node: &str, state: &str| Token {
         id: id.into(),
         node_name: node.into(),
@@ -196,7 +196,7 @@ async fn apply_replaces_valid_token_only_with_new_tokens_flag() {
 
 #[tokio::test]
 async fn apply_dry_run_prints_changes_and_creates_no_token() {
-    let (_folder, path) = mk_file(FILE);
+    let (_directory, path) = mk_file(FILE);
     let world = World { applied: applied("created", &["cluster prod: new"]), ..mk_world() };
     let result = run(&format!("cluster apply --dry-run -f {path}"), world).await;
     assert_eq!(result.out, "cluster/prod created (dry run)\n  cluster prod: new\n");
@@ -207,7 +207,7 @@ async fn apply_dry_run_prints_changes_and_creates_no_token() {
 
 #[tokio::test]
 async fn apply_json_output_includes_enrolment_commands() {
-    let (_folder, path) = mk_file(FILE);
+    let (_directory, path) = mk_file(FILE);
     let world = World { applied: applied("created", &[]), status: mk_status(), ..World::default() };
     let result = run(&format!("cluster apply -o json -f {path}"), world).await;
     let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
@@ -218,7 +218,7 @@ async fn apply_json_output_includes_enrolment_commands() {
 
 #[tokio::test]
 async fn invalid_cluster_file_changes_nothing() {
-    let (_folder, path) = mk_file(&FILE.replace("endpoint", "endpiont"));
+    let (_directory, path) = mk_file(&FILE.replace("endpoint", "endpiont"));
     let result = run(&format!("cluster apply -f {path}"), mk_world()).await;
     assert_eq!(result.failure().exit, Exit::Invalid);
     assert!(result.failure().message.contains("did you mean \"endpoint\""), "{}", result.failure());
@@ -375,7 +375,7 @@ async fn join_command_output_and_approval_notes() {
 async fn snippets_use_values_from_server_status() {
     let result = run("snippet kernel-args", mk_world()).await;
     assert_eq!(result.out, format!("muster.server=192.0.2.1:9443 muster.ca={PIN}\n"));
-    let (_folder, path) = mk_file(&format!("mst-abcd1234-{}\n", "x".repeat(32)));
+    let (_directory, path) = mk_file(&format!("mst-abcd1234-{}\n", "x".repeat(32)));
     let result = run(&format!("snippet kernel-args --token-file {path}"), mk_world()).await;
     assert!(result.err.contains("/proc/cmdline"), "{}", result.err);
     let result = run("snippet kernel-args -o json", mk_world()).await;
@@ -384,6 +384,6 @@ async fn snippets_use_values_from_server_status() {
         (&value["kind"], &value["text"]),
         (&"Snippet".into(), &format!("muster.server=192.0.2.1:9443 muster.ca={PIN}").into())
     );
-    let (_folder, path) = mk_file("not a token");
+    let (_directory, path) = mk_file("not a token");
     assert_eq!(run(&format!("snippet cloud-init --token-file {path}"), mk_world()).await.failure().exit, Exit::Invalid);
 }

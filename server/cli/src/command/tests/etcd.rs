@@ -105,12 +105,12 @@ async fn etcd_remove_rejects_unknown_or_ambiguous_member() {
 }
 
 #[tokio::test]
-async fn permit_free_shows_etcd_members_and_requires_confirmation() {
-    let permit =
-        muster_proto::admin::v1::Permit { kind: "etcd-join".into(), holder: "n2".into(), ..Default::default() };
-    let world = || World { permits: vec![permit.clone()], ..mk_observed("") };
-    let unasked = run("permit free etcd-join", world()).await;
+async fn lock_free_shows_etcd_members_and_requires_confirmation() {
+    let lock =
+        muster_proto::admin::v1::ClusterLock { kind: "etcd-join".into(), holder: "n2".into(), ..Default::default() };
+    let world = || World { locks: vec![lock.clone()], ..mk_observed("") };
+    let unasked = run("lock release etcd-join", world()).await;
     assert!(unasked.err.contains("learner f1 (never started)"), "{}", unasked.err);
     assert!(unasked.outcome.is_err() && unasked.fake.world().changes.is_empty());
-    assert_eq!(run("permit free etcd-join --yes", world()).await.fake.world().changes, ["free-permit etcd-join n2"]);
+    assert_eq!(run("lock release etcd-join --yes", world()).await.fake.world().changes, ["release-lock etcd-join n2"]);
 }

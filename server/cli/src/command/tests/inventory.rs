@@ -26,8 +26,8 @@ fn mk_rack() -> World {
 
 #[tokio::test]
 async fn inventory_import_adds_named_nodes_without_approving() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("rack.csv");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("rack.csv");
     std::fs::write(&path, "name,mac\nw2,52:54:00:00:00:02\n").unwrap();
     let result = run(&format!("node import {} --dry-run", path.display()), mk_rack()).await;
     assert_eq!(result.out, "cluster/prod configured (dry run)\n");
@@ -59,8 +59,8 @@ async fn approve_returned_replaces_former_workers() {
         ..mk_node(id, name, phase)
     };
     let waits = |id: &str, was: &str, serial: &str| Node {
-        returns_as: was.into(),
-        returns_from: "prod".into(),
+        previous_name: was.into(),
+        previous_cluster: "prod".into(),
         ..of(id, "", "PendingApproval", serial)
     };
     let nodes = vec![
@@ -80,9 +80,9 @@ async fn approve_returned_replaces_former_workers() {
 
 #[tokio::test]
 async fn approve_matching_excludes_worker_missing_from_fingerprint_file() {
-    let (folder, mut world, key) = (tempfile::tempdir().unwrap(), mk_rack(), format!("sha256:{}", "ab".repeat(32)));
+    let (directory, mut world, key) = (tempfile::tempdir().unwrap(), mk_rack(), format!("sha256:{}", "ab".repeat(32)));
     world.nodes[0].key_fingerprint.clone_from(&key);
-    let path = folder.path().join("keys");
+    let path = directory.path().join("keys");
     std::fs::write(&path, format!("w1 {key}\n")).unwrap();
     let result = run(&format!("node approve --matching --yes --fingerprints {}", path.display()), world).await;
     assert!(result.failure().exit == Exit::Conflict && result.err.contains("does not list it"), "{}", result.err);

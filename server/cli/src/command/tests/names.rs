@@ -1,6 +1,6 @@
 //! Tests of node naming, and of commands that act on several nodes.
 
-use muster_proto::admin::v1::NameOffer;
+use muster_proto::admin::v1::NameSuggestion;
 
 use super::*;
 
@@ -8,7 +8,7 @@ fn waits(id: &str, hostname: &str) -> Node {
     let labels = [("rack".to_owned(), id[..2].to_owned())].into();
     Node {
         facts: Some(Facts { hostname: hostname.into(), labels, ..Facts::default() }.into()),
-        offer: Some(NameOffer { name: hostname.into(), ..NameOffer::default() }),
+        offer: Some(NameSuggestion { name: hostname.into(), ..NameSuggestion::default() }),
         ..mk_node(id, "", "PendingApproval")
     }
 }
@@ -49,8 +49,8 @@ async fn approve_all_prompts_once_and_generates_names_on_conflict() {
 
 #[tokio::test]
 async fn fingerprint_file_excludes_missing_and_mismatched_machines() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("keys");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("keys");
     std::fs::write(&file, format!("h1 sha256:{}\n", "cd".repeat(32))).unwrap();
     let line = format!("node approve -l rack=aa --role worker --yes --fingerprints {}", file.display());
     let result = run(&line, rack()).await;
@@ -96,8 +96,8 @@ async fn since_accepts_dates_times_and_durations() {
 
 #[tokio::test]
 async fn rejected_backup_leaves_no_key_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let result = run(&format!("backup {0}/b --key-file {0}/k", folder.path().display()), mk_world()).await;
+    let directory = tempfile::tempdir().unwrap();
+    let result = run(&format!("backup {0}/b --key-file {0}/k", directory.path().display()), mk_world()).await;
     assert!(result.outcome.is_err());
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }

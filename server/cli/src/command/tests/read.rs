@@ -1,7 +1,7 @@
 //! Tests of the read-only commands: get, describe, status, events, logs and version.
 
 use muster_proto::admin::v1::{
-    Event, LogLine, Permit, Token,
+    ClusterLock, Event, LogLine, Token,
     event::{Reason, Type},
 };
 
@@ -95,12 +95,12 @@ async fn ambiguous_or_unknown_node_id_is_conflict() {
 }
 
 #[tokio::test]
-async fn label_selector_filters_nodes_and_is_rejected_for_permits() {
+async fn label_selector_filters_nodes_and_is_rejected_for_locks() {
     let mut world = mk_world();
     world.nodes[1].facts.as_mut().unwrap().labels.insert("rack".into(), "r1".into());
     let result = run("get nodes -l rack=r1 -o name", world).await;
     assert_eq!(result.out, "node/7f99\n");
-    assert_eq!(run("get permits -l rack=r1", mk_world()).await.failure().exit, Exit::Usage);
+    assert_eq!(run("get locks -l rack=r1", mk_world()).await.failure().exit, Exit::Usage);
 }
 
 #[tokio::test]
@@ -113,16 +113,16 @@ async fn token_keeps_own_kind_field_inside_list() {
 }
 
 #[tokio::test]
-async fn clusters_pools_and_permits_are_listed() {
+async fn clusters_pools_and_locks_are_listed() {
     assert_eq!(run("get clusters -o name", mk_world()).await.out, "cluster/prod\n");
     assert_eq!(run("cluster list -o name", mk_world()).await.out, "cluster/prod\n");
     assert_eq!(run("get pools -o name", mk_world()).await.out, "pool/prod/cp\npool/prod/w\n");
     let value: serde_json::Value = serde_json::from_str(&run("get pool w -o json", mk_world()).await.out).unwrap();
     assert_eq!((&value["kind"], &value["cluster"], &value["role"]), (&"Pool".into(), &"prod".into(), &"worker".into()));
     assert_eq!(run("get pool zz", mk_world()).await.failure().exit, Exit::Conflict);
-    let permit = Permit { cluster: "prod".into(), kind: "init".into(), ..Permit::default() };
-    let world = World { permits: vec![permit], ..mk_world() };
-    assert_eq!(run("get permits -o name", world).await.out, "permit/prod/init\n");
+    let lock = ClusterLock { cluster: "prod".into(), kind: "init".into(), ..ClusterLock::default() };
+    let world = World { locks: vec![lock], ..mk_world() };
+    assert_eq!(run("get locks -o name", world).await.out, "lock/prod/init\n");
 }
 
 #[tokio::test]
@@ -219,13 +219,13 @@ async fn watch_warns_during_outage_and_names_removed_node() {
 }
 
 #[tokio::test]
-async fn note_depends_on_like_removed_field_not_message_text() {
-    for like_removed in [false, true] {
+async fn note_depends_on_matches_removed_node_field_not_message_text() {
+    for matches_removed_node in [false, true] {
         let mut world = mk_world();
         let node = &mut world.nodes[2];
         (node.next, node.from, node.message) = ("approve it".into(), "192.0.2.9".into(), "any words".into());
-        node.like_removed = like_removed;
-        assert_eq!(run("get nodes", world).await.err.contains("any words"), like_removed);
+        node.matches_removed_node = matches_removed_node;
+        assert_eq!(run("get nodes", world).await.err.contains("any words"), matches_removed_node);
     }
 }
 
@@ -314,7 +314,7 @@ async fn version_prints_client_version_when_server_is_unreachable() {
 #[tokio::test]
 async fn grpc_errors_map_to_exit_codes_and_keep_message() {
     let refusals = [
-        (tonic::Status::permission_denied("operators only"), Exit::NotAllowed),
+        (tonic::Status::permission_denied("users only"), Exit::NotAllowed),
         (tonic::Status::unavailable("no leader"), Exit::Unreachable),
         (tonic::Status::invalid_argument("bad"), Exit::Invalid),
     ];
@@ -337,14 +337,14 @@ async fn status_without_quorum_is_printed_and_exits_unreachable() {
 
 #[tokio::test]
 async fn audit_list_prints_table_and_export_is_verbatim() {
-    let record = r#"{"sequence":1,"at_ms":1795305600000,"by":"spiffe://f/operator/ann","action":"ApproveNode","what":"node n7","previous":"00"}"#;
+    let record = r#"{"sequence":1,"at_ms":1795305600000,"by":"spiffe://f/user/ann","action":"ApproveNode","what":"node n7","previous":"00"}"#;
     let record = record.replace("\"00\"", &format!("\"{}\"", "0".repeat(64)));
     let world = || World { audit: vec![record.clone(), "{\"signed\":1}".to_owned()], ..mk_world() };
     let listed = run("audit list", world()).await;
     assert_eq!(
         listed.out,
         "AT                     BY                        ACTION        WHAT\n\
-         2026-11-22T00:00:00Z   spiffe://f/operator/ann   ApproveNode   node n7\n"
+         2026-11-22T00:00:00Z   spiffe://f/user/ann   ApproveNode   node n7\n"
     );
     let exported = run("audit export", world()).await;
     assert_eq!(exported.out, format!("{record}\n{{\"signed\":1}}\n"));

@@ -90,10 +90,10 @@ async fn server_list_without_leader_suggests_stale_flag() {
 }
 
 #[tokio::test]
-async fn server_remove_without_quorum_suggests_lead_alone() {
+async fn server_remove_without_quorum_suggests_force_new_cluster() {
     let world = World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
     let result = run("server remove 2 --yes --force", world).await;
-    assert!(result.failure().next.as_ref().unwrap().contains("muster storage lead-alone"));
+    assert!(result.failure().next.as_ref().unwrap().contains("muster storage force-new-cluster"));
 }
 
 #[tokio::test]

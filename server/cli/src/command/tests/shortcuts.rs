@@ -10,7 +10,7 @@ async fn list_and_describe_aliases_match_canonical_commands() {
         ("nodes", "get nodes"),
         ("node list n2 -o name", "get nodes n2 -o name"),
         ("node describe n1", "describe node n1"),
-        ("permit list", "get permits"),
+        ("lock list", "get locks"),
     ];
     for (shortcut, same) in shortcuts {
         let (shortcut, same) = (run(shortcut, mk_world()).await, run(same, mk_world()).await);
@@ -42,7 +42,7 @@ async fn names_are_completed_only_for_name_arguments() {
     let lines = [
         ("node lock ", "aa01 n1 n2"),
         ("node approve --role worker a", "aa01"),
-        ("job order inspect n", "n1 n2"),
+        ("job submit inspect n", "n1 n2"),
         ("events --node n", "n1 n2"),
         ("logs n", "n1 n2"),
         ("get nodes n", "n1 n2"),

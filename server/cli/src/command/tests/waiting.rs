@@ -21,11 +21,11 @@ async fn wait_json_output_is_the_node() {
 #[tokio::test]
 async fn wait_prints_progress_until_phase_is_reached() {
     let mut world = mk_world();
-    let rehearsed = Node { rehearsed: true, ..mk_node("7f99", "n2", "Ready") };
+    let simulated = Node { simulated: true, ..mk_node("7f99", "n2", "Ready") };
     let waiting = Node { message: "kubelet is not up".into(), ..mk_node("7f99", "n2", "WaitingForNodeReady") };
-    world.node_updates = vec![waiting, mk_node("7f3c", "n1", "Failed"), rehearsed];
+    world.node_updates = vec![waiting, mk_node("7f3c", "n1", "Failed"), simulated];
     let result = run("wait node/n2 --for phase=Ready", world).await;
-    assert_eq!(result.out, "node/7f99 is Ready (rehearsed)\n");
+    assert_eq!(result.out, "node/7f99 is Ready (simulated)\n");
     assert_eq!(result.err, "n2: Joining\nn2: WaitingForNodeReady (kubelet is not up)\n");
 }
 
@@ -154,7 +154,7 @@ async fn wait_rejects_unknown_phase_with_suggestion() {
 fn mk_world_with(kind: &str) -> World {
     let mut world = mk_world();
     let cluster = &mut world.clusters[0];
-    (cluster.control_planes_ready, cluster.control_planes_wanted) = (1, 1);
+    (cluster.control_planes_ready, cluster.control_planes_desired) = (1, 1);
     cluster.conditions = mk_conditions(&[mk_condition(kind, False, "Down", &[])]);
     world
 }

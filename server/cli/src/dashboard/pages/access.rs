@@ -1,4 +1,4 @@
-//! The access page: permits, tokens, certificates, and forms for adding a machine.
+//! The access page: locks, tokens, certificates, and forms for adding a machine.
 
 use maud::{Markup, html};
 use muster_proto::admin::v1::{Token, token::State as TokenState};
@@ -17,8 +17,8 @@ const TOKENS_MAX: usize = 100;
 pub(super) fn page(view: &View<'_>) -> Markup {
     let content = html! {
         h1 { "Access" }
-        section #permits data-live { h2 { "Permits" } (permits(view)) }
-        @if view.may(Role::Administer) {
+        section #locks data-live { h2 { "Locks" } (locks(view)) }
+        @if view.may(Role::Admin) {
             h2 { "Add a machine" }
             @if view.clusters.is_empty() { p.quiet { "There is no cluster yet." } } @else { (forms(view)) }
         }
@@ -29,10 +29,10 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     parts::page("Access", view, &content)
 }
 
-fn permits(records: &Records) -> Markup {
+fn locks(records: &Records) -> Markup {
     html! {
-        @if records.permits.is_empty() { p.quiet { "No permit is held or awaited." } }
-        ul { @for permit in records.permits.values() { li { (machines::permit(records, permit)) } } }
+        @if records.locks.is_empty() { p.quiet { "No lock is held or awaited." } }
+        ul { @for lock in records.locks.values() { li { (machines::lock(records, lock)) } } }
     }
 }
 
@@ -57,7 +57,7 @@ fn forms(records: &Records) -> Markup {
 fn tokens(view: &View<'_>) -> Markup {
     let live = view.live_tokens();
     let may_revoke =
-        |token: &Token| token.kind == "enrolment" && token.state() == TokenState::Live && view.may(Role::Administer);
+        |token: &Token| token.kind == "enrolment" && token.state() == TokenState::Live && view.may(Role::Admin);
     let has_buttons = live.iter().any(|token| may_revoke(token));
     html! {
         p.quiet { (live.len()) " usable, " (view.tokens.len() - live.len()) " spent, expired or revoked" }

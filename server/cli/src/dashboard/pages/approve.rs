@@ -74,9 +74,9 @@ pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
                 (last.cluster, last.pool) = (cluster.into(), pool.into());
             }
             "name" if !value.trim().is_empty() => all.last_mut()?.name = value.trim().into(),
-            "twin" => {
+            "duplicate" => {
                 let last = all.last_mut()?;
-                (last.replace, last.beside, last.undo) = (value == "replace", value == "beside", value == "undo");
+                (last.replace, last.alongside, last.undo) = (value == "replace", value == "alongside", value == "undo");
             }
             _ => {}
         }
@@ -96,7 +96,7 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
                 input type="hidden" name="machine" value=(encode_approval(&approval(node)));
                 label { "Pool" (parts::select("place", &pool_options(view, node, view.role()))) }
                 label { "Name" input name="name" value=(offered_name(node)) placeholder=(name_hint(node)); }
-                @if node.has_twin || !node.undo_as.is_empty() { label { "The node with the same hardware" (parts::select("twin", &duplicate_hardware_options(node))) } }
+                @if node.has_duplicate_hardware || !node.restorable_name.is_empty() { label { "The node with the same hardware" (parts::select("duplicate", &duplicate_hardware_options(node))) } }
                 label.tick { input type="checkbox" required; "Its screen shows this key" }
                 button.main { "Approve machine" }
             }
@@ -166,7 +166,7 @@ fn unrecognized_form(view: &View<'_>, all: &[&Node]) -> Markup {
 }
 
 fn list(title: &str, all: &[RecognisedMachine<'_>]) -> Markup {
-    let offered = all.iter().filter(|known| known.left_out.is_none()).count();
+    let offered = all.iter().filter(|known| known.excluded.is_none()).count();
     html! {
         @if !all.is_empty() {
             h2 { (title) }
@@ -175,7 +175,7 @@ fn list(title: &str, all: &[RecognisedMachine<'_>]) -> Markup {
                 div.scroll tabindex="0" role="region" aria-label=(title) { table {
                     thead { tr { th scope="col" { "Name" } th scope="col" { "Machine" } th scope="col" { "Key" } th scope="col" { "Identified by" } th scope="col" { "Differs" } } }
                     tbody { @for known in all { tr {
-                        th scope="row" { (plain(known.name)) @if known.left_out.is_none() { input type="hidden" name="machine" value=(encode_approval(&known.approval())); } }
+                        th scope="row" { (plain(known.name)) @if known.excluded.is_none() { input type="hidden" name="machine" value=(encode_approval(&known.approval())); } }
                         td { a href={ "/machine/" (known.machine.id) } { (display_name(known.machine)) } }
                         td { code.key { (plain(&known.machine.key_fingerprint)) } }
                         td { (known.proof.unwrap_or("self-reported")) }

@@ -114,14 +114,14 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
     html! {
         div #progress {
             @if let Some(upgrade) = show::running_upgrade(cluster) { (fleet::bar("Upgraded", upgrade.machines_done, upgrade.machines)) }
-            @if state.paused { p.ask { "Paused by an operator." } }
+            @if state.paused { p.ask { "Paused by a user." } }
             @for pause in &state.safety_pauses { p.bad { "Paused by Muster: " (parts::prose(&pause.message)) } }
             @for line in &lines { p { (parts::prose(line)) } }
             @if state.cordoned > 0 { p { "Cordoned machines: " (state.cordoned) } } @else if lines.is_empty() { p.quiet { "Nothing is in progress." } }
         }
         // Resuming would also clear Muster's safety pauses, which must be checked on the command
         // line first.
-        @if view.may(Role::Administer) && (!state.paused || state.safety_pauses.is_empty()) {
+        @if view.may(Role::Admin) && (!state.paused || state.safety_pauses.is_empty()) {
             div.actions #maintenance-actions { (confirm(view, operation, (&cluster.id, &name), consequence)) }
         }
     }
@@ -139,7 +139,7 @@ pub(super) fn node_actions(view: &View<'_>, node: &Node) -> Markup {
     };
     html! {
         // Only a machine that has joined has conditions.
-        @if view.may(Role::Administer) && !node.conditions.is_empty() {
+        @if view.may(Role::Admin) && !node.conditions.is_empty() {
             @if step == Step::Idle { (ask("Drain", "It is cordoned and its Pods are evicted. It stays cordoned until you uncordon it.")) }
             @if matches!(step, Step::Idle | Step::Drained) { (ask("Reboot", &format!("It is drained and rebooted, then uncordoned unless it was drained before.{outage}"))) }
             @if step != Step::Idle { (ask("Uncordon", "Its drain or reboot is cancelled, and it accepts Pods again.")) }
@@ -162,7 +162,7 @@ fn machines(view: &View<'_>, cluster: &str) -> Markup {
             natural_sort_key(&it.name),
         )
     });
-    let may_act = view.may(Role::Administer);
+    let may_act = view.may(Role::Admin);
     let rows = html! { @for node in all.iter().take(MACHINES_MAX) {
         tr #{ "m-" (node.id) } {
             th scope="row" { a href={ "/machine/" (node.id) } { (display_name(node)) } }

@@ -66,8 +66,8 @@ fn clusters(records: &View<'_>) -> Markup {
                     h2 { a href={ "/cluster/" (spec.name) } { (plain(&spec.name)) } " " span.quiet { (plain(&show::heading_version(cluster))) } }
                     (super::cluster::health(cluster))
                     @let all = |role, wanted| machines::expected_count(records, cluster, role, wanted);
-                    (bar("Control planes", cluster.control_planes_ready, all(muster_cluster::Role::ControlPlane, cluster.control_planes_wanted)))
-                    (bar("Workers", cluster.workers_ready, all(muster_cluster::Role::Worker, cluster.workers_wanted)))
+                    (bar("Control planes", cluster.control_planes_ready, all(muster_cluster::Role::ControlPlane, cluster.control_planes_desired)))
+                    (bar("Workers", cluster.workers_ready, all(muster_cluster::Role::Worker, cluster.workers_desired)))
                     @if let Some(upgrade) = show::running_upgrade(cluster) { (bar("Upgraded", upgrade.machines_done, upgrade.machines)) }
                     p.quiet { (progress_summary(records, &records.verdict, cluster)) }
                     @for line in show::maintenance_lines(cluster) { p.quiet { (parts::prose(&line)) } }

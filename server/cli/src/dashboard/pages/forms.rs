@@ -112,7 +112,7 @@ fn redirect_with_result(it: &Viewer, back: &str, done: Result<ActionOutcome, Fai
     let title = ActionOutcome::title(&done);
     let outcome = done.unwrap_or_else(|Failure { message, next, exit, .. }| {
         // Omit the hint about contexts for a user who signed in with a link.
-        let next = next.filter(|_| it.operator.is_none() || exit != Exit::NotAllowed);
+        let next = next.filter(|_| it.user.is_none() || exit != Exit::NotAllowed);
         ActionOutcome { refused: [message].into_iter().chain(next).collect(), ..ActionOutcome::default() }
     });
     // A removed machine no longer has a page.

@@ -67,7 +67,7 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
             }
         }
     };
-    if !view.may(Role::Approve) {
+    if !view.may(Role::Approver) {
         return html! {};
     }
     html! {
@@ -75,7 +75,7 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
         div.actions #decisions data-live {
             (cluster::node_actions(view, node))
             @for operation in operations(node, view.role()) { (confirm_button(operation)) }
-            @if view.may(Role::Administer) && !node.only_control_plane { (confirm_button(NodeAction::Remove)) }
+            @if view.may(Role::Admin) && !node.only_control_plane { (confirm_button(NodeAction::Remove)) }
         }
     }
 }

@@ -53,8 +53,8 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                     span.quiet #servers data-live {
                         (verdict.servers)
                     }
-                    @if let Some(operator) = view.operator {
-                        form.quiet method="post" action="/sign-out" { (plain(&operator.name)) " " button { "Sign out" } }
+                    @if let Some(user) = view.user {
+                        form.quiet method="post" action="/sign-out" { (plain(&user.name)) " " button { "Sign out" } }
                     }
                 }
                 main {
@@ -63,15 +63,15 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                         p class={ "verdict " (class(kind)) } { span aria-hidden="true" { (kind.mark()) " " } (verdict.sentence) }
                     }
                     p.lost #connection role="status" hidden {
-                        @if view.operator.is_some() { "This page has lost its connection to the server. " }
-                        @else if view.rehearsal.is_some() { "The demo has ended, and its servers have stopped. " }
+                        @if view.user.is_some() { "This page has lost its connection to the server. " }
+                        @else if view.demo.is_some() { "The demo has ended, and its servers have stopped. " }
                         @else { "Disconnected from the dashboard: its command has exited or is unreachable. " }
                         "The data shown is from " time {} "."
                     }
                     @let doubt = view.staleness_warning();
                     div #doubt data-live role="status" { @if let Some((words, _)) = &doubt { p.lost { (words) } } }
                     @if let Some(notice) = &view.page_request.notice { (result(view, notice)) }
-                    (super::rehearsal::sentence(view))
+                    (super::demo::sentence(view))
                     div #why .unconfirmed[view.is_stale()] data-live { @if let Some((_, why)) = doubt.as_ref().filter(|(_, why)| !why.is_empty()) { p.quiet { (plain(why)) } } }
                     div #content { (content) }
                     a #chosen hidden {}
@@ -103,7 +103,7 @@ fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
             @if let Some(node) = waiting { p { "Next pending machine: " a href={ "/machine/" (node.id) } { (display_name(node)) } } }
             @if let Some((undo, (operation, words))) = undo {
                 (confirmation("Undo …", words, &action(&view.page_request.current_path, operation.into(), &undo.nodes.join(" "), &html! {
-                    input type="hidden" name="reason" value="cancelled by the operator";
+                    input type="hidden" name="reason" value="cancelled by the user";
                     button { "Yes, undo" }
                 })))
             }

@@ -62,7 +62,7 @@ fn letter(state: MachineState) -> char {
         MachineState::Ready => 'r',
         MachineState::Joining => 'j',
         MachineState::NeedsAttention => 'n',
-        MachineState::Away => 'a',
+        MachineState::Disconnection => 'a',
         MachineState::Denied => 'd',
     }
 }

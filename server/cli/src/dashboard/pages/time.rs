@@ -108,7 +108,7 @@ fn draw(picture: Option<&TimelineChart>) -> Markup {
                     }
                 }
             }
-            @if let Some((at, words)) = &picture.mark { (super::rehearsal::mark(x(*at), bottom, words)) }
+            @if let Some((at, words)) = &picture.mark { (super::demo::mark(x(*at), bottom, words)) }
             @for (number, phase) in phases.iter().enumerate() {
                 @let (left, top) = (LABEL + 160 * (number % LEGEND) as u64, bottom + 10 + 18 * (number / LEGEND) as u64);
                 rect x=(left) y=(top) width="11" height="11" fill=(colour(phase.colour_phase())) {}
@@ -135,7 +135,7 @@ fn colour(phase: Phase) -> &'static str {
         Phase::PendingApproval => "#d99a2b",
         Phase::WaitingForInit => "#c8b66a",
         Phase::WaitingForToken => "#8f7a35",
-        Phase::WaitingForEtcdPermit => "#e3c93f",
+        Phase::WaitingForEtcdLock => "#e3c93f",
         Phase::Initialising => "#7b61c9",
         Phase::Preparing => "#4c8fd9",
         Phase::JoiningEtcd => "#b05fc0",

@@ -1,18 +1,18 @@
-//! The access page: permits, tokens, certificates and servers.
+//! The access page: locks, tokens, certificates and servers.
 
 use ratatui::text::Line;
 
 use super::text::{QUIET, STRONG, column, cut, wrap};
 use crate::console::{format_timestamp, plain};
 use crate::dashboard::cache::Records;
-use crate::dashboard::machines::{self, permit, token_scope};
+use crate::dashboard::machines::{self, lock, token_scope};
 use crate::show;
 
 type Lines = Vec<Line<'static>>;
 
 pub(super) fn lines(records: &Records, max_width: usize) -> Lines {
     let sections = [
-        ("Permits", permits(records, max_width)),
+        ("Locks", locks(records, max_width)),
         ("Servers", servers(records, max_width)),
         ("Certificates", certificates(records)),
         ("Tokens", tokens(records)),
@@ -32,11 +32,11 @@ fn row<const N: usize>(cells: [&str; N], widths: [usize; N]) -> String {
     cells.map(|(text, width)| if width == 0 { plain(text) } else { column(text, width - 2) + "  " }).collect()
 }
 
-fn permits(records: &Records, max_width: usize) -> Lines {
-    if records.permits.is_empty() {
-        return vec![Line::styled("No permit is held or awaited.", QUIET)];
+fn locks(records: &Records, max_width: usize) -> Lines {
+    if records.locks.is_empty() {
+        return vec![Line::styled("No lock is held or awaited.", QUIET)];
     }
-    records.permits.values().flat_map(|one| wrap(&permit(records, one), max_width)).map(Line::raw).collect()
+    records.locks.values().flat_map(|one| wrap(&lock(records, one), max_width)).map(Line::raw).collect()
 }
 
 fn servers(records: &Records, max_width: usize) -> Lines {

@@ -94,10 +94,10 @@ fn clusters(
         let bars = format!(
             " {}   control planes {}   workers {}",
             cut(&show::heading_version(cluster), 20),
-            bar(cluster.control_planes_ready, all(Role::ControlPlane, cluster.control_planes_wanted), 5),
+            bar(cluster.control_planes_ready, all(Role::ControlPlane, cluster.control_planes_desired), 5),
             bar(
                 cluster.workers_ready,
-                all(Role::Worker, cluster.workers_wanted),
+                all(Role::Worker, cluster.workers_desired),
                 if max_width < WIDE { 8 } else { 20 }
             ),
         );

@@ -52,7 +52,7 @@ impl List {
         self.found = table.iter().map(|(_, row)| row.len()).sum();
         self.phases.clear();
         for node in records.nodes.values() {
-            *self.phases.entry(node.phase()).or_default() += usize::from(node.away.is_none());
+            *self.phases.entry(node.phase()).or_default() += usize::from(node.disconnected.is_none());
         }
         self.lines.clear();
         let mut section = "";
@@ -136,12 +136,12 @@ impl List {
             return words + &format!("  phase: {phase}");
         }
         let mut phases: Vec<(&Phase, &usize)> = self.phases.iter().filter(|(_, count)| **count > 0).collect();
-        let away = records.nodes.len().saturating_sub(self.phases.values().sum());
-        let away = (away > 0).then(|| format!("{away} away"));
+        let disconnected = records.nodes.len().saturating_sub(self.phases.values().sum());
+        let disconnected = (disconnected > 0).then(|| format!("{disconnected} disconnected"));
         phases.sort_by_key(|(phase, _)| StatusCategory::of(**phase));
         words
             + "  "
-            + &away
+            + &disconnected
                 .into_iter()
                 .chain(phases.into_iter().map(|(phase, count)| format!("{count} {}", phase.as_str_name())))
                 .collect::<Vec<_>>()

@@ -145,7 +145,7 @@ fn untrusted_text_cannot_inject_terminal_escapes() {
 
 #[test]
 fn every_page_renders_at_any_window_size() {
-    let nodes = || [mk_waiting(1), mk_node(2, "Joining"), Node { has_twin: true, ..mk_waiting(3) }];
+    let nodes = || [mk_waiting(1), mk_node(2, "Joining"), Node { has_duplicate_hardware: true, ..mk_waiting(3) }];
     for size in [(1, 1), (3, 2), (20, 5), (40, 12), (80, 24), (160, 50), (400, 3)] {
         let mut ui = mk_terminal(nodes(), size);
         for keys in ["", "2", "3", "4", "jn", " ", "1", "?"] {

@@ -41,7 +41,7 @@ fn state_symbol(state: MachineState, palette: Palette) -> Span<'static> {
         MachineState::Ready => ("■", Color::Green),
         MachineState::Joining => ("▸", Color::Blue),
         MachineState::NeedsAttention => ("?", Color::Yellow),
-        MachineState::Away => ("✕", Color::Red),
+        MachineState::Disconnection => ("✕", Color::Red),
         MachineState::Denied => ("·", Color::DarkGray),
     };
     Span::styled(mark, palette.colour(colour))

@@ -109,7 +109,7 @@ fn bar_style(part: Part, palette: Palette) -> (char, Color) {
         Phase::PendingApproval => ('?', Color::Yellow),
         Phase::WaitingForInit => ('i', Color::DarkGray),
         Phase::WaitingForToken => ('c', Color::DarkGray),
-        Phase::WaitingForEtcdPermit => ('w', Color::LightYellow),
+        Phase::WaitingForEtcdLock => ('w', Color::LightYellow),
         Phase::Initialising => ('I', Color::Magenta),
         Phase::Preparing => ('P', Color::Cyan),
         Phase::JoiningEtcd => ('E', Color::LightMagenta),

@@ -30,7 +30,7 @@ async fn operations(pages: &Pages, path: &str) -> String {
 
 #[tokio::test]
 async fn cluster_page_shows_and_escapes_observed_state() {
-    let (pages, _) = mk_seen_by(Role::Look);
+    let (pages, _) = mk_seen_by(Role::Viewer);
     add(&pages.fleet_cache, [mk_joined(1, Step::Idle)]);
     change_cluster(&pages, |cluster| {
         let dns =
@@ -57,7 +57,7 @@ async fn cluster_page_shows_and_escapes_observed_state() {
 #[tokio::test]
 async fn only_administrator_sees_applicable_maintenance_buttons() {
     for (role, offered) in
-        [(Role::Look, ""), (Role::Approve, ""), (Role::Administer, "Pause Drain Reboot Reboot Uncordon")]
+        [(Role::Viewer, ""), (Role::Approver, ""), (Role::Admin, "Pause Drain Reboot Reboot Uncordon")]
     {
         let (pages, _) = mk_seen_by(role);
         add(&pages.fleet_cache, [mk_joined(1, Step::Idle), mk_joined(2, Step::Drained), mk_node(3, "Joining")]);
@@ -67,7 +67,7 @@ async fn only_administrator_sees_applicable_maintenance_buttons() {
 
 #[tokio::test]
 async fn safety_pause_hides_resume_button() {
-    let (pages, _) = mk_seen_by(Role::Administer);
+    let (pages, _) = mk_seen_by(Role::Admin);
     add(&pages.fleet_cache, []);
     for (safety_pauses, offered) in [(vec![], "Resume"), (vec![SafetyPause::default()], "")] {
         let maintenance = ClusterMaintenance { paused: true, safety_pauses, ..ClusterMaintenance::default() };
@@ -78,7 +78,7 @@ async fn safety_pause_hides_resume_button() {
 
 #[tokio::test]
 async fn large_cluster_lists_machines_in_maintenance_first() {
-    let (pages, _) = mk_seen_by(Role::Look);
+    let (pages, _) = mk_seen_by(Role::Viewer);
     add(
         &pages.fleet_cache,
         (0..500).map(|number| mk_joined(number, if number == 499 { Step::Draining } else { Step::Idle })),

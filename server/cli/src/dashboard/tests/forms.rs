@@ -31,10 +31,14 @@ async fn bulk_approval_offers_only_plain_workers_unticked() {
     let waits = |number| mk_node(number, "PendingApproval");
     add(
         &pages.fleet_cache,
-        [waits(1), Node { role: "control-plane".into(), ..waits(2) }, Node { has_twin: true, ..waits(3) }],
+        [
+            waits(1),
+            Node { role: "control-plane".into(), ..waits(2) },
+            Node { has_duplicate_hardware: true, ..waits(3) },
+        ],
     );
-    let offer = muster_proto::admin::v1::NameOffer { note: "the name is taken".into(), ..Default::default() };
-    add(&pages.fleet_cache, [Node { offer: Some(offer), ..waits(1) }, Node { has_remark: true, ..waits(4) }]);
+    let offer = muster_proto::admin::v1::NameSuggestion { note: "the name is taken".into(), ..Default::default() };
+    add(&pages.fleet_cache, [Node { offer: Some(offer), ..waits(1) }, Node { has_caveat: true, ..waits(4) }]);
     let (_, _, text) = pages.get("/approve").await;
     let form = text.split_once(r#"<form id="strangers""#).unwrap().1;
     assert!(form.contains("About its name: the name is taken."), "{form}");

@@ -1,7 +1,7 @@
 //! Tests of page rendering: tiles, stale records, long tables, times and server messages.
 
 use muster_proto::Timestamp;
-use muster_proto::admin::v1::{CertificateExpiry, Permit};
+use muster_proto::admin::v1::{CertificateExpiry, ClusterLock};
 
 use super::*;
 use crate::dashboard::cache::now;
@@ -91,7 +91,7 @@ async fn access_page_shows_completed_init_and_sorts_certificates() {
         records.status.certificates = vec![ends("a-root", 3400), ends("b-web", 12)];
         records.clusters.values_mut().for_each(|cluster| cluster.initialised = true);
         let (cluster, kind, holder, holder_name) = ("prod".into(), "init".into(), "1".into(), "cp-1".into());
-        records.permits.insert("p".into(), Permit { cluster, kind, holder, holder_name, ..Permit::default() });
+        records.locks.insert("p".into(), ClusterLock { cluster, kind, holder, holder_name, ..ClusterLock::default() });
     });
     let (_, _, text) = pages.get("/access").await;
     let positions = ["init: done by cp-1", "in 12 days", "in 9 years"].map(|words| text.find(words).expect(words));

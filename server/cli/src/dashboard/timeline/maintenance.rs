@@ -62,7 +62,7 @@ pub(super) fn of_node(node: &Node) -> Vec<Bar> {
             _ => None,
         };
         let work = work.filter(|_| to > drained).map(|part| Bar { part, from: drained, to });
-        let drain = Bar { part: Part::Work("drain", Phase::WaitingForEtcdPermit), from, to: drained };
+        let drain = Bar { part: Part::Work("drain", Phase::WaitingForEtcdLock), from, to: drained };
         Some([drain].into_iter().chain(work).collect())
     });
     bars.unwrap_or_default()

@@ -16,7 +16,7 @@ fn mk_host() -> Host {
         ports: vec![port("enrolment", 9443), port("nodes", 9444)],
         http: (Ipv4Addr::UNSPECIFIED, 9080).into(),
         disk: Disk {
-            folder: "/var/lib/muster".into(),
+            directory: "/var/lib/muster".into(),
             kind: None,
             free_bytes: Some(100 << 30),
             sync: Ok(Duration::from_millis(1)),
@@ -98,7 +98,7 @@ fn running_server_is_diagnosed_from_its_health_page() {
     check(of_another, Problem, "in use by another process: port 9443 (enrolment)", "ss -ltnp");
     for (line, about, fix) in [
         ("[-]seal failed: no key", "seal key", "restore the key"),
-        ("[-]majority failed: no key", "quorum", "systemctl start muster"),
+        ("[-]quorum failed: no key", "quorum", "systemctl start muster"),
         ("[-]clock failed: no key", "clock", "timedatectl set-ntp true"),
         ("[-]certificate failed: no key", "certificates", "port 9446"),
         ("[-]main-loop failed: no key", "server", "systemctl restart muster"),
@@ -138,22 +138,25 @@ fn stopped_server_with_data_is_problem() {
 #[test]
 fn skipped_checks_are_not_listed_as_checked() {
     let all = diagnose(|_, _| ());
-    assert_eq!(all.looked_at, ["settings", "ports", "data", "seal key", "disk", "advertised name", "time server"]);
-    assert_eq!(all.not_looked_at, []);
+    assert_eq!(
+        all.completed_checks,
+        ["settings", "ports", "data", "seal key", "disk", "advertised name", "time server"]
+    );
+    assert_eq!(all.skipped_checks, []);
     let denied = diagnose(|host, _| {
         host.refusal = Err("denied".into());
         host.sealed = Err("denied".into());
         host.disk.sync = Err("denied".into());
         host.clock_is_set = None;
     });
-    assert_eq!(denied.looked_at, ["settings", "ports", "disk", "advertised name"]);
-    let skipped: Vec<&str> = denied.not_looked_at.iter().map(|skipped| skipped.about).collect();
+    assert_eq!(denied.completed_checks, ["settings", "ports", "disk", "advertised name"]);
+    let skipped: Vec<&str> = denied.skipped_checks.iter().map(|skipped| skipped.about).collect();
     assert_eq!(skipped, ["data", "seal key", "the disk's speed", "time server"]);
     let runs = diagnose(|host, probes| {
         host.has_data = true;
         probes.health = Some("readyz check passed\n".into());
     });
-    assert_eq!(runs.looked_at, ["settings", "the server's health", "disk", "advertised name", "time server"]);
+    assert_eq!(runs.completed_checks, ["settings", "the server's health", "disk", "advertised name", "time server"]);
 }
 
 #[test]
@@ -228,7 +231,7 @@ fn invalid_settings_are_finding_but_absent_server_is_not() {
     let bad = judged(HostInspection::BadSettings("server.toml:2: unknown key".into()));
     assert_eq!((bad.findings[0].about, bad.findings[0].what.as_str()), ("settings", "server.toml:2: unknown key"));
     let none = judged(HostInspection::NoServer);
-    assert_eq!((none.findings.len(), none.not_looked_at[0].about), (0, "this host"));
+    assert_eq!((none.findings.len(), none.skipped_checks[0].about), (0, "this host"));
     let hidden = judged(HostInspection::HiddenSettings("server.toml: permission denied".into()));
-    assert_eq!((hidden.findings.len(), hidden.not_looked_at[0].about), (0, "this host"));
+    assert_eq!((hidden.findings.len(), hidden.skipped_checks[0].about), (0, "this host"));
 }

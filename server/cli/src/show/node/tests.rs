@@ -2,7 +2,7 @@
 
 use muster_cluster::facts::Dropped;
 use muster_proto::Timestamp as At;
-use muster_proto::admin::v1::{Away, Event, LastFailure, PhaseTime, away::How, event};
+use muster_proto::admin::v1::{Disconnection, Event, LastFailure, PhaseTime, disconnected::Cause as How, event};
 
 use super::*;
 use crate::console::testing::noon;
@@ -38,7 +38,7 @@ fn mk_node() -> Node {
         facts_revision: 2,
         facts: Some(mk_facts().into()),
         connected: true,
-        rehearsed: true,
+        simulated: true,
         attempt: 1,
         created: at(600),
         last_seen: at(1),
@@ -58,22 +58,24 @@ fn table_marks_simulated_nodes_and_falls_back_to_id() {
     assert_eq!(
         node_table(&[mk_node(), mk_waiting()], false, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    MESSAGE\n\
-         n1     worker   Ready (rehearsed)   10m   1         localhost   <none>\n\
+         n1     worker   Ready (simulated)   10m   1         localhost   <none>\n\
          aa01   <none>   PendingApproval     5s    0         <none>      <none>\n"
     );
 }
 
 #[test]
 fn table_marks_disconnected_nodes() {
-    let away = Away { how: How::Silent.into(), since: at(300 * 86_400) };
-    let table = node_table(&[Node { connected: false, away: Some(away), ..mk_node() }], false, noon()).render(true);
+    let disconnected = Disconnection { how: How::Silent.into(), since: at(300 * 86_400) };
+    let table = node_table(&[Node { connected: false, disconnected: Some(disconnected), ..mk_node() }], false, noon())
+        .render(true);
     assert!(
-        table.contains("[31mAway (was Ready)") && table.contains("disconnected for 300d: it stopped responding"),
+        table.contains("[31mDisconnected (was Ready)")
+            && table.contains("disconnected for 300d: it stopped responding"),
         "{table}"
     );
-    let shown = |phase: &str, rehearsed| {
+    let shown = |phase: &str, simulated| {
         let phase = Phase::from_str_name(phase).unwrap().into();
-        phase_in_table(&Node { phase, connected: false, rehearsed, ..mk_node() })
+        phase_in_table(&Node { phase, connected: false, simulated, ..mk_node() })
     };
     assert_eq!(shown("Ready", false), "Ready (no agent)");
     // In these phases a node has no agent, or the phase already explains the wait.
@@ -88,7 +90,7 @@ fn wide_table_adds_identity_columns() {
         node_table(&[mk_node()], true, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    ID     CLUSTER   POOL     FINGERPRINT   UUID   MAC                 \
          ADDRESS     AGENT   MESSAGE\n\
-         n1     worker   Ready (rehearsed)   10m   1         localhost   7f3c   prod      worker   sha256:abab   7a0f   52:54:00:12:34:ac   \
+         n1     worker   Ready (simulated)   10m   1         localhost   7f3c   prod      worker   sha256:abab   7a0f   52:54:00:12:34:ac   \
          192.0.2.7   0.1.0   <none>\n"
     );
 }
@@ -99,7 +101,7 @@ fn phases_are_coloured_by_health() {
         node_table(&[Node { phase: Phase::from_str_name(phase).unwrap().into(), ..mk_node() }], false, noon())
             .render(true)
     };
-    assert!(painted("Ready").contains("\u{1b}[32mReady (rehearsed)\u{1b}[0m"));
+    assert!(painted("Ready").contains("\u{1b}[32mReady (simulated)\u{1b}[0m"));
     assert!(painted("JoiningEtcd").contains("\u{1b}[33mJoiningEtcd\u{1b}[0m"));
     assert!(painted("Failed").contains("\u{1b}[31mFailed\u{1b}[0m"));
 }

@@ -63,8 +63,9 @@ impl Fleet {
         problems.remove(0)
     }
 
-    fn away(mut self, at: usize, how: How, seconds: i64) -> Self {
-        (self.nodes[at].away, self.nodes[at].connected) = (Some(Away { how: how.into(), since: ago(seconds) }), false);
+    fn disconnected(mut self, at: usize, how: How, seconds: i64) -> Self {
+        (self.nodes[at].disconnected, self.nodes[at].connected) =
+            (Some(Disconnection { how: how.into(), since: ago(seconds) }), false);
         self
     }
 
@@ -187,7 +188,7 @@ fn down_etcd_member_is_attributed_to_disconnected_machine() {
     let conditions =
         [failed("EtcdMembersReady", "MemberDown", &["w0"]), failed("APIServersReady", "NotReady", &["w0"])];
     // On its own, this machine would be only a notice.
-    let mut fleet = mk_fleet(3, &conditions).away(0, How::Unseen, 40);
+    let mut fleet = mk_fleet(3, &conditions).disconnected(0, How::Unseen, 40);
     let problem = fleet.only();
     assert_eq!((problem.what.as_str(), problem.severity), ("w0 is disconnected", Severity::Broken));
     assert!(problem.reason.ends_with("Also affected: EtcdMembersReady, APIServersReady"), "{problem:#?}");
@@ -204,10 +205,10 @@ fn down_etcd_member_is_attributed_to_disconnected_machine() {
 #[test]
 fn disconnected_machine_explains_only_lost_api_access() {
     let unreachable = [failed("APIAccess", "Unreachable", &[]), unknown("DNSReady", 60)];
-    assert_eq!(mk_fleet(1, &unreachable).away(0, How::Silent, 40).headings(), ["w0 is disconnected"]);
-    assert_eq!(mk_fleet(3, &unreachable).away(0, How::Silent, 40).headings().len(), 2);
+    assert_eq!(mk_fleet(1, &unreachable).disconnected(0, How::Silent, 40).headings(), ["w0 is disconnected"]);
+    assert_eq!(mk_fleet(3, &unreachable).disconnected(0, How::Silent, 40).headings().len(), 2);
     for condition in [failed("EtcdWritable", "NoSpace", &["w0"]), failed("EtcdQuorum", "QuorumLost", &["w0"])] {
-        let headings = mk_fleet(1, &[condition]).away(0, How::Silent, 40).headings();
+        let headings = mk_fleet(1, &[condition]).disconnected(0, How::Silent, 40).headings();
         assert!(headings.len() == 2 && headings[0].starts_with("the etcd of prod"), "{headings:?}");
     }
 }
@@ -223,12 +224,14 @@ fn maintenance_downgrades_only_affected_control_plane_to_notice() {
     assert_eq!(severity(1, failed("EtcdWritable", "NoSpace", &["w0"])), Severity::Broken);
 
     let mk_down = || mk_fleet(3, &[failed("EtcdMembersReady", "MemberDown", &["w0"])]);
-    let (mut joining, mut renewing, mut rebooting) = (mk_down(), mk_down(), mk_down().away(0, How::Stopped, 90));
+    let (mut joining, mut renewing, mut rebooting) =
+        (mk_down(), mk_down(), mk_down().disconnected(0, How::Stopped, 90));
     joining.nodes[0].set_phase(Phase::JoiningEtcd);
     let plane =
         ControlPlaneCertificates { node: "id-0".into(), renewal: Renewal::Running.into(), ..Default::default() };
     renewing.cluster.control_plane_certificates = vec![plane];
-    rebooting.nodes[0].maintenance = Some(NodeMaintenance { back_by: ago(-60), ..NodeMaintenance::default() });
+    rebooting.nodes[0].maintenance =
+        Some(NodeMaintenance { reconnect_deadline: ago(-60), ..NodeMaintenance::default() });
     assert_eq!([joining, renewing, rebooting].map(|it| it.only().severity), [Severity::Notice; 3]);
 }
 
@@ -243,7 +246,7 @@ fn dns_has_startup_grace_and_depends_on_ready_node() {
 
     let mut fleet = mk_fleet(1, &[starting(600), failed("NodesReady", "NodeNotReady", &["w0"])]);
     let node = &mut fleet.nodes[0];
-    (node.phase, node.trouble) = (Phase::WaitingForNodeReady.into(), Trouble::NoNetworkPlugin.into());
+    (node.phase, node.health_problem) = (Phase::WaitingForNodeReady.into(), HealthProblem::NoNetworkPlugin.into());
     (node.phase_since, fleet.cluster.control_planes_ready) = (ago(600), 0);
     assert_eq!(fleet.headings(), ["w0 has no network plugin"]);
 }
@@ -253,7 +256,7 @@ fn deleted_and_unmanaged_nodes_are_reported() {
     let mut fleet = mk_fleet(2, &[failed("NodesReady", "NodeMissing", &["w1"])]);
     assert_eq!(fleet.headings(), ["Nodes of prod were deleted: w1"]);
     let node = &mut fleet.nodes[1];
-    (node.phase, node.trouble) = (Phase::WaitingForNodeReady.into(), Trouble::NotReady.into());
+    (node.phase, node.health_problem) = (Phase::WaitingForNodeReady.into(), HealthProblem::NotReady.into());
     node.conditions = vec![failed("NodeReady", "NodeMissing", &[])];
     assert_eq!(fleet.headings(), ["w1 has no Node: it was deleted"]);
     let foreign = mk_fleet(1, &[failed("NodesReady", "NodeNotReady", &["x is fine. Type: rm"])]).only();

@@ -42,8 +42,8 @@ pub(super) fn kubeadm() -> Kubeadm {
 }
 
 /// Runs `kubeadm config validate` on `text`, and returns kubeadm's stderr if validation fails.
-pub(super) fn validate(kubeadm: &Kubeadm, folder: &Path, text: &str) -> Result<(), String> {
-    let file = folder.join("config.yaml");
+pub(super) fn validate(kubeadm: &Kubeadm, directory: &Path, text: &str) -> Result<(), String> {
+    let file = directory.join("config.yaml");
     std::fs::write(&file, text).unwrap();
     let output = Command::new(&kubeadm.program)
         .args(["config", "validate"])
@@ -59,8 +59,8 @@ pub(super) fn validate(kubeadm: &Kubeadm, folder: &Path, text: &str) -> Result<(
 }
 
 /// Creates an empty discovery file, because kubeadm checks that it exists.
-fn with_discovery_file(mut inputs: JoinInputs, folder: &Path) -> JoinInputs {
-    let path = folder.join("discovery.conf");
+fn with_discovery_file(mut inputs: JoinInputs, directory: &Path) -> JoinInputs {
+    let path = directory.join("discovery.conf");
     std::fs::write(&path, "").unwrap();
     inputs.discovery = Discovery::File { path: path.to_str().unwrap().to_owned() };
     inputs
@@ -68,10 +68,10 @@ fn with_discovery_file(mut inputs: JoinInputs, folder: &Path) -> JoinInputs {
 
 fn assert_kubeadm_accepts(render: impl Fn(&str, ConfigApi, &Path) -> Rendered) {
     let kubeadm = kubeadm();
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for api in [ConfigApi::V1Beta3, ConfigApi::V1Beta4] {
-        let rendered = render(&kubeadm.version, api, folder.path());
-        let verdict = validate(&kubeadm, folder.path(), rendered.file.expose());
+        let rendered = render(&kubeadm.version, api, directory.path());
+        let verdict = validate(&kubeadm, directory.path(), rendered.file.expose());
         assert_eq!(verdict, Ok(()), "{api:?}:\n{}", rendered.masked);
     }
 }
@@ -85,8 +85,8 @@ fn real_kubeadm_accepts_init_config() {
 #[test]
 #[ignore = "e2e: needs kubeadm"]
 fn real_kubeadm_accepts_worker_join_config() {
-    assert_kubeadm_accepts(|version, api, folder| {
-        let inputs = with_discovery_file(join_worker_for(version, api), folder);
+    assert_kubeadm_accepts(|version, api, directory| {
+        let inputs = with_discovery_file(join_worker_for(version, api), directory);
         join_file::render_for(api, &inputs).unwrap()
     });
 }
@@ -103,11 +103,11 @@ fn real_kubeadm_accepts_control_plane_join_config() {
 #[ignore = "e2e: needs kubeadm"]
 fn real_kubeadm_rejects_unknown_field() {
     let kubeadm = kubeadm();
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let inputs = join_control_plane_for(&kubeadm.version, ConfigApi::V1Beta4);
     let mut text = join_file::render_for(ConfigApi::V1Beta4, &inputs).unwrap().file.expose().to_owned();
     text.push_str("noSuchField: 1\n");
-    let verdict = validate(&kubeadm, folder.path(), &text).unwrap_err();
+    let verdict = validate(&kubeadm, directory.path(), &text).unwrap_err();
     assert!(verdict.contains("noSuchField"), "{verdict}");
 }
 
@@ -147,7 +147,7 @@ fn sample(field: &Field, api: ConfigApi, minor: u32) -> Option<Value> {
 #[ignore = "e2e: needs kubeadm"]
 fn real_kubeadm_recognises_every_schema_field() {
     let kubeadm = kubeadm();
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for api in [ConfigApi::V1Beta3, ConfigApi::V1Beta4] {
         // Local and external etcd are mutually exclusive.
         for etcd in ["local", "external"] {
@@ -156,12 +156,12 @@ fn real_kubeadm_recognises_every_schema_field() {
             inputs.extra.cluster = sample_all_fields(super::super::schema::CLUSTER, api, kubeadm.minor).into();
             inputs.extra.cluster["etcd"].as_object_mut().unwrap().retain(|name, _| name == etcd);
             let rendered = init_file::render_for(api, &inputs).unwrap();
-            assert_eq!(validate(&kubeadm, folder.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
+            assert_eq!(validate(&kubeadm, directory.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
         }
         let mut inputs = join_control_plane_for(&kubeadm.version, api);
         inputs.extra.join = sample_all_fields(super::super::schema::JOIN, api, kubeadm.minor).into();
         let rendered = join_file::render_for(api, &inputs).unwrap();
-        assert_eq!(validate(&kubeadm, folder.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
+        assert_eq!(validate(&kubeadm, directory.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
     }
 }
 
@@ -173,7 +173,7 @@ fn real_kubeadm_recognises_every_schema_field() {
 fn real_kubeadm_recognises_all_kubelet_and_proxy_fields() {
     let kubeadm = kubeadm();
     let is_too_new = |name: &str| kubeadm.minor < COMPONENTS_MINOR && ADDED_AFTER_1_34.contains(&name);
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut inputs = init_for(&kubeadm.version, ConfigApi::V1Beta4);
     (inputs.extra.kubelet, inputs.extra.proxy) = (Value::Null, Value::Null);
     let rendered = init_file::render_for(ConfigApi::V1Beta4, &inputs).unwrap();
@@ -193,7 +193,7 @@ fn real_kubeadm_recognises_all_kubelet_and_proxy_fields() {
         document("apiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration", PROXY_CONFIGURATION);
     let kubelet = document("apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration", KUBELET);
     let text = format!("{}{proxy}{kubelet}", rendered.file.expose());
-    assert_eq!(validate(&kubeadm, folder.path(), &text), Ok(()));
-    let verdict = validate(&kubeadm, folder.path(), &format!("{text}noSuchField: null\n")).unwrap_err();
+    assert_eq!(validate(&kubeadm, directory.path(), &text), Ok(()));
+    let verdict = validate(&kubeadm, directory.path(), &format!("{text}noSuchField: null\n")).unwrap_err();
     assert!(verdict.contains("noSuchField"), "{verdict}");
 }

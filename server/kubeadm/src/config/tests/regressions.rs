@@ -88,7 +88,7 @@ const ACCEPTED_SPECS: usize = 40;
 #[ignore = "e2e: needs kubeadm"]
 fn specs_accepted_by_muster_pass_kubeadm_validation() {
     let kubeadm = kubeadm();
-    let (folder, mut runner, any_spec) = (tempfile::tempdir().unwrap(), TestRunner::deterministic(), any_spec());
+    let (directory, mut runner, any_spec) = (tempfile::tempdir().unwrap(), TestRunner::deterministic(), any_spec());
     let specs = std::iter::repeat_with(|| any_spec.new_tree(&mut runner).unwrap().current()).take(100 * ACCEPTED_SPECS);
     let specs = specs.map(|spec| {
         let mut spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
@@ -105,6 +105,6 @@ fn specs_accepted_by_muster_pass_kubeadm_validation() {
         let (pod_subnet, service_subnet) = (Some(kubernetes.pod_subnet), Some(kubernetes.service_subnet));
         (inputs.networking, inputs.extra) = (Networking { pod_subnet, service_subnet, dns_domain: None }, extra);
         let rendered = render_init(&inputs).unwrap();
-        assert_eq!(validate(&kubeadm, folder.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
+        assert_eq!(validate(&kubeadm, directory.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
     }
 }

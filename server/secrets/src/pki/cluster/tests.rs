@@ -70,8 +70,8 @@ fn generated_cas_match_kubeadm_certificates() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/ca/kubeadm-ecdsa-p256/pki");
     let golden = read_dir(&golden).unwrap();
     let pki = ClusterPki::generate(KeyAlgorithm::EcdsaP256, NOW_MS).unwrap();
-    for authority in Authority::ALL {
-        let name = authority.certificate_file();
+    for ca in CertificateAuthority::ALL {
+        let name = ca.certificate_file();
         let (ours, theirs) = (der(pki.files[name].expose()), CertificateDer::from_pem_slice(&golden[name]).unwrap());
         assert_eq!(shape(&ours), shape(&theirs), "{name}");
         let (ours, theirs) = (certificate::parse(&ours).unwrap(), certificate::parse(&theirs).unwrap());
@@ -89,7 +89,7 @@ fn generated_pki_imports_unchanged() {
         let pki = ClusterPki::generate(algorithm, NOW_MS).unwrap();
         let imported = import(&as_directory(&pki), NOW_MS).unwrap();
         assert_eq!(imported.pki, pki);
-        assert!(imported.report.authorities.iter().all(|authority| authority.key == KeyReport::Present));
+        assert!(imported.report.cas.iter().all(|ca| ca.key == KeyReport::Present));
         assert!(imported.report.missing.is_empty());
     }
 }
@@ -101,12 +101,12 @@ fn keys_use_requested_algorithm_and_are_distinct() {
     {
         let pki = ClusterPki::generate(algorithm, NOW_MS).unwrap();
         let mut keys = std::collections::BTreeSet::new();
-        for authority in Authority::ALL {
-            let der = der(pki.files[authority.certificate_file()].expose());
+        for ca in CertificateAuthority::ALL {
+            let der = der(pki.files[ca.certificate_file()].expose());
             let parsed = certificate::parse(&der).unwrap();
             assert_eq!(parsed.public_key().algorithm.algorithm.to_id_string(), oid);
             assert_eq!(parsed.public_key().parsed().unwrap().key_size(), bits);
-            keys.insert(pki.files[authority.key_file()].expose().to_owned());
+            keys.insert(pki.files[ca.key_file()].expose().to_owned());
         }
         keys.insert(pki.files[file::SA_KEY].expose().to_owned());
         assert_eq!(keys.len(), 4);

@@ -82,7 +82,7 @@ fn node_certificate_lasts_one_day_and_is_role_restricted() {
     assert_eq!(peer.not_after_ms, 1_800_000_000_000 + NODE_LIFETIME_MS);
     let late = verifier.check(&certified.chain[0], at(peer.not_after_ms + 1000));
     assert!(matches!(late, Err(VerifyError::Expired { .. })));
-    for other in [Role::Server, Role::Operator] {
+    for other in [Role::Server, Role::User] {
         assert!(fleet.anchors().unwrap().role_verifier(other).unwrap().check(&certified.chain[0], at(NOW_MS)).is_err());
     }
     let as_server = ServerVerifier::new(Anchor::Root(fleet.root().clone()));
@@ -92,10 +92,10 @@ fn node_certificate_lasts_one_day_and_is_role_restricted() {
 #[test]
 fn user_certificate_lasts_one_year_and_is_role_restricted() {
     let fleet = mk_fleet();
-    let issued = fleet.issue(&LeafParams::operator("admin"), NOW_MS).unwrap();
+    let issued = fleet.issue(&LeafParams::user("admin"), NOW_MS).unwrap();
     let leaf = &issued.certified.chain[0];
-    let peer = fleet.anchors().unwrap().role_verifier(Role::Operator).unwrap().check(leaf, at(NOW_MS)).unwrap();
-    assert_eq!(peer.spiffe.role(), Role::Operator);
+    let peer = fleet.anchors().unwrap().role_verifier(Role::User).unwrap().check(leaf, at(NOW_MS)).unwrap();
+    assert_eq!(peer.spiffe.role(), Role::User);
     assert_eq!(peer.not_after_ms - 1_800_000_000_000, 365 * 24 * 3600 * 1000);
     assert!(fleet.anchors().unwrap().role_verifier(Role::Node).unwrap().check(leaf, at(NOW_MS)).is_err());
 }
@@ -122,7 +122,7 @@ fn csr_naming_other_identity_is_rejected() {
     let mut subject = mk_plain();
     subject.distinguished_name.push(DnType::CommonName, "node-8");
     assert_eq!(refused(&subject), RequestError::OtherSubject { id: NODE.to_owned() });
-    for other in ["node/node-8", "server/node-7", "operator/node-7"] {
+    for other in ["node/node-8", "server/node-7", "user/node-7"] {
         let mut params = mk_plain();
         params.subject_alt_names = vec![uri(&format!("spiffe://{FLEET}/{other}"))];
         let identity = format!("spiffe://{FLEET}/node/{NODE}");
@@ -161,14 +161,14 @@ fn long_id_is_issued_without_common_name() {
 #[test]
 fn certificates_stay_within_ca_validity_period() {
     let fleet = mk_fleet();
-    let (from_ms, until_ms) = fleet.authority(Role::Node).dates_ms();
+    let (from_ms, until_ms) = fleet.ca(Role::Node).dates_ms();
     let last = fleet.issue(&LeafParams::node(NODE), until_ms - 60_000).unwrap().certified;
     assert_eq!(last.not_after_ms, until_ms);
     let first = fleet.issue(&LeafParams::node(NODE), from_ms).unwrap().certified;
     assert_eq!(first.not_before_ms, from_ms);
     for now_ms in [until_ms, from_ms - 1] {
         let refused = fleet.issue(&LeafParams::node(NODE), now_ms);
-        assert!(matches!(refused, Err(PkiError::AuthorityDates { role: Role::Node })));
+        assert!(matches!(refused, Err(PkiError::CaDates { role: Role::Node })));
     }
 }
 
@@ -177,9 +177,9 @@ fn cas_last_ten_years_and_constrain_path_length() {
     let fleet = mk_fleet();
     for (der, below) in [
         (fleet.root(), 1),
-        (fleet.authority(Role::Server).certificate(), 0),
-        (fleet.authority(Role::Node).certificate(), 0),
-        (fleet.authority(Role::Operator).certificate(), 0),
+        (fleet.ca(Role::Server).certificate(), 0),
+        (fleet.ca(Role::Node).certificate(), 0),
+        (fleet.ca(Role::User).certificate(), 0),
     ] {
         let parsed = certificate::parse(der).unwrap();
         let constraints = parsed.basic_constraints().unwrap().unwrap();
@@ -207,14 +207,14 @@ fn certificates_have_unique_random_serial_numbers() {
 
 fn parts_of(fleet: &FleetPki) -> FleetParts {
     let copy = |role| {
-        let authority = fleet.authority(role);
-        Authority::from_parts(authority.certificate().clone(), &authority.key()).unwrap()
+        let ca = fleet.ca(role);
+        CertificateAuthority::from_parts(ca.certificate().clone(), &ca.key()).unwrap()
     };
     FleetParts {
         root: fleet.root().clone(),
         server: copy(Role::Server),
         node: copy(Role::Node),
-        operator: copy(Role::Operator),
+        user: copy(Role::User),
     }
 }
 
@@ -242,24 +242,24 @@ fn inconsistent_cas_are_rejected() {
     let mut swapped = parts_of(&fleet);
     std::mem::swap(&mut swapped.server, &mut swapped.node);
     assert_eq!(mismatch(swapped), "an intermediate has the wrong key usage for its role");
-    let of = |certificate: &CertificateDer<'static>, key| Authority::from_parts(certificate.clone(), &key);
-    let node = fleet.authority(Role::Node);
-    let wrong_key = of(node.certificate(), other.authority(Role::Node).key());
+    let of = |certificate: &CertificateDer<'static>, key| CertificateAuthority::from_parts(certificate.clone(), &key);
+    let node = fleet.ca(Role::Node);
+    let wrong_key = of(node.certificate(), other.ca(Role::Node).key());
     assert!(matches!(wrong_key, Err(PkiError::Mismatch { what: "a key does not belong to its certificate" })));
     let no_key = of(node.certificate(), SecretBytes::from(vec![1, 2, 3]));
     assert!(matches!(no_key, Err(PkiError::Mismatch { .. })));
     let leaf = fleet.issue(&LeafParams::node(NODE), NOW_MS).unwrap();
-    let no_authority = of(&leaf.certified.chain[0], leaf.key.clone());
-    assert!(matches!(no_authority, Err(PkiError::Mismatch { what: "a certificate is not a CA certificate" })));
+    let no_ca = of(&leaf.certified.chain[0], leaf.key.clone());
+    assert!(matches!(no_ca, Err(PkiError::Mismatch { what: "a certificate is not a CA certificate" })));
 }
 
 #[test]
 fn root_key_matches_root_and_debug_redacts_keys() {
     let new = FleetPki::generate(FLEET, NOW_MS).unwrap();
-    Authority::from_parts(new.pki.root().clone(), &new.root_key).unwrap();
-    let issued = new.pki.issue(&LeafParams::operator("o"), NOW_MS).unwrap();
+    CertificateAuthority::from_parts(new.pki.root().clone(), &new.root_key).unwrap();
+    let issued = new.pki.issue(&LeafParams::user("o"), NOW_MS).unwrap();
     let output = format!("{new:?} {issued:?}");
-    for key in [&new.root_key, &new.pki.authority(Role::Node).key(), &issued.key] {
+    for key in [&new.root_key, &new.pki.ca(Role::Node).key(), &issued.key] {
         let list = format!("{:?}", key.expose());
         assert!(!output.contains(&list[1..list.len() - 1]) && !output.contains(&hex::encode(key.expose())));
     }
@@ -271,21 +271,21 @@ fn restored_fleet_keeps_pin_and_rejects_old_certificates() {
     const RESTORED: &str = "0d7c3b1a-0000-4000-8000-000000000002";
     const LATER_MS: u64 = NOW_MS + 400 * 24 * 3600 * 1000;
     let generated = FleetPki::generate(FLEET, NOW_MS).unwrap();
-    let root = Authority::from_parts(generated.pki.root().clone(), &generated.root_key).unwrap();
+    let root = CertificateAuthority::from_parts(generated.pki.root().clone(), &generated.root_key).unwrap();
     let restored = FleetPki::with_existing_root(&root, RESTORED, LATER_MS).unwrap();
     let anchors = restored.anchors().unwrap();
     assert_eq!(anchors.pin(), generated.pki.anchors().unwrap().pin());
     let server = restored.issue(&LeafParams::server("1", Vec::new()), LATER_MS).unwrap().certified.chain;
     let verifier = ServerVerifier::new(Anchor::Pin(anchors.pin()));
     assert_eq!(verifier.check(&server[0], &server[1..], at(LATER_MS)).unwrap().spiffe.fleet(), RESTORED);
-    for role in [Role::Node, Role::Operator] {
+    for role in [Role::Node, Role::User] {
         let old = LeafParams { role, id: "a".into(), names: Vec::new(), votes: false, lifetime_ms: 3_600_000 };
         let old = generated.pki.issue(&old, LATER_MS).unwrap().certified.chain;
         assert!(anchors.role_verifier(role).unwrap().check(&old[0], at(LATER_MS)).is_err(), "{role}");
     }
     // Intermediates do not outlive the root, which is reissued if it is due for renewal.
     let (_, root_until_ms) = root.dates_ms();
-    assert_eq!(restored.authority(Role::Node).dates_ms().1, root_until_ms);
+    assert_eq!(restored.ca(Role::Node).dates_ms().1, root_until_ms);
     let late = FleetPki::with_existing_root(&root, RESTORED, root_until_ms + 1000).unwrap();
     assert_eq!(late.anchors().unwrap().pin(), anchors.pin());
     assert!(!late.needs_renewal(root_until_ms + 1000));
@@ -295,9 +295,9 @@ fn restored_fleet_keeps_pin_and_rejects_old_certificates() {
 fn expiring_or_misdated_cas_are_renewed_with_same_keys() {
     const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
     // CAs generated with a clock in 1970, with a clock 20 years ahead, and nearly 10 years ago.
-    for made_ms in [3_600_000, NOW_MS + 20 * YEAR_MS, NOW_MS - 9 * YEAR_MS - YEAR_MS / 2] {
-        let NewFleet { pki: old, root_key } = FleetPki::generate(FLEET, made_ms).unwrap();
-        assert!(old.needs_renewal(NOW_MS) && !old.needs_renewal(made_ms));
+    for created_ms in [3_600_000, NOW_MS + 20 * YEAR_MS, NOW_MS - 9 * YEAR_MS - YEAR_MS / 2] {
+        let NewFleet { pki: old, root_key } = FleetPki::generate(FLEET, created_ms).unwrap();
+        assert!(old.needs_renewal(NOW_MS) && !old.needs_renewal(created_ms));
         let new = old.renewed(&root_key, NOW_MS).unwrap();
         assert!(!new.needs_renewal(NOW_MS) && new.needs_renewal(NOW_MS + 9 * YEAR_MS + 1000));
         let (known, output) = (old.anchors().unwrap(), new.anchors().unwrap());
@@ -311,7 +311,7 @@ fn expiring_or_misdated_cas_are_renewed_with_same_keys() {
         // Old and renewed CA certificates each verify leaf certificates issued by the other.
         let node = |pki: &FleetPki, ms| pki.issue(&LeafParams::node(NODE), ms).unwrap().certified.chain[0].clone();
         known.role_verifier(Role::Node).unwrap().check(&node(&new, NOW_MS), at(NOW_MS)).unwrap();
-        output.role_verifier(Role::Node).unwrap().check(&node(&old, made_ms), at(made_ms)).unwrap();
+        output.role_verifier(Role::Node).unwrap().check(&node(&old, created_ms), at(created_ms)).unwrap();
     }
 }
 
@@ -354,8 +354,8 @@ fn only_old_root_can_designate_successor_root() {
     assert_eq!(successor(pin, &output), None);
     // The server intermediate is signed by the old root, but that does not make its key a successor
     // root.
-    let own = old.authority(Role::Server);
-    let selfmade = Authority::from_parts(own.certificate().clone(), &own.key()).unwrap();
+    let own = old.ca(Role::Server);
+    let selfmade = CertificateAuthority::from_parts(own.certificate().clone(), &own.key()).unwrap();
     let selfmade = mk_root(selfmade.copy_key().unwrap(), NOW_MS).unwrap();
     let output = [old.issuer_chain(Role::Server), vec![selfmade.certificate().clone()]].concat();
     assert_eq!(successor(pin, &output), None);

@@ -2,7 +2,7 @@
 
 use muster_trust::Pin;
 
-use crate::pki::cluster::Authority;
+use crate::pki::cluster::CertificateAuthority;
 
 /// The remaining validity below which a CA is reported as expiring soon: 90 days, in milliseconds.
 pub const EXPIRES_SOON_MS: u64 = 90 * 24 * 3600 * 1000;
@@ -11,7 +11,7 @@ pub const EXPIRES_SOON_MS: u64 = 90 * 24 * 3600 * 1000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImportReport {
     /// The CAs that were found.
-    pub authorities: Vec<AuthorityReport>,
+    pub cas: Vec<CaReport>,
     /// The shared files that were absent. Control-plane nodes can't be added without the service
     /// account keys and the front-proxy CA. The etcd CA may be absent if etcd is external.
     pub missing: Vec<&'static str>,
@@ -23,9 +23,9 @@ pub struct ImportReport {
 
 /// A summary of one imported CA.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AuthorityReport {
+pub struct CaReport {
     /// The CA that this report describes.
-    pub authority: Authority,
+    pub ca: CertificateAuthority,
     /// The CA's certificates, with the signing certificate first.
     pub certificates: Vec<CertificateReport>,
     /// Whether the CA's private key was included.
@@ -108,7 +108,7 @@ pub enum Problem {
         "holds a certificate that is not a CA certificate (basicConstraints without CA:TRUE); only CAs belong in \
          this file"
     )]
-    NotAnAuthority,
+    NotACa,
     /// A CA certificate lacks the `keyCertSign` key usage.
     #[error("holds a certificate that may not sign others (keyUsage without keyCertSign)")]
     MayNotSign,

@@ -43,9 +43,9 @@ fn kubeadm_pki_is_imported_byte_for_byte() {
         let report = imported.report;
         assert_eq!(report.machine.len(), 14);
         assert!(report.unknown.is_empty() && report.missing.is_empty());
-        assert!(report.authorities.iter().all(|found| found.key == KeyReport::Present));
-        let authorities: Vec<_> = report.authorities.iter().map(|found| found.authority).collect();
-        assert_eq!(authorities, Authority::ALL);
+        assert!(report.cas.iter().all(|found| found.key == KeyReport::Present));
+        let cas: Vec<_> = report.cas.iter().map(|found| found.ca).collect();
+        assert_eq!(cas, CertificateAuthority::ALL);
     }
 }
 
@@ -56,7 +56,7 @@ fn reported_pin_matches_openssl() {
     for algorithm in ["rsa-2048", "rsa-3072", "rsa-4096", "ecdsa-p256"] {
         let name = format!("kubeadm-{algorithm}/pki/ca.crt");
         let imported = import(&only(&[("ca.crt", bytes(&format!("ca/{name}")))]), NOW_MS).unwrap();
-        let certificate = &imported.report.authorities[0].certificates[0];
+        let certificate = &imported.report.cas[0].certificates[0];
         assert_eq!(certificate.pin.to_string(), of(&name));
         assert_eq!(certificate.subject, "CN=kubernetes");
         assert!(!certificate.expires_soon);
@@ -77,7 +77,7 @@ fn all_kubeadm_key_formats_are_accepted() {
     ] {
         let files = only(&[("ca.crt", bytes(certificate)), ("ca.key", bytes(key))]);
         let imported = import(&files, NOW_MS).unwrap();
-        assert_eq!(imported.report.authorities[0].key, KeyReport::Present, "{key}");
+        assert_eq!(imported.report.cas[0].key, KeyReport::Present, "{key}");
         assert!(imported.pki.files["ca.key"].expose().starts_with(&format!("-----BEGIN {label}-----\n")));
         let kept = imported.pki.files["ca.crt"].expose();
         assert!(kept.starts_with("-----BEGIN CERTIFICATE-----\n") && !kept.contains('\r'));
@@ -89,12 +89,12 @@ fn ed25519_ca_is_accepted_only_without_key() {
     let certificate = ("ca.crt", bytes("ca/openssl/req-ed25519.crt"));
     let both = only(&[certificate.clone(), ("ca.key", bytes("ca/openssl/req-ed25519.key"))]);
     assert_eq!(problems(&both, NOW_MS), [("ca.key", Problem::Ed25519)]);
-    assert_eq!(import(&only(&[certificate]), NOW_MS).unwrap().report.authorities[0].key, KeyReport::External);
+    assert_eq!(import(&only(&[certificate]), NOW_MS).unwrap().report.cas[0].key, KeyReport::External);
 }
 
 #[test]
 fn expired_ca_is_allowed_after_first_in_bundle() {
-    let authority = |not_after: i32| {
+    let ca = |not_after: i32| {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
@@ -103,12 +103,12 @@ fn expired_ca_is_allowed_after_first_in_bundle() {
         let key = KeyPair::generate().unwrap();
         (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
     };
-    let ((new, key), (old, _)) = (authority(2036), authority(2026));
+    let ((new, key), (old, _)) = (ca(2036), ca(2026));
     let bundle = |first: &str, second: &str| {
         only(&[("ca.crt", format!("{first}{second}").into_bytes()), ("ca.key", key.clone().into_bytes())])
     };
     let imported = import(&bundle(&new, &old), NOW_MS).unwrap();
-    let certificates = &imported.report.authorities[0].certificates;
+    let certificates = &imported.report.cas[0].certificates;
     assert_eq!(certificates.iter().map(|found| found.not_after_ms < NOW_MS).collect::<Vec<_>>(), [false, true]);
     assert_eq!(imported.pki.pins().unwrap().len(), 2);
     assert!(matches!(problems(&bundle(&old, &new), NOW_MS)[0].1, Problem::Expired { .. }));
@@ -128,7 +128,7 @@ fn bundle_key_must_match_first_certificate() {
     let bundle = bytes("ca/openssl/bundle-intermediate-root.crt");
     let good = only(&[("ca.crt", bundle.clone()), ("ca.key", bytes("ca/openssl/intermediate.key"))]);
     let imported = import(&good, NOW_MS).unwrap();
-    assert_eq!(imported.report.authorities[0].certificates.len(), 2);
+    assert_eq!(imported.report.cas[0].certificates.len(), 2);
     assert_eq!(imported.pki.pins().unwrap().len(), 2);
     let wrong = only(&[("ca.crt", bundle), ("ca.key", bytes("ca/openssl/root.key"))]);
     assert_eq!(problems(&wrong, NOW_MS), [("ca.key", Problem::KeyMismatch { certificate_file: "ca.crt" })]);
@@ -139,8 +139,8 @@ fn ca_without_key_is_external() {
     let mut files = kubeadm();
     files.remove("ca.key");
     let imported = import(&files, NOW_MS).unwrap();
-    assert_eq!(imported.report.authorities[0].key, KeyReport::External);
-    assert_eq!(imported.report.authorities[1].key, KeyReport::Present);
+    assert_eq!(imported.report.cas[0].key, KeyReport::External);
+    assert_eq!(imported.report.cas[1].key, KeyReport::Present);
     assert!(!imported.pki.files.contains_key("ca.key"));
     assert!(imported.report.missing.is_empty());
 }
@@ -203,7 +203,7 @@ fn missing_ca_or_key_without_certificate_is_rejected() {
 fn expired_ca_is_rejected_and_expiring_ca_is_flagged() {
     // Valid until 2027-03-02.
     let renewed = only(&[("ca.crt", bytes("ca/openssl/req-rsa2048-renewed.crt"))]);
-    assert!(import(&renewed, NOW_MS).unwrap().report.authorities[0].certificates[0].expires_soon);
+    assert!(import(&renewed, NOW_MS).unwrap().report.cas[0].certificates[0].expires_soon);
     let year_ms = 365 * DAY_MS;
     assert_eq!(problems(&renewed, NOW_MS + year_ms), [("ca.crt", Problem::Expired { days: 319 })]);
     let early = problems(&renewed, NOW_MS - year_ms);
@@ -219,7 +219,7 @@ fn mk_certificate(change: fn(&mut CertificateParams)) -> Vec<u8> {
 #[test]
 fn certificate_that_cannot_sign_is_rejected() {
     let leaf = only(&[("ca.crt", bytes("cluster-rsa/pki/apiserver.crt"))]);
-    assert_eq!(problems(&leaf, NOW_MS), [("ca.crt", Problem::NotAnAuthority)]);
+    assert_eq!(problems(&leaf, NOW_MS), [("ca.crt", Problem::NotACa)]);
     let no_sign = mk_certificate(|params| {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -230,7 +230,7 @@ fn certificate_that_cannot_sign_is_rejected() {
     // A leaf is also rejected as the second certificate of a bundle.
     let leaf = bytes("cluster-rsa/pki/apiserver.crt");
     let bundle = only(&[("ca.crt", [unrestricted, leaf].concat())]);
-    assert_eq!(problems(&bundle, NOW_MS), [("ca.crt", Problem::NotAnAuthority)]);
+    assert_eq!(problems(&bundle, NOW_MS), [("ca.crt", Problem::NotACa)]);
 }
 
 #[test]

@@ -31,12 +31,12 @@ fn csr_with_extra_extensions_or_names_is_rejected() {
         mk_request(&params).unwrap_err()
     };
     let ca = refused(|params| params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained));
-    assert_eq!(ca, RequestError::Authority);
+    assert_eq!(ca, RequestError::CertificateAuthority);
     let both = refused(|params| {
         params.subject_alt_names = vec![uri("spiffe://f/node/n")];
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     });
-    assert_eq!(both, RequestError::Authority);
+    assert_eq!(both, RequestError::CertificateAuthority);
     let usage = refused(|params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]);
     assert_eq!(usage, RequestError::Extension { oid: "2.5.29.37".to_owned() });
     let sign = refused(|params| params.key_usages = vec![KeyUsagePurpose::KeyCertSign]);

@@ -64,10 +64,10 @@ fn secret_does_not_open_under_other_epoch_or_format() {
     assert_eq!(sealer.open(&CONTEXT, &moved(2, 2)).unwrap_err(), OpenError::Format { format: 2 });
     // The epoch is in the associated data, so it is enforced even if two epochs have the same key.
     let bytes = sealer.data_key(2).unwrap().key().to_vec();
-    let twins = [1, 2].map(|epoch| DataKey::from_bytes(epoch, &bytes).unwrap());
-    let twins = Sealer::new(FLEET, twins).unwrap();
-    assert_eq!(twins.open(&CONTEXT, &sealed).unwrap().as_slice(), b"secret");
-    assert_eq!(twins.open(&CONTEXT, &moved(1, 1)).unwrap_err(), OpenError::Altered);
+    let duplicates = [1, 2].map(|epoch| DataKey::from_bytes(epoch, &bytes).unwrap());
+    let duplicates = Sealer::new(FLEET, duplicates).unwrap();
+    assert_eq!(duplicates.open(&CONTEXT, &sealed).unwrap().as_slice(), b"secret");
+    assert_eq!(duplicates.open(&CONTEXT, &moved(1, 1)).unwrap_err(), OpenError::Altered);
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn pool_and_role_filters_include_pending_nodes() {
     assert!(Filter::of(&state, of("", "master"), false).is_err());
     let to = Suggestion { cluster: CLUSTER.into(), pool: "cp".into(), name: None };
     let waits = ApprovalStatus::Pending { suggested: Some(to), from: String::new(), conflict: None };
-    state.nodes.get_mut(&C.into()).unwrap().standing = waits;
+    state.nodes.get_mut(&C.into()).unwrap().approval_status = waits;
     assert_eq!(ids_for_request(&state, of("cp", "control-plane")), [A, C]);
 }
 

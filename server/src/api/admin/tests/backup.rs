@@ -29,7 +29,7 @@ async fn backup_contains_acknowledged_writes_and_data_keys() {
     served.admin.apply_cluster(served.request(apply("c1", spec(), false))).await.unwrap();
     let contents = take(&served, &BackupKey::generate()).await;
     assert_eq!(contents.head.fleet, served.server().fleet.as_str());
-    assert!(contents.head.index > 1 && contents.head.made_ms == contents.state.now_ms);
+    assert!(contents.head.index > 1 && contents.head.created_ms == contents.state.now_ms);
     assert!(contents.state.cluster_named("prod").is_some());
     let sealer = Sealer::new(&contents.head.fleet, contents.keys).unwrap();
     let opened =
@@ -48,18 +48,18 @@ async fn backup_is_audited_before_it_is_streamed() {
         .state
         .events
         .iter()
-        .find(|event| event.reason.name() == "BackupReleased")
+        .find(|event| event.reason.name() == "BackupExported")
         .expect("the backup contains its own event");
     assert!(
         backup_event.warning
-            && backup_event.message.to_string().contains("operator/first")
+            && backup_event.message.to_string().contains("user/first")
             && backup_event.message.to_string().contains("server/1"),
         "{backup_event:?}"
     );
     // A retry with the same request id streams the backup again but records no second event.
     take(&served, &key).await;
     let events = served.admin.list_events(served.request(ListEventsRequest::default())).await.unwrap().into_inner();
-    assert_eq!(events.items.iter().filter(|event| event.reason().as_str_name() == "BackupReleased").count(), 1);
+    assert_eq!(events.items.iter().filter(|event| event.reason().as_str_name() == "BackupExported").count(), 1);
     served.stop().await;
 }
 
@@ -72,6 +72,6 @@ async fn invalid_recipient_is_rejected_without_backup_event() {
         assert_eq!(reason_code(&refused), "Invalid", "{refused}");
     }
     let events = served.admin.list_events(served.request(ListEventsRequest::default())).await.unwrap().into_inner();
-    assert!(events.items.iter().all(|event| event.reason().as_str_name() != "BackupReleased"));
+    assert!(events.items.iter().all(|event| event.reason().as_str_name() != "BackupExported"));
     served.stop().await;
 }

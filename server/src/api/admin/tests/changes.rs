@@ -3,7 +3,7 @@
 use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{
     CreateClusterRequest, CreateJoinCommandRequest, CreateTokenRequest, GetStatusRequest, ImportClusterRequest,
-    ListClustersRequest, ListNodesRequest, ListPermitsRequest, ListTokensRequest, Node, PkiFile, RenewTokenRequest,
+    ListClustersRequest, ListLocksRequest, ListNodesRequest, ListTokensRequest, Node, PkiFile, RenewTokenRequest,
     RevokeTokenRequest, admin_service_server::AdminService as _,
 };
 use muster_state::fixture::key_of;
@@ -23,7 +23,7 @@ async fn apply_creates_updates_or_leaves_cluster_unchanged() {
     };
     let dry = applied("r1", spec(), true).await.unwrap();
     assert_eq!((dry.outcome.as_str(), dry.cluster.unwrap().id.as_str()), ("created", ""));
-    assert!(served.server().ledger.read(|state| state.clusters.is_empty()), "a dry run made a cluster");
+    assert!(served.server().store.read(|state| state.clusters.is_empty()), "a dry run made a cluster");
 
     let created = applied("r2", spec(), false).await.unwrap();
     let cluster = created.cluster.unwrap();
@@ -91,7 +91,7 @@ async fn import_of_invalid_pki_creates_no_cluster() {
     let refused = served.admin.import_cluster(served.request(body)).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(refused.message().starts_with("pki: "), "{refused}");
-    assert!(served.server().ledger.read(|state| state.clusters.is_empty()));
+    assert!(served.server().store.read(|state| state.clusters.is_empty()));
     served.stop().await;
 }
 
@@ -111,9 +111,8 @@ async fn imported_pki_creates_cluster_with_ca_pins() {
         ImportClusterRequest { request_id: "r1".into(), spec: Some((&spec()).into()), pki, kubeconfig: String::new() };
     let cluster = served.admin.import_cluster(served.request(body)).await.unwrap().into_inner();
     assert_eq!((cluster.origin.as_str(), cluster.initialised, cluster.ca_pins.len()), ("imported", true, 1));
-    let permits =
-        served.admin.list_permits(served.request(ListPermitsRequest::default())).await.unwrap().into_inner().items;
-    let kinds: Vec<_> = permits.iter().map(|permit| (permit.cluster.as_str(), permit.kind.as_str())).collect();
+    let locks = served.admin.list_locks(served.request(ListLocksRequest::default())).await.unwrap().into_inner().items;
+    let kinds: Vec<_> = locks.iter().map(|lock| (lock.cluster.as_str(), lock.kind.as_str())).collect();
     assert_eq!(kinds, [("prod", "init"), ("prod", "etcd-join"), ("prod", "control-plane")]);
     served.stop().await;
 }
@@ -132,7 +131,7 @@ async fn node_approve_lock_deny_and_remove_lifecycle() {
 
     let stale = Node { facts_revision: seen.facts_revision + 1, ..seen.clone() };
     let refused = served.admin.approve_node(served.request(approval("r2", &stale, "cp-1"))).await.unwrap_err();
-    assert_eq!((refused.code(), reason_code(&refused)), (Code::Aborted, "SeenDiffers"));
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::Aborted, "FactsChanged"));
     let approved = served.admin.approve_node(served.request(approval("r3", &seen, "cp-1"))).await.unwrap().into_inner();
     assert_eq!(
         (approved.name.as_str(), approved.role.as_str(), approved.assurance.as_str()),
@@ -231,7 +230,7 @@ async fn status_reports_servers_nodes_and_certificates() {
         [
             "fleet/root",
             "fleet/node",
-            "fleet/operator",
+            "fleet/user",
             "fleet/server",
             "prod/ca.crt",
             "prod/etcd/ca.crt",
@@ -252,7 +251,7 @@ async fn rpcs_without_user_certificate_are_unauthenticated() {
         admin.list_nodes(Request::new(ListNodesRequest::default())).await.err(),
         admin.watch(Request::new(muster_proto::admin::v1::WatchRequest::default())).await.err(),
         admin.list_tokens(Request::new(ListTokensRequest::default())).await.err(),
-        admin.list_permits(Request::new(ListPermitsRequest::default())).await.err(),
+        admin.list_locks(Request::new(ListLocksRequest::default())).await.err(),
         admin.list_events(Request::new(muster_proto::admin::v1::ListEventsRequest::default())).await.err(),
         admin.watch_events(Request::new(muster_proto::admin::v1::ListEventsRequest::default())).await.err(),
         admin.follow_logs(Request::new(muster_proto::admin::v1::FollowLogsRequest::default())).await.err(),

@@ -5,7 +5,7 @@ use muster_proto::admin::v1::{
 };
 use muster_state::{
     ClusterId,
-    command::{EtcdSeen, ObserveEtcd},
+    command::{EtcdObserved, ObserveEtcd},
     record::{EtcdMember, WatchedMember},
 };
 use tonic::{Code, Status};
@@ -33,9 +33,9 @@ impl AdminHarness {
     }
 
     async fn observe_etcd(&self, cluster: &str, members: Vec<WatchedMember>) {
-        let seen = EtcdSeen::Members(members);
+        let seen = EtcdObserved::Members(members);
         let command = ObserveEtcd { cluster: ClusterId::from(cluster), after: 0, seen };
-        self.server().ledger.propose(command).await.unwrap();
+        self.server().store.propose(command).await.unwrap();
     }
 }
 

@@ -11,9 +11,9 @@ use muster_secrets::pki::LeafParams;
 use muster_state::fixture::{mk_enrol, mk_hello, mk_spec};
 use muster_state::{
     Digest, NodeId,
-    command::AddOperator,
+    command::AddUser,
     facts::Facts,
-    record::{Attachment, ClusterSpec, OperatorRole},
+    record::{Attachment, ClusterSpec, UserRole},
 };
 use muster_trust::Peer;
 use tokio_stream::StreamExt as _;
@@ -25,12 +25,12 @@ use crate::{
         listener::Connection,
     },
     clock::now_ms,
-    ledger::Ledger,
     operations::{
         Server,
         test_server::TestServer,
         urls::{UrlSettings, Urls},
     },
+    store::StateStore,
 };
 
 /// The timeout for results that should arrive immediately. Generous, to allow for a loaded machine.
@@ -40,7 +40,7 @@ const STREAM_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) struct AdminHarness {
     pub(super) admin: Admin,
     test_server: TestServer,
-    operator: Peer,
+    user: Peer,
 }
 
 impl AdminHarness {
@@ -51,18 +51,18 @@ impl AdminHarness {
         });
         let test_server = test_server.await;
         let server = test_server.server.clone();
-        let identity = server.keys().unwrap().pki.issue(&LeafParams::operator("first"), now_ms()).unwrap();
-        let operator = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
-        let (key, role) = (Digest(*operator.spki_fingerprint.as_bytes()), OperatorRole::Administer);
-        server.ledger.propose(AddOperator { name: "first".into(), key, role, server: None }).await.unwrap();
-        Self { admin: Admin { server }, test_server, operator }
+        let identity = server.keys().unwrap().pki.issue(&LeafParams::user("first"), now_ms()).unwrap();
+        let user = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
+        let (key, role) = (Digest(*user.spki_fingerprint.as_bytes()), UserRole::Admin);
+        server.store.propose(AddUser { name: "first".into(), key, role, server: None }).await.unwrap();
+        Self { admin: Admin { server }, test_server, user }
     }
 
     /// Creates a second, non-voting server that is not yet a member of the Raft group.
     pub(super) async fn learner(&self, temp_dir: &std::path::Path) -> (Admin, Consensus<muster_state::State>) {
         let consensus =
             muster_consensus::open(muster_consensus::Options::new(temp_dir, 2), Arc::new(NoPeers)).await.unwrap();
-        let server = Server { ledger: Ledger::new(consensus.clone()), ..self.server().clone() };
+        let server = Server { store: StateStore::new(consensus.clone()), ..self.server().clone() };
         (Admin { server }, consensus)
     }
 
@@ -84,21 +84,21 @@ impl AdminHarness {
     pub(super) fn request<T>(&self, body: T) -> Request<T> {
         let mut request = Request::new(body);
         let remote = SocketAddr::from(([192, 0, 2, 9], 40_000));
-        request.extensions_mut().insert(Connection::new(remote, Some(self.operator.clone())));
+        request.extensions_mut().insert(Connection::new(remote, Some(self.user.clone())));
         request
     }
 
     /// Builds a request from a new user with the read-only `look` role.
     pub(super) async fn request_as_viewer<T>(&self, body: T) -> Request<T> {
-        self.request_as(OperatorRole::Look, body).await
+        self.request_as(UserRole::Viewer, body).await
     }
 
     /// Builds a request from a new user `ann` with the given role.
-    pub(super) async fn request_as<T>(&self, role: OperatorRole, body: T) -> Request<T> {
-        let identity = self.server().keys().unwrap().pki.issue(&LeafParams::operator("ann"), now_ms()).unwrap();
+    pub(super) async fn request_as<T>(&self, role: UserRole, body: T) -> Request<T> {
+        let identity = self.server().keys().unwrap().pki.issue(&LeafParams::user("ann"), now_ms()).unwrap();
         let ann = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
         let key = Digest(*ann.spki_fingerprint.as_bytes());
-        self.server().ledger.propose(AddOperator { name: "ann".into(), key, role, server: None }).await.unwrap();
+        self.server().store.propose(AddUser { name: "ann".into(), key, role, server: None }).await.unwrap();
         let mut request = Request::new(body);
         request.extensions_mut().insert(Connection::new(SocketAddr::from(([192, 0, 2, 9], 40_001)), Some(ann)));
         request
@@ -106,7 +106,7 @@ impl AdminHarness {
 
     /// Enrols a machine without a token, which leaves it pending approval.
     pub(super) async fn enrol(&self, id: &str) -> NodeId {
-        self.server().ledger.propose(mk_enrol(id, None)).await.unwrap().node
+        self.server().store.propose(mk_enrol(id, None)).await.unwrap().node
     }
 
     /// Approves a pending machine as a control-plane node of `prod`.
@@ -120,7 +120,7 @@ impl AdminHarness {
     pub(super) async fn attach(&self, id: &str, stream: u64) -> Attachment {
         let at = Attachment { server: 1, start: 1, stream };
         let hello = mk_hello(&id.into(), Facts { uuid: id.into(), ..Facts::default() }, Some(at));
-        self.server().ledger.propose(hello).await.unwrap();
+        self.server().store.propose(hello).await.unwrap();
         at
     }
 }

@@ -1,9 +1,9 @@
 //! Tests of the restrictions on non-administrator roles.
 
 use muster_proto::admin::v1::{
-    IssueClusterCertificateRequest, RenewOperatorRequest, admin_service_server::AdminService as _,
+    IssueClusterCertificateRequest, RenewUserRequest, admin_service_server::AdminService as _,
 };
-use muster_state::record::OperatorRole;
+use muster_state::record::UserRole;
 use tonic::{Code, Request};
 
 use super::harness::{AdminHarness, apply, node_request, reason_code, spec};
@@ -22,7 +22,7 @@ async fn only_administrator_can_lock_control_plane() {
     served.enrol(plane).await;
     served.enrol(other).await;
     served.approve(plane, "cp1").await;
-    let ann = served.request_as(OperatorRole::Approve, ()).await;
+    let ann = served.request_as(UserRole::Approver, ()).await;
     let refused = served.admin.lock_node(from_same_caller(&ann, node_request("r2", plane))).await.unwrap_err();
     assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
     assert!(served.admin.lock_node(from_same_caller(&ann, node_request("r3", other))).await.unwrap().get_ref().locked);
@@ -42,7 +42,7 @@ async fn certificate_requests_are_rate_limited_except_for_administrators() {
         assert!(!is_limited(&ann).await && !is_limited(&administrator).await);
     }
     assert!(is_limited(&ann).await && !is_limited(&administrator).await);
-    let renewal = served.admin.renew_operator(from_same_caller(&ann, RenewOperatorRequest::default())).await;
+    let renewal = served.admin.renew_user(from_same_caller(&ann, RenewUserRequest::default())).await;
     assert_eq!(renewal.unwrap_err().code(), Code::ResourceExhausted);
     served.stop().await;
 }

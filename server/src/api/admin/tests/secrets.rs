@@ -36,8 +36,8 @@ fn rendered_views_contain_no_secrets() {
     let mut output = Vec::new();
     for cluster in state.clusters.values() {
         output.extend(all_encodings(&wire::cluster::render(&state, cluster, NOW_MS)));
-        for kind in wire::permit::KINDS {
-            output.extend(all_encodings(&wire::permit::render(&state, cluster, kind)));
+        for kind in wire::lock::KINDS {
+            output.extend(all_encodings(&wire::lock::render(&state, cluster, kind)));
         }
     }
     for node in state.nodes.values() {

@@ -2,7 +2,7 @@
 
 use muster_proto::admin::v1::{
     ApproveServerRequest, CreateServerTokenRequest, ListServersRequest, ListTokensRequest, RemoveServerRequest,
-    RevokeTokenRequest, ServerList, ServerRequest, TakeSnapshotRequest, TransferLeaderRequest,
+    RevokeTokenRequest, ServerList, ServerRequest, TakeRaftSnapshotRequest, TransferLeaderRequest,
     admin_service_server::AdminService as _,
 };
 use muster_state::{
@@ -31,7 +31,7 @@ async fn served() -> AdminHarness {
         knows: version::newest(),
         generation: 1,
     };
-    served.server().ledger.propose(founder).await.unwrap();
+    served.server().store.propose(founder).await.unwrap();
     let token = create_token("r-token", "abcd1234");
     let created = served.admin.create_server_token(served.request(token)).await.unwrap().into_inner();
     assert_eq!((created.kind.as_str(), created.state().as_str_name(), created.uses_left), ("server", "Live", 1));
@@ -46,7 +46,7 @@ async fn served() -> AdminHarness {
         knows: version::newest(),
         from: "192.0.2.7".into(),
     };
-    assert_eq!(served.server().ledger.propose(request).await.unwrap().server, 2);
+    assert_eq!(served.server().store.propose(request).await.unwrap().server, 2);
     served
 }
 
@@ -81,9 +81,9 @@ async fn pending_server_is_listed_approved_and_promoted() {
     assert!(refused.message().starts_with("key_fingerprint: "), "{refused}");
     let other = Digest([3; 32]).to_string();
     let refused = served.admin.approve_server(served.request(approve("r2", other))).await.unwrap_err();
-    assert_eq!((refused.code(), reason_code(&refused)), (Code::Aborted, "FingerprintDiffers"));
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::Aborted, "FingerprintMismatch"));
     let refused = served.admin.promote_server(served.request(of_server("r3", 2))).await.unwrap_err();
-    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "ServerStanding"));
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "ServerStatus"));
     let approved = served.admin.approve_server(served.request(approve("r4", fingerprint))).await.unwrap().into_inner();
     assert_eq!((approved.state().as_str_name(), approved.wanted.as_str()), ("Approved", "learner"));
     let promoted = served.admin.promote_server(served.request(of_server("r5", 2))).await.unwrap().into_inner();
@@ -119,9 +119,9 @@ async fn pending_server_is_removable_but_last_voter_is_not() {
         2
     );
     let refused = served.admin.remove_server(served.request(remove("r2", 1, false))).await.unwrap_err();
-    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "NotNow"));
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "FailedPrecondition"));
     let refused = served.admin.remove_server(served.request(remove("r3", 1, true))).await.unwrap_err();
-    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "ServerStanding"));
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "ServerStatus"));
     assert!(refused.message().contains("only voter"), "{refused}");
     served.stop().await;
 }
@@ -135,15 +135,15 @@ async fn single_voter_keeps_leadership_and_takes_raft_snapshot() {
         from,
     };
     let refused = served.admin.transfer_leader(served.request(transfer("r1", 0, 0))).await.unwrap_err();
-    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "NotNow"));
+    assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "FailedPrecondition"));
     let refused = served.admin.transfer_leader(served.request(transfer("r2", 1, 2))).await.unwrap_err();
     assert_eq!((refused.code(), reason_code(&refused)), (Code::FailedPrecondition, "CannotLead"));
     for (from, to) in [(0, 1), (2, 3)] {
         let done = served.admin.transfer_leader(served.request(transfer("r3", from, to))).await.unwrap().into_inner();
         assert_eq!(done.leader_id, 1, "the transfer is a no-op if the target leads or leadership has already moved");
     }
-    let applied = served.server().ledger.status().applied_index.unwrap();
-    let request = TakeSnapshotRequest { request_id: "r4".into() };
+    let applied = served.server().store.status().applied_index.unwrap();
+    let request = TakeRaftSnapshotRequest { request_id: "r4".into() };
     let created = served.admin.take_snapshot(served.request(request)).await.unwrap().into_inner();
     assert_eq!(created.server_id, 1);
     assert!(created.snapshot_index >= applied, "{} < {applied}", created.snapshot_index);

@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{
     WatchResponse, admin_service_server::AdminService as _, put::Item, token, watch_response::Change,
 };
 use muster_proto::enrolment::v1::Phase;
-use muster_state::command::{DenyNode, RecordDetached};
+use muster_state::command::{DenyNode, RecordDisconnection};
 use muster_state::record::StreamEnd;
 use tonic::Code;
 
@@ -93,7 +93,7 @@ async fn make_token(served: &AdminHarness, id: &str, ttl_seconds: u64) {
 }
 
 async fn deny(served: &AdminHarness, node: &str) {
-    served.server().ledger.propose(DenyNode { node: node.into(), reason: String::new() }).await.unwrap();
+    served.server().store.propose(DenyNode { node: node.into(), reason: String::new() }).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,7 +131,7 @@ async fn watch_reports_node_updates_and_removal() {
     // The end of a stream is ignored if a newer stream exists, and a change that alters no view is
     // not sent.
     let detach =
-        |stream| served.server().ledger.propose(RecordDetached { node: A.into(), stream, how: StreamEnd::Closed });
+        |stream| served.server().store.propose(RecordDisconnection { node: A.into(), stream, how: StreamEnd::Closed });
     let second = served.attach(A, 2).await;
     detach(first).await.unwrap();
     served.admin.lock_node(served.request(node_request("r1", A))).await.unwrap();
@@ -175,7 +175,7 @@ async fn resumed_watch_sends_only_changes_and_removals() {
         served.enrol(node).await;
         deny(&served, node).await;
     }
-    let kinds = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit];
+    let kinds = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Lock];
     let mut watcher = Watcher::open(&served, watch_request(&kinds, "")).await;
     let list = summarize(&watcher.round().await);
     // After one heartbeat, the journal has caught up with the state.
@@ -188,7 +188,7 @@ async fn resumed_watch_sends_only_changes_and_removals() {
     let delete = DeleteClusterRequest { request_id: "r3".into(), cluster: cluster.clone(), ..Default::default() };
     served.admin.delete_cluster(served.request(delete)).await.unwrap();
     let mut watcher = Watcher::open(&served, watch_request(&kinds, &watcher.revision)).await;
-    // Everything except A is gone: deleting the cluster also deleted its permits and its first
+    // Everything except A is gone: deleting the cluster also deleted its locks and its first
     // bootstrap token.
     let removals = list[1..].iter().filter(|put| !put.ends_with(A)).map(|put| put.replacen("put", "removed", 1));
     let expected: BTreeSet<_> = removals.chain([format!("put Node {C}")]).collect();

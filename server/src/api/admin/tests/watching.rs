@@ -26,12 +26,12 @@ async fn event_watch_delivers_in_order_and_resumes() {
             let node = served.enrol(&format!("6e0f3a51-0000-4000-8000-{n:012}")).await;
             served
                 .server()
-                .ledger
+                .store
                 .propose(muster_state::command::DenyNode { node, reason: String::new() })
                 .await
                 .unwrap();
         }
-        served.server().ledger.read(|state| state.last_event)
+        served.server().store.read(|state| state.last_event)
     };
     let reader = async {
         for sequence in 1..=150 {
@@ -60,15 +60,15 @@ async fn slow_event_watcher_gets_data_loss_error() {
     served.enrol(A).await;
     let retained = muster_state::limits::EVENTS_MAX as u64;
     // While nobody reads, create more events than the state and the stream's queue can hold.
-    while served.server().ledger.read(|state| state.last_event) < retained + 1000 {
+    while served.server().store.read(|state| state.last_event) < retained + 1000 {
         let mut locks = JoinSet::new();
         for n in 0..1000 {
-            let (ledger, node) = (served.server().ledger.clone(), A.into());
+            let (store, node) = (served.server().store.clone(), A.into());
             locks.spawn(async move {
                 if n % 2 == 0 {
-                    ledger.propose(LockNode { node, reason: "a test".into() }).await.unwrap();
+                    store.propose(LockNode { node, reason: "a test".into() }).await.unwrap();
                 } else {
-                    ledger.propose(UnlockNode { node }).await.unwrap();
+                    store.propose(UnlockNode { node }).await.unwrap();
                 }
             });
         }

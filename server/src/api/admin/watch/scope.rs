@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 
 use muster_proto::admin::v1::{Kind, ListNodesRequest, Server as ServerView, WatchRequest, put::Item};
-use muster_state::{Change, ClusterId, State, record::OperatorRole};
+use muster_state::{Change, ClusterId, State, record::UserRole};
 use sha2::{Digest as _, Sha256};
 
-use super::super::{nodes, operators, overview, resolve, tokens};
+use super::super::{nodes, overview, resolve, tokens, users};
 use crate::{
-    api::wire::{self, permit, server::ServerSelection},
-    ledger::Status,
+    api::wire::{self, lock, server::ServerSelection},
     operations::{OperationError, Server},
+    store::Status,
 };
 
 /// The last observed Raft status, and whether it is stale because no quorum confirmed it.
@@ -24,22 +24,22 @@ pub(super) struct Scope {
     /// The id and name of the cluster to which the watch is restricted.
     cluster: Option<(ClusterId, String)>,
     nodes: nodes::Filter,
-    role: OperatorRole,
+    role: UserRole,
 }
 
 impl Scope {
-    pub(super) fn parse(server: &Server, request: WatchRequest, role: OperatorRole) -> Result<Self, OperationError> {
+    pub(super) fn parse(server: &Server, request: WatchRequest, role: UserRole) -> Result<Self, OperationError> {
         let mut kinds: BTreeSet<Kind> = (1..).map_while(|number| Kind::try_from(number).ok()).collect();
         if let Some(other) = request.kinds.iter().find(|one| !kinds.iter().any(|kind| **one == i32::from(*kind))) {
             return Err(OperationError::invalid("kinds", format!("this server can't watch kind {other}")));
         }
         kinds.retain(|kind| request.kinds.is_empty() || request.kinds.contains(&(*kind).into()));
-        server.ledger.read(|state| {
+        server.store.read(|state| {
             let cluster = (!request.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &request.cluster));
             let cluster = cluster.transpose()?.map(|cluster| (cluster.id.clone(), cluster.spec.name.clone()));
             let nodes = request.nodes.unwrap_or_default();
             let nodes = if cluster.is_some() { ListNodesRequest { cluster: request.cluster, ..nodes } } else { nodes };
-            let nodes = nodes::Filter::of(state, nodes, role < OperatorRole::Administer)?;
+            let nodes = nodes::Filter::of(state, nodes, role < UserRole::Admin)?;
             Ok(Self { server: server.clone(), kinds, cluster, nodes, role })
         })
     }
@@ -50,7 +50,7 @@ impl Scope {
         let mut named = match change {
             Change::Node(id) => vec![(Kind::Node, id.to_string())],
             Change::Cluster(id) if self.includes_cluster(id) => {
-                permits(id).map(|id| (Kind::Permit, id)).chain([(Kind::Cluster, id.to_string())]).collect()
+                locks(id).map(|id| (Kind::Lock, id)).chain([(Kind::Cluster, id.to_string())]).collect()
             }
             Change::Server(id) => vec![(Kind::Server, id.to_string())],
             Change::TokenGone(id) => vec![(Kind::Token, id.to_string())],
@@ -67,7 +67,7 @@ impl Scope {
     /// Returns the ids of the objects of `kind` whose view can change without a journal entry, or
     /// all ids if `all` is set.
     pub(super) fn ids(&self, kind: Kind, (seen, _): &Group, all: bool) -> Vec<String> {
-        self.server.ledger.read(|state| {
+        self.server.store.read(|state| {
             let clusters = state.clusters.keys().filter(|id| self.includes_cluster(id));
             match kind {
                 Kind::Node => {
@@ -76,9 +76,9 @@ impl Scope {
                 }
                 Kind::Cluster => to_strings(clusters),
                 Kind::Token => to_strings(tokens::ids(state, self.cluster.as_ref().map(|(id, _)| id))),
-                Kind::Permit => clusters.flat_map(permits).collect(),
+                Kind::Lock => clusters.flat_map(locks).collect(),
                 Kind::Server => to_strings(state.servers.keys().chain(seen.members.keys())),
-                Kind::Operator => to_strings(state.operators.keys()),
+                Kind::User => to_strings(state.users.keys()),
                 Kind::Status => vec![String::new()],
                 Kind::Unspecified => Vec::new(),
             }
@@ -88,23 +88,21 @@ impl Scope {
     /// Renders one object, or returns `None` if it no longer exists or is filtered out. Each object
     /// uses its own short read, because reads block the state machine.
     pub(super) fn view(&self, kind: Kind, id: &str, (seen, stale): &Group) -> Option<Item> {
-        let (server, ledger) = (&self.server, &self.server.ledger);
+        let (server, store) = (&self.server, &self.server.store);
         match kind {
             Kind::Node => self.nodes.view(server, &id.into()).map(Item::Node),
             Kind::Cluster => {
-                let (id, now_ms) = (ClusterId::from(id), ledger.now_ms());
-                ledger.read(|state| Some(Item::Cluster(wire::cluster::render(state, state.clusters.get(&id)?, now_ms))))
+                let (id, now_ms) = (ClusterId::from(id), store.now_ms());
+                store.read(|state| Some(Item::Cluster(wire::cluster::render(state, state.clusters.get(&id)?, now_ms))))
             }
             Kind::Token => tokens::find(server, &id.into()).map(Item::Token),
-            Kind::Permit => ledger.read(|state| permit(state, id)),
+            Kind::Lock => store.read(|state| lock(state, id)),
             Kind::Server => {
                 let id: u64 = id.parse().ok()?;
-                let present = ledger.read(|state| wire::server::items(state, seen, ServerSelection::Present));
+                let present = store.read(|state| wire::server::items(state, seen, ServerSelection::Present));
                 present.into_iter().find(|server| server.id == id).map(Item::Server)
             }
-            Kind::Operator => {
-                ledger.read(|state| Some(Item::Operator(operators::render_operator(id, state.operators.get(id)?))))
-            }
+            Kind::User => store.read(|state| Some(Item::User(users::render_user(id, state.users.get(id)?)))),
             Kind::Status => {
                 let cluster = self.cluster.as_ref().map_or("", |(_, name)| name);
                 overview::render(server, (seen, *stale), cluster, self.role).ok().map(Item::Status)
@@ -118,22 +116,23 @@ fn to_strings(ids: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     ids.into_iter().map(|id| id.to_string()).collect()
 }
 
-/// Returns the ids of a cluster's permits.
-fn permits(cluster: &ClusterId) -> impl Iterator<Item = String> {
-    permit::KINDS.into_iter().map(move |kind| format!("{cluster}/{kind}"))
+/// Returns the ids of a cluster's locks.
+fn locks(cluster: &ClusterId) -> impl Iterator<Item = String> {
+    lock::KINDS.into_iter().map(move |kind| format!("{cluster}/{kind}"))
 }
 
-fn permit(state: &State, id: &str) -> Option<Item> {
+fn lock(state: &State, id: &str) -> Option<Item> {
     let (cluster, kind) = id.split_once('/')?;
-    let kind = permit::KINDS.into_iter().find(|known| known.to_string() == kind)?;
-    Some(Item::Permit(permit::render(state, state.clusters.get(&ClusterId::from(cluster))?, kind)))
+    let kind = lock::KINDS.into_iter().find(|known| known.to_string() == kind)?;
+    Some(Item::Lock(lock::render(state, state.clusters.get(&ClusterId::from(cluster))?, kind)))
 }
 
 /// Computes a digest that changes when an object must be sent again. Clocks and log positions are
 /// excluded because they change constantly.
 pub(super) fn digest(item: &Item) -> [u8; 32] {
-    let steady =
-        |server: &mut ServerView| (server.index, server.silence_ms, server.clock_offset_ms) = (None, None, None);
+    let steady = |server: &mut ServerView| {
+        (server.index, server.last_contact_age_ms, server.clock_offset_ms) = (None, None, None)
+    };
     let mut bytes = Vec::new();
     match item.clone() {
         Item::Server(mut server) => {

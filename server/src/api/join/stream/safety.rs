@@ -17,7 +17,7 @@ const OFFSET_STEP_MS: u64 = 120_000;
 
 /// Sends the agent this server's log position if it has changed.
 pub(super) async fn send_position(stream: &NodeStream) -> Result<(), Status> {
-    let position = stream.server.ledger.position();
+    let position = stream.server.store.position();
     if stream.sent_index.swap(position.index, Ordering::Relaxed) == position.index {
         return Ok(());
     }
@@ -34,25 +34,25 @@ pub(super) async fn send_position(stream: &NodeStream) -> Result<(), Status> {
 pub(super) async fn check_position(stream: &NodeStream, presented: &[u8]) -> Result<(), Status> {
     let (server, node) = (&stream.server, &stream.node.id);
     let Some((position, issued_ms)) = log_position::open(server, node, presented) else { return Ok(()) };
-    let is_lost = server.ledger.has_lost(position, CATCH_UP_TIMEOUT).await;
+    let is_lost = server.store.has_lost(position, CATCH_UP_TIMEOUT).await;
     let command = RecordLostEntries { node: node.clone(), issued_ms };
-    if is_lost.map_err(|error| Status::unavailable(error.to_string()))? && server.ledger.read(|it| command.is_new(it)) {
+    if is_lost.map_err(|error| Status::unavailable(error.to_string()))? && server.store.read(|it| command.is_new(it)) {
         tracing::error!(%node, index = position.index, "the fleet's data was rolled back: all clusters are paused");
-        server.ledger.propose(command).await.map_err(status::propose_status)?;
+        server.store.propose(command).await.map_err(status::propose_status)?;
     }
     Ok(())
 }
 
 /// Records the offset of the agent's clock if it has changed, and refreshes its log position.
 pub(super) async fn compare_clock(stream: &NodeStream, agent_unix_ms: u64) -> Result<(), Status> {
-    let ledger = &stream.server.ledger;
-    let offset_ms = i64::try_from(i128::from(agent_unix_ms) - i128::from(ledger.clock_ms())).unwrap_or(i64::MAX);
-    let recorded_ms = ledger.read(|state| Some(state.nodes.get(&stream.node.id)?.preflight.as_ref()?.clock_offset_ms));
+    let store = &stream.server.store;
+    let offset_ms = i64::try_from(i128::from(agent_unix_ms) - i128::from(store.clock_ms())).unwrap_or(i64::MAX);
+    let recorded_ms = store.read(|state| Some(state.nodes.get(&stream.node.id)?.preflight.as_ref()?.clock_offset_ms));
     if recorded_ms.is_some_and(|recorded_ms| recorded_ms.abs_diff(offset_ms) >= OFFSET_STEP_MS)
         && let Some(mut hello) = last_hello(stream)
     {
         hello.preflight.clock_offset_ms = offset_ms;
-        ledger.propose(hello).await.map_err(status::propose_status)?;
+        store.propose(hello).await.map_err(status::propose_status)?;
     }
     send_position(stream).await
 }

@@ -3,12 +3,12 @@
 use muster_state::{
     ClusterId, TokenId,
     command::{
-        ApproveNode, Enrol, GrantPermit, Instruct, JudgePreflight, LockNode, MoveTokens, ObserveNodes, Report,
+        AdvanceTokens, ApproveNode, Enrol, EvaluatePreflight, GrantLock, Instruct, LockNode, ObserveNodes, Report,
         TokenStep,
     },
     facts::Preflight,
     fixture::{done, mk_approval, mk_enrol},
-    record::{self, JobKind, PermitKind},
+    record::{self, JobKind, LockKind},
 };
 use x509_parser::parse_x509_certificate;
 
@@ -22,37 +22,34 @@ async fn approve(
     (pool, name): (&str, &str),
     preflight: Preflight,
 ) -> NodeId {
-    let ledger = &server.ledger;
-    let node = ledger.propose(Enrol { csr: Bytes(machine.request()), ..mk_enrol(name, None) }).await.unwrap().node;
-    let approval = ledger.read(|state| mk_approval(state, &node, pool, name));
-    ledger.propose(ApproveNode { cluster: Some(cluster.clone()), ..approval }).await.unwrap();
-    ledger.propose(RecordHello { preflight, ..hello(server, &node) }).await.unwrap();
-    let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
-    ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
+    let store = &server.store;
+    let node = store.propose(Enrol { csr: Bytes(machine.request()), ..mk_enrol(name, None) }).await.unwrap().node;
+    let approval = store.read(|state| mk_approval(state, &node, pool, name));
+    store.propose(ApproveNode { cluster: Some(cluster.clone()), ..approval }).await.unwrap();
+    store.propose(RecordHello { preflight, ..hello(server, &node) }).await.unwrap();
+    let revision = store.read(|state| state.nodes[&node].preflight_revision);
+    store.propose(EvaluatePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
     node
 }
 
 /// Starts the join of worker `w1`, in a cluster whose control plane reports `signing_duration`.
 async fn joining(server: &Server, machine: &Machine, signing_duration: &str) -> NodeId {
-    let ledger = &server.ledger;
-    let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
+    let store = &server.store;
+    let cluster = store.read(|state| state.cluster_named("prod").unwrap().id.clone());
     let preflight = Preflight { signing_duration: signing_duration.into(), ..Preflight::default() };
     let first = approve(server, &cluster, &Machine::new(), ("cp", "cp1"), preflight).await;
-    ledger
-        .propose(GrantPermit { cluster: cluster.clone(), kind: PermitKind::Init, node: first.clone() })
-        .await
-        .unwrap();
+    store.propose(GrantLock { cluster: cluster.clone(), kind: LockKind::Init, node: first.clone() }).await.unwrap();
     let init = Instruct { node: first.clone(), steps: vec![JobKind::Init], token: None, certify_kubelet: false };
-    let attempt = ledger.propose(init).await.unwrap();
-    ledger.propose(Report { attempt, ..Report::new(first.clone(), "init".into(), done(None)) }).await.unwrap();
+    let attempt = store.propose(init).await.unwrap();
+    store.propose(Report { attempt, ..Report::new(first.clone(), "init".into(), done(None)) }).await.unwrap();
     let node = approve(server, &cluster, machine, ("worker", "w1"), Preflight::default()).await;
     let token: TokenId = mint_token::run(server, &cluster, record::Purpose::Node(node.clone()), 60_000).await.unwrap();
     for to in [TokenStep::Offered, TokenStep::Present] {
-        ledger.propose(MoveTokens { cluster: cluster.clone(), tokens: vec![token.clone()], to }).await.unwrap();
+        store.propose(AdvanceTokens { cluster: cluster.clone(), tokens: vec![token.clone()], to }).await.unwrap();
     }
     let join =
         Instruct { node: node.clone(), steps: vec![JobKind::JoinWorker], token: Some(token), certify_kubelet: true };
-    ledger.propose(join).await.unwrap();
+    store.propose(join).await.unwrap();
     node
 }
 
@@ -61,12 +58,12 @@ fn request(server: &Server, node: &NodeId) -> KubeletCertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(rcgen::DnType::CommonName, "system:node:cp1");
     let csr = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
-    let key = server.ledger.read(|state| state.nodes[node].identity.key);
+    let key = server.store.read(|state| state.nodes[node].identity.key);
     KubeletCertificateParams { node: node.clone(), key, attempt: 1, csr: Bytes(csr) }
 }
 
 fn audited(server: &Server) -> usize {
-    server.ledger.read(|state| state.audit.latest.iter().filter(|it| it.action == "IssueKubeletCertificate").count())
+    server.store.read(|state| state.audit.latest.iter().filter(|it| it.action == "IssueKubeletCertificate").count())
 }
 
 #[tokio::test]
@@ -104,7 +101,7 @@ async fn kubelet_certificate_checks_key_attempt_quota_and_lock() {
     }
     let fourth = kubelet_certificate::issue(server, request(server, &node)).await;
     assert!(matches!(fourth, Err(SignError::Refused(Refusal::Full { .. }))), "{fourth:?}");
-    server.ledger.propose(LockNode { node: node.clone(), reason: String::new() }).await.unwrap();
+    server.store.propose(LockNode { node: node.clone(), reason: String::new() }).await.unwrap();
     let locked = kubelet_certificate::issue(server, request(server, &node)).await;
     assert!(matches!(locked, Err(SignError::Refused(Refusal::Locked(_)))), "{locked:?}");
     test_server.stop().await;
@@ -115,11 +112,11 @@ async fn kubelet_certificate_is_refused_for_name_of_ready_node() {
     let (test_server, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &test_server.server;
     let node = joining(server, &machine, "").await;
-    let cluster = server.ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
+    let cluster = server.store.read(|state| state.cluster_named("prod").unwrap().id.clone());
     let other =
         record::ApiNode { uid: "u".into(), ready: true, message: String::new(), kubelet_version: String::new() };
     let nodes = [("w1".to_owned().try_into().unwrap(), Some(other))].into();
-    server.ledger.propose(ObserveNodes { cluster, nodes }).await.unwrap();
+    server.store.propose(ObserveNodes { cluster, nodes }).await.unwrap();
     let refused = kubelet_certificate::issue(server, request(server, &node)).await;
     assert!(matches!(refused, Err(SignError::Refused(Refusal::Exists { .. }))), "{refused:?}");
     test_server.stop().await;

@@ -1,9 +1,9 @@
 //! Tests of etcd snapshot uploads from control-plane nodes.
 
 use muster_state::{
-    command::{ApproveNode, BeginSnapshot, Enrol, GrantPermit, Instruct, JudgePreflight, Report},
+    command::{ApproveNode, BeginSnapshot, Enrol, EvaluatePreflight, GrantLock, Instruct, Report},
     fixture::{done, mk_approval, mk_enrol},
-    record::{JobKind, PermitKind, SnapshotKey},
+    record::{JobKind, LockKind, SnapshotKey},
 };
 use muster_trust::snapshot::{CHUNK_BYTES, Preamble, encrypt_chunk, encrypted_bytes, public_keys_digest};
 use sha2::{Digest as _, Sha256};
@@ -12,7 +12,7 @@ use super::*;
 use crate::{
     operations::{
         sealed_secret::Secret,
-        snapshots::{Export, SnapshotPiece, receive},
+        snapshots::{Export, SnapshotChunk, receive},
     },
     peers::backend::{Backend as _, SnapshotRequest},
 };
@@ -38,38 +38,38 @@ fn database() -> Vec<u8> {
 }
 
 /// Builds a snapshot upload that consists of a single piece.
-fn mk_piece(server: &Server, node: &NodeId, id: &str, data: Vec<u8>) -> SnapshotPiece {
-    SnapshotPiece {
-        key: server.ledger.read(|state| state.nodes[node].identity.key),
+fn mk_piece(server: &Server, node: &NodeId, id: &str, data: Vec<u8>) -> SnapshotChunk {
+    SnapshotChunk {
+        key: server.store.read(|state| state.nodes[node].identity.key),
         node: node.clone(),
         id: id.to_owned(),
         offset: 0,
         total_bytes: data.len() as u64,
         revision: 7,
-        rehearsed: false,
+        simulated: false,
         data: Bytes(data),
     }
 }
 
 /// Joins the machine as a connected control-plane node and requests snapshot `id` from it.
 async fn request_snapshot(server: &Server, machine: &Machine, id: &str) -> NodeId {
-    let ledger = &server.ledger;
-    let node = ledger.propose(Enrol { csr: Bytes(machine.request()), ..mk_enrol("cp1", None) }).await.unwrap().node;
-    let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
-    let approval = ledger.read(|state| mk_approval(state, &node, "cp", "cp1"));
-    ledger.propose(ApproveNode { cluster: Some(cluster.clone()), ..approval }).await.unwrap();
-    ledger.propose(hello(server, &node)).await.unwrap();
-    let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
-    ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
-    ledger.propose(GrantPermit { cluster: cluster.clone(), kind: PermitKind::Init, node: node.clone() }).await.unwrap();
-    let attempt = ledger
+    let store = &server.store;
+    let node = store.propose(Enrol { csr: Bytes(machine.request()), ..mk_enrol("cp1", None) }).await.unwrap().node;
+    let cluster = store.read(|state| state.cluster_named("prod").unwrap().id.clone());
+    let approval = store.read(|state| mk_approval(state, &node, "cp", "cp1"));
+    store.propose(ApproveNode { cluster: Some(cluster.clone()), ..approval }).await.unwrap();
+    store.propose(hello(server, &node)).await.unwrap();
+    let revision = store.read(|state| state.nodes[&node].preflight_revision);
+    store.propose(EvaluatePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
+    store.propose(GrantLock { cluster: cluster.clone(), kind: LockKind::Init, node: node.clone() }).await.unwrap();
+    let attempt = store
         .propose(Instruct { node: node.clone(), steps: vec![JobKind::Init], token: None, certify_kubelet: false })
         .await
         .unwrap();
-    ledger.propose(Report { attempt, ..Report::new(node.clone(), "init".into(), done(None)) }).await.unwrap();
+    store.propose(Report { attempt, ..Report::new(node.clone(), "init".into(), done(None)) }).await.unwrap();
     let secret = Secret::SnapshotKey(&cluster, id).seal(&server.keys().unwrap().sealer, 1, &KEY).unwrap();
     let key = SnapshotKey { id: id.to_owned(), secret };
-    ledger.propose(BeginSnapshot { cluster, node: node.clone(), key }).await.unwrap();
+    store.propose(BeginSnapshot { cluster, node: node.clone(), key }).await.unwrap();
     node
 }
 
@@ -81,7 +81,7 @@ async fn tampered_or_forged_etcd_snapshot_is_rejected() {
     let data = || encrypted(KEY, &archive(&Preamble::default(), &database()));
     let honest = mk_piece(server, &node, &id, data());
     let put = |piece| receive(server, piece);
-    let forged = put(SnapshotPiece { key: Digest([9; 32]), ..honest.clone() }).await;
+    let forged = put(SnapshotChunk { key: Digest([9; 32]), ..honest.clone() }).await;
     assert!(matches!(forged, Err(SignError::Refused(Refusal::NotFound { .. }))), "{forged:?}");
     let mut changed = honest.clone();
     changed.data.0[100_000] ^= 1;
@@ -120,7 +120,7 @@ async fn snapshot_export_reports_rotated_keys_and_uses_fixed_paths() {
     let test_server = fleet_with_a_token().await;
     let (server, machine, id) = (&test_server.server, Machine::new(), "a".repeat(64));
     let node = request_snapshot(server, &machine, &id).await;
-    let cluster = server.ledger.read(|state| state.cluster_named("prod").unwrap().clone());
+    let cluster = server.store.read(|state| state.cluster_named("prod").unwrap().clone());
     let stored = |name| cluster.certificates.iter().find(|ca| ca.name == name).unwrap().pem.clone();
     let in_use = [stored("ca.crt"), stored("front-proxy-ca.crt"), stored("etcd/ca.crt"), machine.key.public_key_pem()];
     let key_digests = in_use.map(|pem| public_keys_digest(pem.as_bytes())).into();
@@ -130,7 +130,7 @@ async fn snapshot_export_reports_rotated_keys_and_uses_fixed_paths() {
     for chunk in plain.chunks(CHUNK_BYTES as usize) {
         let data = encrypt_chunk(&public, (offset, total_bytes), chunk).unwrap();
         let next = offset + data.len() as u64;
-        receive(server, SnapshotPiece { offset, total_bytes, ..mk_piece(server, &node, &id, data) }).await.unwrap();
+        receive(server, SnapshotChunk { offset, total_bytes, ..mk_piece(server, &node, &id, data) }).await.unwrap();
         offset = next;
     }
     let mut export = Box::pin(Export::begin(server, &cluster.id, 1, "ann".to_owned())).await.unwrap();

@@ -5,9 +5,9 @@ use muster_proto::join::v1::{
 };
 use muster_secrets::pki::LeafParams;
 use muster_state::{
-    command::{ApproveNode, Enrol, GrantPermit, Instruct, JudgePreflight, LockNode, MoveTokens, Report, TokenStep},
+    command::{AdvanceTokens, ApproveNode, Enrol, EvaluatePreflight, GrantLock, Instruct, LockNode, Report, TokenStep},
     fixture::{done, mk_approval, mk_enrol},
-    record::{self, JobKind, PermitKind},
+    record::{self, JobKind, LockKind},
 };
 use muster_trust::Peer;
 use tonic::Code;
@@ -18,26 +18,26 @@ use crate::{clock::now_ms, operations::mint_token};
 /// Approves a non-simulated machine into a pool, and returns its node id and TLS identity.
 async fn admit(server: &Server, pool: &str, name: &str) -> (NodeId, Peer) {
     let identity = server.keys().unwrap().pki.issue(&LeafParams::node(name), now_ms()).unwrap();
-    let (ledger, peer) = (&server.ledger, Peer::of_certificate(&identity.certified.chain[0]).unwrap());
+    let (store, peer) = (&server.store, Peer::of_certificate(&identity.certified.chain[0]).unwrap());
     let key = Digest(*peer.spki_fingerprint.as_bytes());
-    let node = ledger.propose(Enrol { key, ..mk_enrol(name, None) }).await.unwrap().node;
-    let cluster = ledger.read(|state| state.cluster_named("prod").map(|cluster| cluster.id.clone()));
-    ledger
-        .propose(ApproveNode { cluster, key, ..ledger.read(|state| mk_approval(state, &node, pool, name)) })
+    let node = store.propose(Enrol { key, ..mk_enrol(name, None) }).await.unwrap().node;
+    let cluster = store.read(|state| state.cluster_named("prod").map(|cluster| cluster.id.clone()));
+    store
+        .propose(ApproveNode { cluster, key, ..store.read(|state| mk_approval(state, &node, pool, name)) })
         .await
         .unwrap();
-    ledger.propose(RecordHello { rehearsed: false, ..hello(server, &node) }).await.unwrap();
-    let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
-    ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
+    store.propose(RecordHello { simulated: false, ..hello(server, &node) }).await.unwrap();
+    let revision = store.read(|state| state.nodes[&node].preflight_revision);
+    store.propose(EvaluatePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
     (node, peer)
 }
 
 async fn join(server: &Server, node: &NodeId, step: JobKind, token: Option<muster_state::TokenId>) {
     let instruct = Instruct { node: node.clone(), steps: vec![step], token, certify_kubelet: false };
-    let attempt = server.ledger.propose(instruct).await.unwrap();
+    let attempt = server.store.propose(instruct).await.unwrap();
     let report = Report { attempt, ..Report::new(node.clone(), step.step_id().into(), done(None)) };
-    server.ledger.propose(report).await.unwrap();
-    assert!(server.ledger.read(|state| state.nodes[node].has_joined()));
+    server.store.propose(report).await.unwrap();
+    assert!(server.store.read(|state| state.nodes[node].has_joined()));
 }
 
 /// Calls `Tunnel` as `peer`, and returns the agent's end.
@@ -52,21 +52,18 @@ async fn offer(server: &Server, peer: &Peer) -> Result<Tunnel, Code> {
 #[tokio::test]
 async fn tunnel_requires_joined_unlocked_control_plane() {
     let test_server = fleet_with_a_token().await;
-    let (server, ledger) = (&test_server.server, &test_server.server.ledger);
+    let (server, store) = (&test_server.server, &test_server.server.store);
     let is_refused = async |peer: &Peer| offer(server, peer).await.err() == Some(Code::FailedPrecondition);
-    let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
+    let cluster = store.read(|state| state.cluster_named("prod").unwrap().id.clone());
     let (plane, peer) = admit(server, "cp", "cp1").await;
     assert!(is_refused(&peer).await, "it has not joined");
-    ledger
-        .propose(GrantPermit { cluster: cluster.clone(), kind: PermitKind::Init, node: plane.clone() })
-        .await
-        .unwrap();
+    store.propose(GrantLock { cluster: cluster.clone(), kind: LockKind::Init, node: plane.clone() }).await.unwrap();
     join(server, &plane, JobKind::Init, None).await;
 
     let (worker, workers_peer) = admit(server, "worker", "w1").await;
     let token = mint_token::run(server, &cluster, record::Purpose::Node(worker.clone()), 60_000).await.unwrap();
     for to in [TokenStep::Offered, TokenStep::Present] {
-        ledger.propose(MoveTokens { cluster: cluster.clone(), tokens: vec![token.clone()], to }).await.unwrap();
+        store.propose(AdvanceTokens { cluster: cluster.clone(), tokens: vec![token.clone()], to }).await.unwrap();
     }
     join(server, &worker, JobKind::JoinWorker, Some(token)).await;
     assert!(is_refused(&workers_peer).await, "it is a worker");
@@ -80,7 +77,7 @@ async fn tunnel_requires_joined_unlocked_control_plane() {
         agent.answer(Ok(connection)).await;
     });
     claimed.open(TunnelTarget::ApiServer).await.unwrap();
-    ledger.propose(LockNode { node: plane, reason: String::new() }).await.unwrap();
+    store.propose(LockNode { node: plane, reason: String::new() }).await.unwrap();
     timeout(Duration::from_secs(10), serving).await.expect("the lock ends the open tunnel").unwrap();
     assert!(is_refused(&peer).await, "it is locked");
     test_server.stop().await;

@@ -1,5 +1,5 @@
 use muster_state::fixture::{CLUSTER, NOW_MS, control_plane, mk_spec, mk_state, worker};
-use muster_state::record::{Discovery, NamedNode, Permit, PermitKind};
+use muster_state::record::{ClusterLock, Discovery, LockKind, NamedNode};
 
 use super::*;
 
@@ -45,8 +45,12 @@ fn cluster_view_has_ca_pins_and_node_counts() {
     let node = state.nodes.get_mut(&first).unwrap();
     node.phase = muster_state::Phase::Ready;
     node.steps = vec![done(muster_state::record::JobKind::Init)];
-    let away = render(&state, &state.clusters[&CLUSTER.into()], NOW_MS);
-    assert_eq!((away.control_planes_ready, away.control_planes_away), (0, 1), "its agent is not attached");
+    let disconnected = render(&state, &state.clusters[&CLUSTER.into()], NOW_MS);
+    assert_eq!(
+        (disconnected.control_planes_ready, disconnected.control_planes_disconnected),
+        (0, 1),
+        "its agent is not attached"
+    );
     let attached = muster_state::record::Attachment { server: 1, start: 1, stream: 1 };
     state.nodes.get_mut(&first).unwrap().attached = Some(attached);
     let view = render(&state, &state.clusters[&CLUSTER.into()], NOW_MS);
@@ -55,8 +59,8 @@ fn cluster_view_has_ca_pins_and_node_counts() {
     let expiring: Vec<&str> = view.certificates.iter().map(|certificate| certificate.name.as_str()).collect();
     assert_eq!(expiring, ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt"]);
     assert_eq!(view.origin, "created");
-    assert_eq!((view.control_planes_ready, view.control_planes_wanted), (1, 3));
-    assert_eq!((view.workers_ready, view.workers_wanted), (0, 2));
+    assert_eq!((view.control_planes_ready, view.control_planes_desired), (1, 3));
+    assert_eq!((view.workers_ready, view.workers_desired), (0, 2));
 }
 
 #[test]
@@ -73,7 +77,7 @@ fn cluster_warns_of_expiring_ca_and_unsafe_discovery() {
     let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
     cluster.certificates[0].not_after_ms = NOW_MS + 3 * 86_400_000;
     cluster.spec.pools[1].discovery = Discovery::TokenUnsafe;
-    cluster.permits.insert(PermitKind::Init, Permit::default());
+    cluster.locks.insert(LockKind::Init, ClusterLock::default());
     let warnings = render(&state, &state.clusters[&CLUSTER.into()], NOW_MS).warnings;
     assert!(warnings.iter().any(|line| line.contains("ca.crt expires in 3 days")), "{warnings:?}");
     assert!(warnings.iter().any(|line| line.contains("without verifying the CA")), "{warnings:?}");

@@ -1,7 +1,7 @@
 //! Detects a Node that is NotReady because it has no network plugin, and suggests a fix.
 
 use muster_cluster::claim;
-use muster_proto::admin::v1::{Node as Wire, node::Trouble};
+use muster_proto::admin::v1::{Node as Wire, node::HealthProblem};
 use muster_state::{
     Phase, State,
     record::{Cluster, ManifestsOutcome, Node},
@@ -21,7 +21,7 @@ pub(super) fn explain(state: &State, node: &Node, rendered: Wire) -> Wire {
     let Some((reported, cluster)) = reported.zip(cluster) else { return rendered };
     let (advice, next) = advice(state, cluster);
     let message = claim::quote(&format!("no network plugin runs on it: {advice}"), reported);
-    Wire { trouble: Trouble::NoNetworkPlugin.into(), message, next, ..rendered }
+    Wire { health_problem: HealthProblem::NoNetworkPlugin.into(), message, next, ..rendered }
 }
 
 /// Returns the advice and the first command to run.

@@ -34,7 +34,7 @@ fn suggested_placement_is_shown_without_assigning_name() {
     let node = state.nodes.get_mut(&ID.into()).unwrap();
     let name = Some(muster_state::NodeName::parse("cp-1").unwrap());
     let suggested = Some(Suggestion { cluster: CLUSTER.into(), pool: "cp".into(), name });
-    node.standing = ApprovalStatus::Pending { suggested, from: String::new(), conflict: None };
+    node.approval_status = ApprovalStatus::Pending { suggested, from: String::new(), conflict: None };
     let rendered = view(&state, ID);
     assert_eq!(
         (rendered.name.as_str(), rendered.cluster.as_str(), rendered.pool.as_str(), rendered.role.as_str()),
@@ -107,10 +107,10 @@ fn step_is_open_only_when_next_and_permitted() {
         |state: &State| view(state, ID).steps.into_iter().map(|step| step.state().as_str_name()).collect::<Vec<_>>();
     assert_eq!(step_states(&state), ["Open", "Waiting", "Waiting"]);
     state.nodes.get_mut(&ID.into()).unwrap().steps[0].state = JobState::Done;
-    assert_eq!(step_states(&state), ["Done", "Waiting", "Waiting"], "the permit is not its own");
+    assert_eq!(step_states(&state), ["Done", "Waiting", "Waiting"], "the lock is not its own");
     let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
-    let permit = muster_state::record::Permit { holder: Some(ID.into()), attempt: 1, ..Default::default() };
-    cluster.permits.insert(muster_state::record::PermitKind::EtcdJoin, permit);
+    let lock = muster_state::record::ClusterLock { holder: Some(ID.into()), attempt: 1, ..Default::default() };
+    cluster.locks.insert(muster_state::record::LockKind::EtcdJoin, lock);
     assert_eq!(step_states(&state), ["Done", "Open", "Waiting"]);
     state.nodes.get_mut(&ID.into()).unwrap().locked = Some("why".into());
     assert_eq!(step_states(&state), ["Done", "Waiting", "Waiting"]);
@@ -135,10 +135,10 @@ fn ready_node_shows_readiness_source_and_simulation() {
     worker(&mut state, ID);
     assert_eq!(view(&state, ID).ready_source, "");
     let node = state.nodes.get_mut(&ID.into()).unwrap();
-    (node.phase, node.rehearsed) = (Phase::Ready, true);
+    (node.phase, node.simulated) = (Phase::Ready, true);
     let rendered = view(&state, ID);
     assert_eq!(
-        (rendered.ready_source.as_str(), rendered.rehearsed, rendered.assurance.as_str()),
+        (rendered.ready_source.as_str(), rendered.simulated, rendered.assurance.as_str()),
         ("agent-reported", true, "Token")
     );
 }

@@ -2,7 +2,7 @@
 //! command never replaces a node that is still responding.
 
 use muster_cluster::inventory_validation::NearMatch;
-use muster_proto::admin::v1::{NameOffer, Node as Wire};
+use muster_proto::admin::v1::{NameSuggestion, Node as Wire};
 use muster_state::{
     ClaimedName, DeviceKeyOutcome, HardwareMatch, Likeness, State,
     record::{ApprovalStatus, Cluster, Node, Suggestion},
@@ -13,16 +13,16 @@ use muster_state::{
 /// A record restored from a backup gets none: its machine enrols again, and the new entry is the
 /// one to approve.
 pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
-    let ApprovalStatus::Pending { suggested, from, conflict } = &machine.standing else { return rendered };
+    let ApprovalStatus::Pending { suggested, from, conflict } = &machine.approval_status else { return rendered };
     let claim = state.device_key_outcome(machine);
-    if claim.is_some_and(|(node, claim)| claim == DeviceKeyOutcome::ComesBack && node.locked.is_none()) {
+    if claim.is_some_and(|(node, claim)| claim == DeviceKeyOutcome::Rejoins && node.locked.is_none()) {
         // Suggest no command, because an approval would replace the node's existing record.
-        return Wire { from: from.clone(), has_twin: true, comes_back: true, ..rendered };
+        return Wire { from: from.clone(), has_duplicate_hardware: true, rejoins_automatically: true, ..rendered };
     }
-    let (twin, undoable, former) =
-        (state.hardware_match_of(machine), state.undoable(machine), state.returns_as(machine));
+    let (duplicate, undoable, former) =
+        (state.hardware_match_of(machine), state.undoable(machine), state.previous_name(machine));
     let to = suggested.as_ref();
-    let (message, options) = match (undoable, twin) {
+    let (message, options) = match (undoable, duplicate) {
         _ if rendered.probed => ("it is being probed; this entry is removed if it does not respond".to_owned(), None),
         (Some(was), _) => {
             let why = state.removed_nodes.get(&was.id).map(|removed| removed.reason.clone()).unwrap_or_default();
@@ -32,7 +32,7 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
             );
             (text, Some(" --undo".to_owned()))
         }
-        (None, Some(twin)) => describe_duplicate(state, machine, twin, to),
+        (None, Some(duplicate)) => describe_duplicate(state, machine, duplicate, to),
         (None, None) if conflict.is_some() => (
             "no single node matches its hardware identifiers: compare the fingerprint, then approve it".to_owned(),
             Some(if name_holder(state, to).is_some() {
@@ -46,13 +46,13 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
     let command =
         |options| format!("muster node approve {} --fingerprint {}{options}", machine.id, machine.identity.key);
     let refused = state.why_token_was_refused(&machine.facts);
-    let lasting = claim.map(|(node, claim)| why_approval_is_needed(node, claim));
-    let lacked = twin.map(|twin| twin.node).filter(|node| state.lacks_device_key(machine, node));
-    let lasting =
-        lasting.or(lacked.map(|node| format!("it has not proved that it holds the device key of {}", node.label())));
+    let device = claim.map(|(node, claim)| why_approval_is_needed(node, claim));
+    let lacked = duplicate.map(|duplicate| duplicate.node).filter(|node| state.lacks_device_key(machine, node));
+    let device =
+        device.or(lacked.map(|node| format!("it has not proved that it holds the device key of {}", node.label())));
     let notes = [
-        lasting,
-        rollback_note(state, machine, twin),
+        device,
+        rollback_note(state, machine, duplicate),
         removed_match_note(state, machine),
         partial_match_note(state, machine),
     ];
@@ -67,13 +67,13 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
         from: from.clone(),
         suggested_name: named.map(ToString::to_string).unwrap_or_default(),
         has_own_token: named.is_some() && bound.is_some_and(|token| token.node_name.as_ref() == named),
-        has_twin: twin.is_some() && undoable.is_none(),
-        returns_as: former.map(Node::label).unwrap_or_default(),
-        returns_from: former.map(|former| cluster_name(state, former)).unwrap_or_default(),
-        undo_as: undoable.map(Node::label).unwrap_or_default(),
-        like_removed: undoable.is_some() || was_removed,
+        has_duplicate_hardware: duplicate.is_some() && undoable.is_none(),
+        previous_name: former.map(Node::label).unwrap_or_default(),
+        previous_cluster: former.map(|former| cluster_name(state, former)).unwrap_or_default(),
+        restorable_name: undoable.map(Node::label).unwrap_or_default(),
+        matches_removed_node: undoable.is_some() || was_removed,
         offer: Some(offer(state, machine, None)),
-        has_remark: has_note,
+        has_caveat: has_note,
         ..rendered
     }
 }
@@ -81,7 +81,7 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
 /// Explains why a machine that has an existing node's device key still needs approval.
 fn why_approval_is_needed(node: &Node, claim: DeviceKeyOutcome) -> String {
     let why = match claim {
-        DeviceKeyOutcome::ComesBack => "that node is locked",
+        DeviceKeyOutcome::Rejoins => "that node is locked",
         DeviceKeyOutcome::Copied => "that key was copied",
         DeviceKeyOutcome::NotAllowed => "its pool does not allow keys in the firmware any more",
         DeviceKeyOutcome::NobodyToAsk => {
@@ -93,10 +93,14 @@ fn why_approval_is_needed(node: &Node, claim: DeviceKeyOutcome) -> String {
 
 /// Suggests a name for a pending machine in the given cluster and pool, or by default in its
 /// suggested ones.
-pub fn offer(state: &State, machine: &Node, placement: Option<(&Cluster, &str)>) -> NameOffer {
-    let to = if let ApprovalStatus::Pending { suggested, .. } = &machine.standing { suggested.as_ref() } else { None };
+pub fn offer(state: &State, machine: &Node, placement: Option<(&Cluster, &str)>) -> NameSuggestion {
+    let to = if let ApprovalStatus::Pending { suggested, .. } = &machine.approval_status {
+        suggested.as_ref()
+    } else {
+        None
+    };
     if let Some(was) = state.undoable(machine) {
-        return NameOffer { name: was.label(), ..NameOffer::default() };
+        return NameSuggestion { name: was.label(), ..NameSuggestion::default() };
     }
     let placement = placement.or_else(|| to.and_then(|to| Some((state.clusters.get(&to.cluster)?, to.pool.as_str()))));
     let is_same_pool =
@@ -104,7 +108,7 @@ pub fn offer(state: &State, machine: &Node, placement: Option<(&Cluster, &str)>)
     if let Some(name) =
         to.filter(is_same_pool).and_then(|to| to.name.as_ref()).filter(|_| name_holder(state, to).is_none())
     {
-        return NameOffer { name: name.to_string(), by_pool: true, note: String::new() };
+        return NameSuggestion { name: name.to_string(), by_pool: true, note: String::new() };
     }
     let claimed = |cluster, pool| state.claimed_name(cluster, pool, &machine.identity.key, &machine.facts);
     let claimed = match placement {
@@ -117,13 +121,13 @@ pub fn offer(state: &State, machine: &Node, placement: Option<(&Cluster, &str)>)
     };
     match claimed {
         Some(ClaimedName::Given(name)) => {
-            NameOffer { name: name.into(), by_pool: placement.is_some(), note: String::new() }
+            NameSuggestion { name: name.into(), by_pool: placement.is_some(), note: String::new() }
         }
         Some(ClaimedName::Offered(name, note)) => {
-            NameOffer { name: name.into(), by_pool: false, note: note.to_string() }
+            NameSuggestion { name: name.into(), by_pool: false, note: note.to_string() }
         }
-        Some(ClaimedName::Refused(note)) => NameOffer { note: note.to_string(), ..NameOffer::default() },
-        None => NameOffer::default(),
+        Some(ClaimedName::Refused(note)) => NameSuggestion { note: note.to_string(), ..NameSuggestion::default() },
+        None => NameSuggestion::default(),
     }
 }
 
@@ -154,10 +158,10 @@ fn cluster_name(state: &State, node: &Node) -> String {
 fn describe_duplicate(
     state: &State,
     machine: &Node,
-    twin: HardwareMatch<'_>,
+    duplicate: HardwareMatch<'_>,
     to: Option<&Suggestion>,
 ) -> (String, Option<String>) {
-    let HardwareMatch { node, what, likeness: similarity } = twin;
+    let HardwareMatch { node, what, likeness: similarity } = duplicate;
     let replace = || format!("{} --replace", placement_options(state, to));
     let blocker = state.why_not_replaceable(&node.id);
     let (verdict, options) = match similarity {
@@ -168,7 +172,7 @@ fn describe_duplicate(
         Likeness::Another => ("has responded since: they are two machines".to_owned(), Some(beside_options(state, to))),
         Likeness::ReadyInCluster => {
             let text = "is not responding, but its Node is Ready: after a reboot, that changes within about a minute. If \
-                 both machines exist, approve it with --beside";
+                 both machines exist, approve it with --alongside";
             (text.to_owned(), None)
         }
         Likeness::Same | Likeness::Unclear if state.is_only_control_plane(node) => (
@@ -194,7 +198,7 @@ fn describe_duplicate(
             )
         }
         Likeness::Same | Likeness::Unclear => {
-            let text = "is not responding, but that is inconclusive: compare the two, then approve it with --beside if \
+            let text = "is not responding, but that is inconclusive: compare the two, then approve it with --alongside if \
                  both machines exist, or with --replace if it is the same one";
             (text.to_owned(), None)
         }
@@ -215,7 +219,7 @@ fn beside_options(state: &State, to: Option<&Suggestion>) -> String {
     let holder = name_holder(state, to);
     let to = to.filter(|_| !holder.is_some_and(Node::is_control_plane));
     let to = to.map(|to| Suggestion { name: to.name.clone().filter(|_| holder.is_none()), ..to.clone() });
-    format!("{} --beside", placement_options(state, to.as_ref()))
+    format!("{} --alongside", placement_options(state, to.as_ref()))
 }
 
 /// Returns a note if the machine has the hardware identifiers of a removed node but a different
@@ -230,9 +234,10 @@ fn removed_match_note(state: &State, machine: &Node) -> Option<String> {
 }
 
 /// Returns a note if the machine has proved that the fleet's data was rolled back.
-fn rollback_note(state: &State, machine: &Node, twin: Option<HardwareMatch<'_>>) -> Option<String> {
+fn rollback_note(state: &State, machine: &Node, duplicate: Option<HardwareMatch<'_>>) -> Option<String> {
     let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
-    let lost = if twin.is_some() { "its current key" } else { "this node, which may still be running in its cluster" };
+    let lost =
+        if duplicate.is_some() { "its current key" } else { "this node, which may still be running in its cluster" };
     has_proved.then(|| {
         format!(
             "the fleet's data was rolled back and has no record of {lost} (docs/troubleshooting/disaster-recovery.md)"

@@ -8,8 +8,8 @@ use muster_state::{
 
 use super::*;
 use crate::{
-    ledger::testing::{mk_member, mk_status},
-    operations::found_fleet,
+    operations::create_fleet,
+    store::testing::{mk_member, mk_status},
 };
 
 const NOW_MS: u64 = 1_795_305_600_000;
@@ -33,7 +33,7 @@ fn mk_state() -> State {
     let mut state = State::default();
     let key = SealKey::from_bytes(&[7; 32]).unwrap();
     let mut commands: Vec<muster_state::Command> =
-        vec![found_fleet::build(&key, 1, NOW_MS).unwrap().into(), record(1).into()];
+        vec![create_fleet::build(&key, 1, NOW_MS).unwrap().into(), record(1).into()];
     for server in 2..=6_u8 {
         let (id, key_sha256) = (format!("token-{server}"), Digest([server; 32]));
         commands.push(CreateServerToken { id: id.as_str().into(), key_sha256, ttl_ms: 1_000 }.into());
@@ -112,7 +112,7 @@ fn follower_view_omits_progress_of_other_servers() {
     let rendered = items(&mk_state(), &status, ServerSelection::Present);
     assert_eq!((rendered[1].term, rendered[1].index, rendered[1].lag_entries), (Some(3), Some(100), None));
     for other in [&rendered[0], &rendered[2]] {
-        assert_eq!((other.term, other.index, other.lag_entries, other.silence_ms), (None, None, None, None));
+        assert_eq!((other.term, other.index, other.lag_entries, other.last_contact_age_ms), (None, None, None, None));
     }
     assert_eq!((rendered[0].state().as_str_name(), rendered[1].state().as_str_name()), ("Leader", "Follower"));
     status.leader = None;

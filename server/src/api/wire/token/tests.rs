@@ -49,7 +49,7 @@ fn enrolment_token_shows_uses_and_state() {
     assert_eq!(enrolment(&state, &token, token.expires_ms).state().as_str_name(), "Expired");
     let spent = EnrolmentToken { uses: 1, ..token.clone() };
     assert_eq!(
-        (enrolment(&state, &spent, NOW_MS).state().as_str_name(), spent.standing(NOW_MS)),
+        (enrolment(&state, &spent, NOW_MS).state().as_str_name(), spent.approval_status(NOW_MS)),
         ("Spent", TokenStatus::Spent)
     );
     let revoked = EnrolmentToken { revoked_ms: Some(1), ..token };

@@ -1,7 +1,7 @@
 //! Tests of planning based on the leader's observations of etcd.
 
 use muster_state::{
-    command::{EtcdSeen, FreePermit},
+    command::{EtcdObserved, ReleaseLock},
     record::WatchedMember,
 };
 
@@ -37,10 +37,10 @@ impl World {
                     outcome: JobOutcome::Failed { cause: "Timeout".into(), message: String::new(), clean: true },
                     elapsed_ms: 1,
                 };
-                let permit = world.permit();
-                assert_eq!(permit.holder, Some(NodeId::from("id-cp1")));
+                let lock = world.lock();
+                assert_eq!(lock.holder, Some(NodeId::from("id-cp1")));
                 let cluster = world.state.clusters.get_mut(&world.cluster).expect("a cluster");
-                cluster.permits.get_mut(&PermitKind::EtcdJoin).expect("a permit").addresses = vec!["192.0.2.2".into()];
+                cluster.locks.get_mut(&LockKind::EtcdJoin).expect("a lock").addresses = vec!["192.0.2.2".into()];
                 world.state.apply_command(world.now_ms, report).expect("a report");
                 return world;
             }
@@ -49,15 +49,14 @@ impl World {
         panic!("cp1 never came to etcd");
     }
 
-    fn permit(&self) -> muster_state::record::Permit {
-        self.state.clusters[&self.cluster].permit(PermitKind::EtcdJoin)
+    fn lock(&self) -> muster_state::record::ClusterLock {
+        self.state.clusters[&self.cluster].lock(LockKind::EtcdJoin)
     }
 
-    /// Returns the planned commands that grant a permit or remove an etcd learner.
+    /// Returns the planned commands that grant a lock or remove an etcd learner.
     fn planned(&self) -> Vec<Command> {
         let planned = self.plan();
-        let is_about_etcd =
-            |command: &Command| matches!(command, Command::GrantPermit(_) | Command::DropEtcdLearner(_));
+        let is_about_etcd = |command: &Command| matches!(command, Command::GrantLock(_) | Command::DropEtcdLearner(_));
         planned.iter().filter_map(command).filter(|&command| is_about_etcd(command)).cloned().collect()
     }
 }
@@ -66,28 +65,28 @@ impl World {
 fn leftover_learner_is_removed_before_next_join() {
     let mut world = World::after_a_failed_join();
     let (first, left) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true));
-    world.observe_etcd(EtcdSeen::Members(vec![first.clone(), left]));
+    world.observe_etcd(EtcdObserved::Members(vec![first.clone(), left]));
     let planned = world.planned();
     assert!(matches!(&planned[..], [Command::DropEtcdLearner(drop)] if drop.member == "f"), "{planned:?}");
     world.execute(PlannedAction::propose(planned[0].clone()));
     assert_eq!(world.planned(), [], "once is enough, and nobody joins meanwhile");
-    world.observe_etcd(EtcdSeen::Members(vec![first]));
+    world.observe_etcd(EtcdObserved::Members(vec![first]));
     let planned = world.planned();
-    assert!(matches!(&planned[..], [Command::GrantPermit(grant)] if grant.node.as_str() == "id-cp2"), "{planned:?}");
+    assert!(matches!(&planned[..], [Command::GrantLock(grant)] if grant.node.as_str() == "id-cp2"), "{planned:?}");
 }
 
 #[test]
 fn foreign_learner_is_kept_and_blocks_joins() {
     let mut world = World::after_a_failed_join();
     let (first, other) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.9", true));
-    world.observe_etcd(EtcdSeen::Members(vec![first, other]));
+    world.observe_etcd(EtcdObserved::Members(vec![first, other]));
     assert_eq!(world.planned(), []);
 }
 
 #[test]
 fn learner_removal_requires_current_observation_and_etcd_ca_key() {
     let mut world = World::after_a_failed_join();
-    world.observe_etcd(EtcdSeen::Members(vec![
+    world.observe_etcd(EtcdObserved::Members(vec![
         watched("a", "cp0", "192.0.2.1", false),
         watched("f", "", "192.0.2.2", true),
     ]));
@@ -95,29 +94,29 @@ fn learner_removal_requires_current_observation_and_etcd_ca_key() {
     let mut keyless = world.clone();
     keyless.state.clusters.get_mut(&world.cluster).unwrap().keys.clear();
     assert_eq!(keyless.planned(), []);
-    world.observe_etcd(EtcdSeen::Nothing("refused".into()));
+    world.observe_etcd(EtcdObserved::Nothing("refused".into()));
     assert_eq!(world.planned(), []);
 }
 
 #[test]
-fn node_waiting_for_old_member_removal_gets_no_permit() {
+fn node_waiting_for_old_member_removal_gets_no_lock() {
     let mut world = World::after_a_failed_join();
     let third = watched("c", "cp2", "192.0.2.3", false);
-    world.observe_etcd(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), third]));
-    assert_eq!(world.permit().holder, None);
+    world.observe_etcd(EtcdObserved::Members(vec![watched("a", "cp0", "192.0.2.1", false), third]));
+    assert_eq!(world.lock().holder, None);
     assert_eq!(world.planned(), [], "cp2's old voter is listed, and cp1 is not there yet");
     assert!(world.node("cp2").message.to_string().contains("muster etcd remove"), "{}", world.node("cp2").message);
 }
 
 #[test]
-fn freed_etcd_permit_skips_disconnected_holder() {
+fn freed_etcd_lock_skips_disconnected_holder() {
     let removed_id = NodeId::from("id-cp1");
     for has_begun in [false, true] {
         let mut world = World::new("v1.36.2", 3, 0);
         for _ in 0..30 {
             world.now_ms += 1_000;
             world.reconcile();
-            if world.permit().holder.is_some() {
+            if world.lock().holder.is_some() {
                 break;
             }
             world.machines_act();
@@ -129,10 +128,10 @@ fn freed_etcd_permit_skips_disconnected_holder() {
             world.state.apply_command(world.now_ms, report).expect("a report");
         }
         world.attached.remove(&removed_id);
-        let (cluster, kind) = (world.cluster.clone(), PermitKind::EtcdJoin);
-        let free = FreePermit { cluster, kind, holder: removed_id.clone(), reason: String::new() };
+        let (cluster, kind) = (world.cluster.clone(), LockKind::EtcdJoin);
+        let free = ReleaseLock { cluster, kind, holder: removed_id.clone(), reason: String::new() };
         world.state.apply_command(world.now_ms, free).expect("freed");
         world.reconcile();
-        assert_eq!(world.permit().holder, Some(NodeId::from("id-cp2")), "begun: {has_begun}");
+        assert_eq!(world.lock().holder, Some(NodeId::from("id-cp2")), "begun: {has_begun}");
     }
 }

@@ -51,7 +51,7 @@ impl Scenario {
             world = world.with_whole_joins();
         }
         for (at, node) in world.state.nodes.values_mut().enumerate() {
-            (node.facts.addresses, node.rehearsed) = (vec![cluster::address(at)], false);
+            (node.facts.addresses, node.simulated) = (vec![cluster::address(at)], false);
         }
         let cluster = world.state.clusters.get_mut(&world.cluster).unwrap();
         cluster.spec.kubernetes.csr_approval = Some(CsrApproval::Muster);

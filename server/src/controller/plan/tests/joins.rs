@@ -1,7 +1,7 @@
-//! Tests of how joins are planned: phased or single-step joins, freed permits and kubelet
+//! Tests of how joins are planned: phased or single-step joins, freed locks and kubelet
 //! certificates.
 
-use muster_state::command::FreePermit;
+use muster_state::command::ReleaseLock;
 
 use super::*;
 
@@ -26,21 +26,19 @@ fn join_is_single_step_when_feature_gate_is_off() {
 }
 
 #[test]
-fn freed_init_permit_skips_disconnected_holder() {
+fn freed_init_lock_skips_disconnected_holder() {
     let (mut world, holder) = (World::new("v1.36.2", 2, 0), NodeId::from("id-cp0"));
     world.reconcile();
     world.attached.remove(&holder);
-    let free = FreePermit { cluster: world.cluster.clone(), kind: PermitKind::Init, holder, reason: String::new() };
+    let free = ReleaseLock { cluster: world.cluster.clone(), kind: LockKind::Init, holder, reason: String::new() };
     world.state.apply_command(world.now_ms, free).expect("freed");
     world.reconcile();
     assert!(world.node("cp1").job(&"init".into()).is_some());
 }
 
 #[test]
-fn node_whose_permit_was_freed_retries_after_reconnect() {
-    for (kind, step, name) in
-        [(PermitKind::Init, JobKind::Init, "cp0"), (PermitKind::EtcdJoin, JobKind::JoinEtcd, "cp1")]
-    {
+fn node_whose_lock_was_freed_retries_after_reconnect() {
+    for (kind, step, name) in [(LockKind::Init, JobKind::Init, "cp0"), (LockKind::EtcdJoin, JobKind::JoinEtcd, "cp1")] {
         let mut world = World::new("v1.36.2", 2, 0);
         world.reconcile();
         let is_at_step = |world: &World| {
@@ -61,7 +59,7 @@ fn node_whose_permit_was_freed_retries_after_reconnect() {
         world.attached.remove(&holder);
         world.reconcile();
         assert!(world.node(name).failure.is_none(), "a disconnect alone must not fail the step");
-        let free = FreePermit { cluster: world.cluster.clone(), kind, holder: holder.clone(), reason: String::new() };
+        let free = ReleaseLock { cluster: world.cluster.clone(), kind, holder: holder.clone(), reason: String::new() };
         world.state.apply_command(world.now_ms, free).expect("freed");
         world.reconcile();
         assert_eq!(world.node(name).failure.as_ref().map(|failure| failure.cause.as_str()), Some("Interrupted"));
@@ -91,7 +89,7 @@ fn kubelet_certificate_is_issued_only_when_usable() {
 }
 
 #[test]
-fn failed_etcd_join_keeps_permit_until_learner_is_gone() {
+fn failed_etcd_join_keeps_lock_until_learner_is_gone() {
     let mut world = World::new("v1.36.2", 3, 0);
     world.run(3);
     world.etcd.push(EtcdMember { id: "f".into(), name: String::new(), peer_urls: Vec::new(), learner: true });
@@ -100,7 +98,7 @@ fn failed_etcd_join_keeps_permit_until_learner_is_gone() {
         world.run(1);
     }
     assert_eq!(world.node("cp1").phase, Phase::Failed);
-    assert_eq!(world.node("cp2").phase, Phase::WaitingForEtcdPermit);
+    assert_eq!(world.node("cp2").phase, Phase::WaitingForEtcdLock);
     world.etcd.retain(|member| !member.learner);
     world.run(30);
     assert_eq!(world.node("cp2").phase, Phase::Ready);

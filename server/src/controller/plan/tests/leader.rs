@@ -3,7 +3,7 @@
 
 use muster_state::{
     command::{
-        CertificatesStep, DecideCsr, EtcdSeen, MoveCertificates, MoveTokens, ObserveEtcd, RecordLink,
+        AdvanceCertsSecret, AdvanceTokens, CertificatesStep, DecideCsr, EtcdObserved, ObserveEtcd, RecordApiAccess,
         ReplaceCertificateKey, TokenStep,
     },
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent, CsrDecision, NextAction},
@@ -52,13 +52,17 @@ impl World {
             return;
         }
         let condition = if self.api_is_up { LinkCondition::Connected } else { LinkCondition::Unreachable };
-        let link =
-            RecordLink { cluster: self.cluster.clone(), condition, message: String::new(), cluster_info_public: None };
+        let link = RecordApiAccess {
+            cluster: self.cluster.clone(),
+            condition,
+            message: String::new(),
+            cluster_info_public: None,
+        };
         if link.changes_state(&self.state) {
             self.state.apply_command(self.now_ms, link).unwrap();
         }
         if !self.api_is_up {
-            return self.observe_etcd(EtcdSeen::Nothing("it has no quorum".into()));
+            return self.observe_etcd(EtcdObserved::Nothing("it has no quorum".into()));
         }
         self.reconcile_certificates();
         self.reconcile_tokens();
@@ -69,12 +73,12 @@ impl World {
             version: String::new(),
         };
         if !self.etcd.is_empty() {
-            self.observe_etcd(EtcdSeen::Members(self.etcd.iter().map(watched).collect()));
+            self.observe_etcd(EtcdObserved::Members(self.etcd.iter().map(watched).collect()));
         }
     }
 
     /// Records an observation of etcd, unless it changes nothing.
-    pub(super) fn observe_etcd(&mut self, seen: EtcdSeen) {
+    pub(super) fn observe_etcd(&mut self, seen: EtcdObserved) {
         let command = ObserveEtcd { cluster: self.cluster.clone(), after: self.state.last_event, seen };
         if command.changes_state(&self.state) {
             self.state.apply_command(self.now_ms, command).unwrap();
@@ -85,12 +89,12 @@ impl World {
         let (cluster, record) = (self.cluster.clone(), &self.state.clusters[&self.cluster]);
         let command: Command = match self.state.is_join_window_open(&cluster, self.now_ms) {
             true if !record.has_certificates(self.now_ms) => {
-                MoveCertificates { cluster, to: CertificatesStep::Uploaded }.into()
+                AdvanceCertsSecret { cluster, to: CertificatesStep::Uploaded }.into()
             }
             false if record.certificates_uploaded_ms != 0 => {
                 ReplaceCertificateKey { cluster, certificate_key: sealed() }.into()
             }
-            false if record.certificates_ending => MoveCertificates { cluster, to: CertificatesStep::Removed }.into(),
+            false if record.certificates_ending => AdvanceCertsSecret { cluster, to: CertificatesStep::Removed }.into(),
             true | false => return,
         };
         self.state.apply_command(self.now_ms, command).unwrap();
@@ -110,7 +114,7 @@ impl World {
         use TokenStep::{Deleted, Offered, Present, Renewed, Renewing};
         for (tokens, to) in [(&new, Offered), (&new, Present), (&ended, Deleted), (&old, Renewing), (&old, Renewed)] {
             if !tokens.is_empty() {
-                let command = MoveTokens { cluster: self.cluster.clone(), tokens: tokens.clone(), to };
+                let command = AdvanceTokens { cluster: self.cluster.clone(), tokens: tokens.clone(), to };
                 self.state.apply_command(now_ms, command).unwrap();
             }
         }

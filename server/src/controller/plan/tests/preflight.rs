@@ -12,7 +12,7 @@ use crate::operations::{instruction, payload::NodeSettings};
 
 fn requirements(world: &mut World, name: &str) -> Requirements {
     let id = world.node(name).id.clone();
-    world.state.nodes.get_mut(&id).expect("the node").rehearsed = false;
+    world.state.nodes.get_mut(&id).expect("the node").simulated = false;
     instruction::for_node(&world.state, &id).and_then(|current| current.requirements).expect("requirements")
 }
 
@@ -64,7 +64,7 @@ fn requirements_follow_each_nodes_kubeadm_settings() {
 fn set_addresses(world: &mut World, name: &str, addresses: &[&str]) {
     let id = world.node(name).id.clone();
     let node = world.state.nodes.get_mut(&id).expect("the node");
-    node.rehearsed = false;
+    node.simulated = false;
     node.facts.addresses = addresses.iter().map(|address| (*address).to_owned()).collect();
 }
 

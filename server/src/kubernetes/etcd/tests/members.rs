@@ -140,7 +140,7 @@ impl Etcd {
     }
 
     fn identity(&self) -> muster_trust::TlsIdentity {
-        let terms = ClientTerms { user: "muster:server:1", group: "muster:link" };
+        let terms = ClientTerms { user: "muster:server:1", group: "muster:controller" };
         let key = self.text(file::ETCD_CA_KEY).as_bytes();
         issue_for_link(self.text(file::ETCD_CA_CRT), key, terms, now_ms()).unwrap()
     }

@@ -62,7 +62,7 @@ fn member_without_node_is_reported_only_if_nodes_are_known() {
 }
 
 #[test]
-fn quorum_is_lost_only_if_agents_report_majority_down() {
+fn quorum_is_lost_only_if_agents_report_quorum_down() {
     let failed = |evidence: [Evidence; 3]| {
         let errors = (1..)
             .zip(evidence)

@@ -7,21 +7,21 @@ use muster_secrets::seal::SealKey;
 use muster_state::{
     Bytes, Digest, Sealed, State, TypedCommand,
     command::{
-        ApproveServer, CreateServerToken, EndEpoch, HandDataKeys, PromoteServer, RecordServer, RemoveServer,
+        ApproveServer, CreateServerToken, DistributeDataKeys, EndEpoch, PromoteServer, RecordServer, RemoveServer,
         RequestServer, ResealSecrets, Resealed, StartEpoch,
     },
-    record::{SealedSecret, ServerStanding, ServerUrls},
+    record::{SealedSecret, ServerStatus, ServerUrls},
     version,
 };
 use sha2::{Digest as _, Sha256};
 
 use super::super::{Step, View, plan};
 use crate::{
-    ledger::{
+    operations::{create_fleet, remove_server::VOTER_UNREACHABLE_AFTER_MS},
+    store::{
         Status,
         testing::{mk_member, mk_status},
     },
-    operations::{found_fleet, remove_server::VOTER_UNREACHABLE_AFTER_MS},
 };
 
 const NOW_MS: u64 = 1_795_305_600_000;
@@ -48,7 +48,7 @@ impl World {
     pub(super) fn unregistered() -> Self {
         let mut state = State::default();
         let key = SealKey::from_bytes(&[7; 32]).unwrap();
-        state.apply_command(NOW_MS, found_fleet::build(&key, 1, NOW_MS).unwrap()).unwrap();
+        state.apply_command(NOW_MS, create_fleet::build(&key, 1, NOW_MS).unwrap()).unwrap();
         let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
         let (caught_up, certified, silent) = Default::default();
         Self { state, status, caught_up, certified, has_keys: true, silent }
@@ -74,7 +74,7 @@ impl World {
         for id in ids.into_iter().skip(1) {
             world.joined(id);
             world.done(PromoteServer { server: id });
-            world.take(&Step::HandDataKeys(id));
+            world.take(&Step::DistributeDataKeys(id));
         }
         world.take(&Step::ChangeVoters(ids.into_iter().collect()));
         world
@@ -182,7 +182,7 @@ impl World {
         let leader = self.status.id;
         for (id, member) in &mut self.status.members {
             let silent = self.silent.contains(id) && *id != leader;
-            member.silence_ms = Some(if silent { 2 * VOTER_UNREACHABLE_AFTER_MS } else { 10 });
+            member.last_contact_age_ms = Some(if silent { 2 * VOTER_UNREACHABLE_AFTER_MS } else { 10 });
             member.lag_entries = if *id == leader { None } else { member.lag_entries.or(Some(0)) };
         }
         let members = &self.status.members;
@@ -214,10 +214,10 @@ impl World {
                     self.status.members.remove(server);
                 }
             }
-            Step::HandDataKeys(server) => {
+            Step::DistributeDataKeys(server) => {
                 let epochs = self.state.fleet.iter().flat_map(|fleet| fleet.epochs.keys());
                 let keys: BTreeMap<u32, Bytes> = epochs.map(|epoch| (*epoch, Bytes(vec![2]))).collect();
-                let _ = self.state.apply_command(NOW_MS, HandDataKeys { server: *server, keys });
+                let _ = self.state.apply_command(NOW_MS, DistributeDataKeys { server: *server, keys });
                 // With the data keys, the server issues itself a voter's certificate.
                 self.certified.insert(*server);
             }
@@ -278,7 +278,7 @@ impl World {
     }
 
     fn is_removed(&self, id: u64) -> bool {
-        self.state.servers.get(&id).is_some_and(|record| record.standing.is_removed())
+        self.state.servers.get(&id).is_some_and(|record| record.approval_status.is_removed())
     }
 
     /// Checks that there is a voter, and that every Raft voter is recorded as a voter or as
@@ -287,8 +287,8 @@ impl World {
     pub(super) fn check(&self) {
         assert!(!self.voters().is_empty());
         for id in self.voters().into_iter().filter(|id| !self.is_removed(*id)) {
-            let standing = self.state.servers[&id].standing;
-            assert_eq!(standing, ServerStanding::Voter, "server {id} votes as a {standing}");
+            let approval_status = self.state.servers[&id].approval_status;
+            assert_eq!(approval_status, ServerStatus::Voter, "server {id} votes as a {approval_status}");
         }
     }
 
@@ -306,9 +306,10 @@ impl World {
         // New members also catch up eventually.
         self.heal();
         self.run();
-        let wanted =
-            |standing| self.state.servers_with_standing(standing).map(|record| record.id).collect::<BTreeSet<_>>();
-        let (voters, learners) = (wanted(ServerStanding::Voter), wanted(ServerStanding::Learner));
+        let wanted = |approval_status| {
+            self.state.servers_with_approval_status(approval_status).map(|record| record.id).collect::<BTreeSet<_>>()
+        };
+        let (voters, learners) = (wanted(ServerStatus::Voter), wanted(ServerStatus::Learner));
         assert_eq!(self.voters(), voters);
         assert_eq!(self.members().into_iter().collect::<BTreeSet<_>>(), voters.union(&learners).copied().collect());
         assert!(voters.iter().all(|id| self.state.holds_data_keys(*id)), "a voter lacks the data keys");

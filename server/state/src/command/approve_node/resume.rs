@@ -60,7 +60,7 @@ fn merge_records(state: &mut State, new: &NodeId, former: Node, whence: Message)
     // This ends its enrolment stream. The agent reconnects, and its key then maps to the former
     // node.
     state.changes.push(Change::Node(new.clone()));
-    state.node_event(false, Reason::NodeCameBack, msg::node_resumed(&new, &whence), &old);
+    state.node_event(false, Reason::NodeResumed, msg::node_resumed(&new, &whence), &old);
 }
 
 /// Returns the old keys that the machine must not use again. Its current key is excluded, because

@@ -20,7 +20,7 @@ impl Enrol {
     pub(super) fn decide(&self, state: &State, context: Context, known: Option<&Node>) -> Result<Decision, Refusal> {
         let id = known.map_or(&self.candidate, |node| &node.id);
         let Some((token, key_sha256)) = &self.token else {
-            return Ok(Decision { standing: self.without_token(state, known), redeems: None, replaces: None });
+            return Ok(Decision { approval_status: self.without_token(state, known), redeems: None, replaces: None });
         };
         let Some(record) = state.enrolment_tokens.get(token).filter(|record| record.key_sha256 == *key_sha256) else {
             return Err(Refusal::TokenUnknown);
@@ -30,8 +30,8 @@ impl Enrol {
             // The machine has already used this token and lost the reply, so this is not a second
             // use.
             let named = self.admit_if_named(state, record, id, context);
-            let standing = named.unwrap_or_else(|| self.without_token(state, known));
-            return Ok(Decision { standing, redeems: None, replaces: None });
+            let approval_status = named.unwrap_or_else(|| self.without_token(state, known));
+            return Ok(Decision { approval_status, redeems: None, replaces: None });
         }
         check_token(record, context.now_ms)?;
         if has_used {
@@ -41,9 +41,13 @@ impl Enrol {
         }
         let redeems = Some(token.clone());
         if let Some((former, placement)) = find_returning_node(state, record, &self.facts, id, context.now_ms)? {
-            return Ok(Decision { standing: ApprovalStatus::Admitted(placement), redeems, replaces: Some(former) });
+            return Ok(Decision {
+                approval_status: ApprovalStatus::Admitted(placement),
+                redeems,
+                replaces: Some(former),
+            });
         }
-        Ok(Decision { standing: self.standing_for(state, record, id)?, redeems, replaces: None })
+        Ok(Decision { approval_status: self.approval_status_for(state, record, id)?, redeems, replaces: None })
     }
 
     /// Admits a machine that was pending for lack of a usable name and now has one, if its token is
@@ -58,12 +62,13 @@ impl Enrol {
         let pool = state.clusters.get(&token.cluster)?.spec.pool(&token.pool)?;
         let is_good = token.revoked_ms.is_none() && context.now_ms < token.expires_ms;
         let waited = state.why_name_blocks_admission(state.nodes.get(id)?).is_some();
-        let standing = (waited && is_good && !pool.names.is_empty()).then(|| self.standing_for(state, token, id))?;
-        standing.ok().filter(|standing| matches!(standing, ApprovalStatus::Admitted(_)))
+        let approval_status =
+            (waited && is_good && !pool.names.is_empty()).then(|| self.approval_status_for(state, token, id))?;
+        approval_status.ok().filter(|approval_status| matches!(approval_status, ApprovalStatus::Admitted(_)))
     }
 
     fn without_token(&self, state: &State, known: Option<&Node>) -> ApprovalStatus {
-        let suggested = known.and_then(|node| match &node.standing {
+        let suggested = known.and_then(|node| match &node.approval_status {
             ApprovalStatus::Pending { suggested, .. } => token_suggestion(state, node, suggested.as_ref()),
             ApprovalStatus::Admitted(_) | ApprovalStatus::Denied(_) => None,
         });
@@ -71,7 +76,12 @@ impl Enrol {
         self.pending(state, suggested)
     }
 
-    fn standing_for(&self, state: &State, token: &EnrolmentToken, id: &NodeId) -> Result<ApprovalStatus, Refusal> {
+    fn approval_status_for(
+        &self,
+        state: &State,
+        token: &EnrolmentToken,
+        id: &NodeId,
+    ) -> Result<ApprovalStatus, Refusal> {
         let spec = &state.cluster(&token.cluster)?.spec;
         let pool = check_token_matches(&self.facts, spec, token)?;
         let (cluster, name) = (token.cluster.clone(), token.node_name.clone());
@@ -127,8 +137,8 @@ impl Enrol {
     }
 
     fn pending(&self, state: &State, suggested: Option<Suggestion>) -> ApprovalStatus {
-        let twin = state.hardware_matches(&self.facts).into_iter().next();
-        let conflict = twin.map(|(what, other)| {
+        let duplicate = state.hardware_matches(&self.facts).into_iter().next();
+        let conflict = duplicate.map(|(what, other)| {
             if other.has_verified_key() {
                 return msg::duplicate_hardware(&what, &other.label());
             }
@@ -172,11 +182,12 @@ pub(super) fn find_returning_node(
 ) -> Result<Option<(NodeId, Placement)>, Refusal> {
     let has_answered = |former: &Node| state.nodes.get(id).is_some_and(|it| it.other_than.contains(&former.id));
     let was_never_there = |former: &Node| former.boot_id.is_empty();
-    let is_away = |former: &&Node| {
+    let is_disconnected = |former: &&Node| {
         was_never_there(former) || now_ms.saturating_sub(former.last_seen_ms) >= limits::NODE_DISCONNECTED_MS
     };
-    let former =
-        node_bound_to_token(state, token, facts).filter(|it| it.may_return() && !has_answered(it)).filter(is_away);
+    let former = node_bound_to_token(state, token, facts)
+        .filter(|it| it.may_return() && !has_answered(it))
+        .filter(is_disconnected);
     let former = former.filter(|former| !state.is_ready_in_cluster(former));
     let Some((former, place)) = former.and_then(|former| Some((former, former.placement()?))) else { return Ok(None) };
     check_token_matches(facts, &state.cluster(&token.cluster)?.spec, token)?;
@@ -248,7 +259,7 @@ fn check_token_matches<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &Enrolme
 }
 
 fn check_token(token: &EnrolmentToken, now_ms: u64) -> Result<(), Refusal> {
-    match as_decided(token).standing(now_ms) {
+    match as_decided(token).approval_status(now_ms) {
         TokenStatus::Live => Ok(()),
         TokenStatus::Spent if is_planted(Bug::SplitRedemption) => Ok(()),
         TokenStatus::Spent => Err(Refusal::TokenSpent(token.id.clone())),
@@ -275,13 +286,13 @@ fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
 /// the machine should resume as that node.
 pub(super) fn suggested_placement(state: &State, facts: &Facts) -> Option<Suggestion> {
     let (home, listed) = (previous_placement(state, facts), placement_by_selector(state, facts));
-    let comes_back = state.hardware_matches(facts).iter().any(|(_, other)| !other.has_verified_key());
+    let rejoins_automatically = state.hardware_matches(facts).iter().any(|(_, other)| !other.has_verified_key());
     let is_elsewhere = |listed: &Suggestion, home: &Suggestion| {
         (&listed.cluster, &listed.pool) != (&home.cluster, &home.pool)
             || (listed.name.is_some() && listed.name != home.name)
     };
     match (home, listed) {
-        (Some(home), Some(listed)) if !comes_back && is_elsewhere(&listed, &home) => Some(listed),
+        (Some(home), Some(listed)) if !rejoins_automatically && is_elsewhere(&listed, &home) => Some(listed),
         (home, listed) => home.or(listed),
     }
 }
@@ -289,9 +300,9 @@ pub(super) fn suggested_placement(state: &State, facts: &Facts) -> Option<Sugges
 /// Returns the placement of a node with this hardware, preferring one that was restored from a
 /// backup.
 fn previous_placement(state: &State, facts: &Facts) -> Option<Suggestion> {
-    let mut twins: Vec<&Node> = state.hardware_matches(facts).into_iter().map(|(_, other)| other).collect();
-    twins.sort_by_key(|other| other.has_verified_key());
-    let place = twins.into_iter().find_map(Node::placement)?;
+    let mut duplicates: Vec<&Node> = state.hardware_matches(facts).into_iter().map(|(_, other)| other).collect();
+    duplicates.sort_by_key(|other| other.has_verified_key());
+    let place = duplicates.into_iter().find_map(Node::placement)?;
     Some(Suggestion { cluster: place.cluster.clone(), pool: place.pool.clone(), name: Some(place.name.clone()) })
 }
 

@@ -17,7 +17,7 @@ impl Enrol {
     /// Returns the worker whose device key this machine has proved, unless the machine's identity
     /// key is already approved or denied.
     pub(crate) fn device_key_worker<'a>(&self, state: &'a State) -> Option<&'a Node> {
-        let worker = state.worker_of(&self.lasting_key?.key, &self.facts)?;
+        let worker = state.worker_of(&self.device_key?.key, &self.facts)?;
         state.node_of_key(&self.key).is_none_or(|known| known.pending_from().is_some()).then_some(worker)
     }
 
@@ -29,7 +29,7 @@ impl Enrol {
         context: Context,
         machine: &NodeId,
     ) -> Result<Option<NodeId>, Refusal> {
-        let (Some(worker), Some(proved)) = (self.device_key_worker(state), self.lasting_key) else { return Ok(None) };
+        let (Some(worker), Some(proved)) = (self.device_key_worker(state), self.device_key) else { return Ok(None) };
         worker.check_unlocked()?;
         let entry = state.node_of_key(&self.key);
         entry.map_or(Ok(()), Node::check_unlocked)?;
@@ -51,7 +51,7 @@ pub(super) fn detect_device_key_clones(state: &mut State, id: &NodeId, is_new: b
     let Some(machine) = state.nodes.get(id).filter(|machine| machine.pending_from().is_some()) else {
         return state.bind_device_key(id);
     };
-    let Some(key) = machine.identity.lasting_key.map(|lasting| lasting.proved.key) else { return };
+    let Some(key) = machine.identity.device_key.map(|device| device.proved.key) else { return };
     let Some(node) = state.holder_of(&key).filter(|node| state.device_key_of(node).is_some()) else { return };
     if state.worker_of(&key, &machine.facts).is_none() {
         let holder = node.id.clone();
@@ -65,14 +65,14 @@ pub(super) fn detect_device_key_clones(state: &mut State, id: &NodeId, is_new: b
         return state.mark_device_key_copied(&holder, evidence);
     }
     let earlier = state.waiting_with(&key).filter(|other| is_new && other.id != *id && other.locked.is_none());
-    let probed = earlier.take(limits::PROBED_TWINS_MAX).chain(node.attached.map(|_| node));
+    let probed = earlier.take(limits::PROBED_DUPLICATES_MAX).chain(node.attached.map(|_| node));
     let probed: Vec<NodeId> = probed.map(|other| other.id.clone()).collect();
     probed.into_iter().for_each(|other| state.probe(other));
 }
 
 /// Returns the worker that a pending machine can now be re-admitted as, if any.
 pub(super) fn worker_to_readmit(state: &State, machine: &Node, now_ms: u64) -> Option<NodeId> {
-    state.readmittable_worker(&machine.identity.lasting_key?.proved.key, &machine.facts, &machine.id, now_ms)
+    state.readmittable_worker(&machine.identity.device_key?.proved.key, &machine.facts, &machine.id, now_ms)
 }
 
 /// Re-admits a pending machine as the given worker.
@@ -103,7 +103,7 @@ fn resume_worker(state: &mut State, id: &NodeId, new: Identity, facts: Facts, fr
     let by = msg::machine_with_key(&from, &key);
     state.add_audit_record(Action::new(by, "Enrol", msg::device_key_of_node(&label, &id)));
     let text = msg::rejoined_with_device_key(&key);
-    state.node_event(false, Reason::NodeCameBack, text, id);
+    state.node_event(false, Reason::NodeResumed, text, id);
     state.refresh_node(id);
     Ok(())
 }
@@ -114,8 +114,8 @@ fn next_generation(old: &Identity, new: Identity, now_ms: u64) -> Identity {
     let next = old.next.as_ref().map(|next| next.key);
     let mut previous: Vec<_> = old.previous.iter().copied().chain([old.key]).chain(next).collect();
     previous.drain(..previous.len().saturating_sub(PREVIOUS_KEYS_KEPT));
-    let lasting_key = old.lasting_key.map(|bound| DeviceKey { returning_since_ms: Some(now_ms), ..bound });
-    Identity { generation: old.generation + 1, previous, lasting_key, ..new }
+    let device_key = old.device_key.map(|bound| DeviceKey { returning_since_ms: Some(now_ms), ..bound });
+    Identity { generation: old.generation + 1, previous, device_key, ..new }
 }
 
 /// Clears the node's join progress, which the machine has lost.

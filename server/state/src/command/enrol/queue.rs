@@ -21,18 +21,18 @@ pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
 /// Updates the suggested placement of each pending machine after a cluster file has changed.
 pub(in crate::command) fn refresh_suggestions(state: &mut State) {
     let corrected = state.nodes.values().filter_map(|node| {
-        let ApprovalStatus::Pending { suggested, from, conflict } = &node.standing else { return None };
+        let ApprovalStatus::Pending { suggested, from, conflict } = &node.approval_status else { return None };
         let suggested =
             token_suggestion(state, node, suggested.as_ref()).or_else(|| suggested_placement(state, &node.facts));
-        let is_twin = !state.hardware_matches(&node.facts).is_empty();
-        let conflict = conflict.clone().filter(|_| is_twin || suggested.is_some());
-        let standing = ApprovalStatus::Pending { suggested, from: from.clone(), conflict };
-        (standing != node.standing).then(|| (node.id.clone(), standing))
+        let is_duplicate = !state.hardware_matches(&node.facts).is_empty();
+        let conflict = conflict.clone().filter(|_| is_duplicate || suggested.is_some());
+        let approval_status = ApprovalStatus::Pending { suggested, from: from.clone(), conflict };
+        (approval_status != node.approval_status).then(|| (node.id.clone(), approval_status))
     });
     let corrected: Vec<(NodeId, ApprovalStatus)> = corrected.collect();
-    for (id, standing) in corrected {
+    for (id, approval_status) in corrected {
         // Cannot fail: the node was just found.
-        let _changed = state.change_node(&id, |node| node.standing = standing);
+        let _changed = state.change_node(&id, |node| node.approval_status = approval_status);
         state.refresh_node(&id);
     }
 }

@@ -38,7 +38,7 @@ pub(in crate::command) fn readmit_returning_machines(state: &mut State, now_ms: 
         };
         remove_replaced_node(state, Some(&former));
         let admitted = state.change_node(&id, |machine| {
-            let before = std::mem::replace(&mut machine.standing, ApprovalStatus::Admitted(placement));
+            let before = std::mem::replace(&mut machine.approval_status, ApprovalStatus::Admitted(placement));
             (before, machine.identity.key, machine.facts.clone(), machine.enrolment_token.clone())
         });
         let Ok((ApprovalStatus::Pending { from, .. }, key, facts, Some(token))) = admitted else { continue };
@@ -50,7 +50,7 @@ pub(in crate::command) fn readmit_returning_machines(state: &mut State, now_ms: 
 }
 
 fn waits(machine: &Node) -> bool {
-    matches!(machine.standing, ApprovalStatus::Pending { .. })
+    matches!(machine.approval_status, ApprovalStatus::Pending { .. })
         && machine.locked.is_none()
         && machine.probed_ms.is_none()
 }

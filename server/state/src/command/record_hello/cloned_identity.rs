@@ -18,7 +18,7 @@ pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance
     let node = state.node(id)?;
     let is_attached = node.attached.is_some() && node.instances.last != instance;
     match is_attached.then(|| other_hardware(&node.facts, facts)).flatten() {
-        Some(differs) => Err(Refusal::KeyOfAnother { node: node.label(), differs }),
+        Some(differs) => Err(Refusal::KeyInUse { node: node.label(), differs }),
         None => Ok(()),
     }
 }
@@ -58,6 +58,6 @@ fn record_agent_instance(state: &mut State, id: &NodeId, hostname: &str, instanc
         let reason = msg::agents_share_key(&hosts);
         lock_as_copied(state, id, reason);
     } else {
-        state.node_event(true, Reason::AgentsCollide, msg::agents_may_share_key(&hosts), id);
+        state.node_event(true, Reason::DuplicateAgent, msg::agents_may_share_key(&hosts), id);
     }
 }

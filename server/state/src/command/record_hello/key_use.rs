@@ -18,7 +18,7 @@ pub(in crate::command) fn confirm_key(state: &mut State, id: &NodeId, key: &Dige
     let node = state.node(id)?;
     node.check_unlocked()?;
     if !node.has_verified_key() {
-        return Err(Refusal::SeenDiffers { what: msg::identity_key() });
+        return Err(Refusal::FactsChanged { what: msg::identity_key() });
     }
     if node.placement().is_none() {
         return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
@@ -27,8 +27,8 @@ pub(in crate::command) fn confirm_key(state: &mut State, id: &NodeId, key: &Dige
         // A newer key has already been used, so this one comes from a clone or from a restored
         // disk.
         let reason = msg::old_key_reused();
-        let of_lasting_key = msg::old_key_reused_with_device_key();
-        let reason = if node.identity.lasting_key.is_some() { of_lasting_key } else { reason };
+        let of_device_key = msg::old_key_reused_with_device_key();
+        let reason = if node.identity.device_key.is_some() { of_device_key } else { reason };
         state.mark_device_key_copied(id, msg::previous_keys_used());
         lock_as_copied(state, id, reason);
         return Ok(());
@@ -37,10 +37,9 @@ pub(in crate::command) fn confirm_key(state: &mut State, id: &NodeId, key: &Dige
         return Ok(());
     }
     if node.identity.next.as_ref().is_none_or(|next| next.key != *key) {
-        return Err(Refusal::SeenDiffers { what: msg::identity_key() });
+        return Err(Refusal::FactsChanged { what: msg::identity_key() });
     }
-    let first =
-        node.identity.next.as_ref().and_then(|next| next.lasting_key).filter(|_| state.wants_firmware_key(node));
+    let first = node.identity.next.as_ref().and_then(|next| next.device_key).filter(|_| state.wants_firmware_key(node));
     let generation = state.change_node(id, |node| activate_next_key(&mut node.identity))?;
     if let Some(proved) = first {
         bind_firmware_key(state, id, proved)?;
@@ -55,14 +54,14 @@ pub(in crate::command) fn confirm_key(state: &mut State, id: &NodeId, key: &Dige
 /// This happens only on first use of the identity key that the device key signed. If an attacker
 /// requested both, the real machine then has an older key, which locks the node.
 fn bind_firmware_key(state: &mut State, id: &NodeId, proved: VerifiedDeviceKey) -> Result<(), Refusal> {
-    state.change_node(id, |node| node.identity.lasting_key = Some(proved.into()))?;
+    state.change_node(id, |node| node.identity.device_key = Some(proved.into()))?;
     state.bind_device_key(id);
     let node = state.node(id)?;
-    if node.identity.lasting_key.is_some() {
+    if node.identity.device_key.is_some() {
         let by = msg::node_with_id(&node.label(), &id);
         let text = msg::firmware_key_bound(&proved.key);
         state.add_audit_record(Action::new(by, "RenewIdentity", text.clone()));
-        state.node_event(false, Reason::IdentityProved, text, id);
+        state.node_event(false, Reason::IdentityVerified, text, id);
         state.refresh_node(id);
     }
     Ok(())

@@ -2,13 +2,13 @@ use muster_cluster::claim;
 
 use muster_cluster::Cause;
 
-use super::{ReportedJob, succeeded::settle_etcd_permit};
+use super::{ReportedJob, succeeded::settle_etcd_lock};
 use crate::{
     ClusterId, NodeId, Reason, State,
     failure::{Rule, backoff_ms, rule_for},
     limits,
     message::{Message, msg},
-    record::{Hold, JobKind, JudgedRequest, LastFailure, Node, PermitKind, Placement, Role},
+    record::{CsrRecord, Hold, JobKind, LastFailure, LockKind, Node, Placement, Role},
 };
 
 /// A failure as reported by the agent.
@@ -39,7 +39,7 @@ pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, failure: Failure<'_
     if at.kind.follows_join() {
         return state.node_event(true, Reason::StepFailed, text, at.node);
     }
-    let needs_etcd = node.steps.iter().any(|step| step.kind.permit() == Some(PermitKind::EtcdJoin));
+    let needs_etcd = node.steps.iter().any(|step| step.kind.lock() == Some(LockKind::EtcdJoin));
     let doubtful = suspicious_csr_warning(node);
     let token = node.bootstrap_token.clone();
     if !is_resumed(at, &failure) {
@@ -49,17 +49,17 @@ pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, failure: Failure<'_
     if !is_expected && !is_already_reported_for_pool(state, at.node) {
         state.node_event(true, Reason::StepFailed, text, at.node);
     }
-    doubtful.into_iter().for_each(|text| state.node_event(true, Reason::CertificateDoubted, text, at.node));
+    doubtful.into_iter().for_each(|text| state.node_event(true, Reason::CertificateSuspicious, text, at.node));
     // A worker's failure affects no other node.
     let Some(Placement { cluster, .. }) = place.filter(|place| place.role == Role::ControlPlane) else { return };
     if needs_etcd {
-        settle_etcd_permit(state, &cluster, at.node, false, failure.clean);
+        settle_etcd_lock(state, &cluster, at.node, false, failure.clean);
     }
     if failure.cause == Cause::ClusterExists.to_string() {
         state.pause_init(&cluster);
     }
     if failure.clean {
-        free_init_permit(state, &cluster, at);
+        release_init_lock(state, &cluster, at);
     }
     state.refresh_cluster(&cluster);
 }
@@ -98,8 +98,7 @@ fn is_already_reported_for_pool(state: &State, id: &NodeId) -> bool {
 /// have come from an attacker, with the kubelet's own arriving too late.
 fn suspicious_csr_warning(node: &Node) -> Option<Message> {
     let token = node.bootstrap_token.as_ref()?;
-    let is_it =
-        |seen: &&JudgedRequest| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;
+    let is_it = |seen: &&CsrRecord| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;
     let seen = node.requests.iter().find(is_it)?;
     Some(msg::csr_approved_but_join_failed(&seen.name, &seen.uid, &seen.digest))
 }
@@ -137,13 +136,13 @@ fn forget_attempt(node: &mut Node) {
     node.preflight_judged = 0;
 }
 
-/// Releases the init permit after a reported reset. Without such a report, only a user can release
+/// Releases the init lock after a reported reset. Without such a report, only a user can release
 /// it.
-fn free_init_permit(state: &mut State, cluster: &ClusterId, at: &ReportedJob<'_>) {
+fn release_init_lock(state: &mut State, cluster: &ClusterId, at: &ReportedJob<'_>) {
     let record = state.clusters.get_mut(cluster).filter(|record| !record.initialised);
-    let permit = record.and_then(|record| record.permits.get_mut(&PermitKind::Init));
-    if let Some(permit) = permit.filter(|permit| permit.holder.as_ref() == Some(at.node)) {
-        permit.holder = None;
-        state.node_event(false, Reason::PermitReleased, msg::reset_before_init(), at.node);
+    let lock = record.and_then(|record| record.locks.get_mut(&LockKind::Init));
+    if let Some(lock) = lock.filter(|lock| lock.holder.as_ref() == Some(at.node)) {
+        lock.holder = None;
+        state.node_event(false, Reason::LockReleased, msg::reset_before_init(), at.node);
     }
 }

@@ -2,7 +2,7 @@ use super::ReportedJob;
 use crate::{
     ClusterId, NodeId, Reason, State,
     message::msg,
-    record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement, Role},
+    record::{BootstrapTokenState, EtcdMember, JobKind, LockKind, Placement, Role},
 };
 
 /// Records a successful join step and unblocks the nodes that were waiting for it.
@@ -31,9 +31,9 @@ fn unblock_others(state: &mut State, at: &ReportedJob<'_>, place: &Placement, me
     }
     if at.kind == JobKind::Init {
         mark_initialised(state, &place.cluster, at.now_ms);
-    } else if at.kind.permit() == Some(PermitKind::EtcdJoin) {
+    } else if at.kind.lock() == Some(LockKind::EtcdJoin) {
         let votes = members.iter().any(|member| member.name == place.name.as_str() && !member.learner);
-        settle_etcd_permit(state, &place.cluster, at.node, votes, false);
+        settle_etcd_lock(state, &place.cluster, at.node, votes, false);
     } else if !matches!(at.kind, JobKind::Adopt | JobKind::JoinFinish) {
         // After `Adopt` or `JoinFinish`, the leader has another control plane to observe.
         return;
@@ -59,21 +59,21 @@ fn mark_initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
     state.end_pause(cluster, crate::PauseReason::MayExist);
 }
 
-/// Releases the `etcd-join` permit if its holder is known to be an etcd voter, and otherwise
+/// Releases the `etcd-join` lock if its holder is known to be an etcd voter, and otherwise
 /// requests a fresh member list. `abandoned` means that the machine was reset, so any member that
 /// it left in etcd is useless.
-pub(super) fn settle_etcd_permit(state: &mut State, cluster: &ClusterId, id: &NodeId, voter: bool, abandoned: bool) {
+pub(super) fn settle_etcd_lock(state: &mut State, cluster: &ClusterId, id: &NodeId, voter: bool, abandoned: bool) {
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     let is_elsewhere = record.spec.has_external_etcd();
-    let permit = record.permits.get_mut(&PermitKind::EtcdJoin);
-    let Some(permit) = permit.filter(|permit| permit.holder.as_ref() == Some(id)) else { return };
+    let lock = record.locks.get_mut(&LockKind::EtcdJoin);
+    let Some(lock) = lock.filter(|lock| lock.holder.as_ref() == Some(id)) else { return };
     if voter || is_elsewhere {
-        permit.evidence_wanted = false;
-        permit.holder = None;
+        lock.etcd_check_requested = false;
+        lock.holder = None;
         let why = if is_elsewhere { msg::external_etcd() } else { msg::etcd_member_is_voter() };
-        state.node_event(false, Reason::PermitReleased, why, id);
+        state.node_event(false, Reason::LockReleased, why, id);
     } else {
-        state.node_event(true, Reason::EvidenceWanted, msg::etcd_permit_held(), id);
+        state.node_event(true, Reason::EtcdCheckRequested, msg::etcd_lock_held(), id);
         state.want_etcd_evidence(cluster, id, abandoned);
     }
 }

@@ -13,10 +13,12 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutc
     };
     match (task, outcome) {
         (Task::TakeSnapshot(id), _) => end_snapshot(state, &cluster, job, id),
-        (Task::KeepMachine(_), JobOutcome::Succeeded { summary, .. }) => {
+        (Task::ReconcileMachine(_), JobOutcome::Succeeded { summary, .. }) => {
             state.record_machine_check(&cluster, job, summary)
         }
-        (Task::KeepMachine(_), JobOutcome::Running { .. } | JobOutcome::Failed { .. }) => emit_job_finished(state, job),
+        (Task::ReconcileMachine(_), JobOutcome::Running { .. } | JobOutcome::Failed { .. }) => {
+            emit_job_finished(state, job)
+        }
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     vec![
         ("RecordHello-control-plane", plain(report(world::facts(3)))),
         ("RenewCertificates", plain(ask(true))),
-        ("OrderJob-renewal", plain(renew(&"03node".into()))),
+        ("SubmitJob-renewal", plain(renew(&"03node".into()))),
     ]
 }
 

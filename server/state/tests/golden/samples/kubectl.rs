@@ -25,7 +25,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("SetManifests", plain(manifests(2))),
         ("RecordApplied-manifests", plain(failed)),
         ("RecordApplied-rbac", plain(applied(Applied::Rbac))),
-        ("RecordApplied-bindings", plain(applied(Applied::OperatorBindings))),
+        ("RecordApplied-bindings", plain(applied(Applied::UserBindings))),
         ("ReleaseClusterCertificate", plain(certificate(START_MS + DAY_MS))),
         ("ResealSecrets-manifests", plain(ResealSecrets { secrets: vec![resealed] })),
     ]

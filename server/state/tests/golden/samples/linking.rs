@@ -6,14 +6,14 @@ use muster_cluster::condition::{ClusterCondition, ConditionStatus};
 use muster_state::{
     CommandEnvelope, Reply,
     command::{
-        CertificatesStep, CompareTokens, DecideCsr, DropEtcdLearner, EndEtcdRemoval, EtcdSeen, MintBootstrapToken,
-        MoveCertificates, MoveTokens, ObserveEtcd, ObserveNodes, RecordHealth, RecordLink, RemoveEtcdMember, TokenStep,
-        UpdateCluster,
+        AdvanceCertsSecret, AdvanceTokens, CertificatesStep, CompareTokens, DecideCsr, DropEtcdLearner, EndEtcdRemoval,
+        EtcdObserved, MintBootstrapToken, ObserveEtcd, ObserveNodes, RecordApiAccess, RecordHealth, RemoveEtcdMember,
+        TokenStep, UpdateCluster,
     },
     csr::{CsrClaim, CsrContent, CsrDecision},
     record::{
-        ApiNode, CsrApproval, EtcdMember, EtcdProblem, EtcdRemoval, EtcdView, Hold, JudgedRequest, LinkCondition,
-        Permit, Purpose, Role, TokenDifference, WatchedMember,
+        ApiNode, ClusterLock, CsrApproval, CsrRecord, EtcdMember, EtcdProblem, EtcdRemoval, EtcdView, Hold,
+        LinkCondition, Purpose, Role, TokenDifference, WatchedMember,
     },
 };
 
@@ -49,28 +49,28 @@ fn learner() -> WatchedMember {
     }
 }
 
-/// Returns a fully populated etcd view, and a permit that waits for an etcd observation.
-pub(in crate::golden) fn etcd() -> (EtcdView, Permit) {
+/// Returns a fully populated etcd view, and a lock that waits for an etcd observation.
+pub(in crate::golden) fn etcd() -> (EtcdView, ClusterLock) {
     let view = EtcdView {
         members: vec![learner()],
         since_ms: 7,
         problem: Some(EtcdProblem { message: "refused".into(), since_ms: 8 }),
-        removals: vec![EtcdRemoval { member: "8e9e".into(), by_operator: false, since_ms: 9 }],
+        removals: vec![EtcdRemoval { member: "8e9e".into(), by_user: false, since_ms: 9 }],
     };
-    let permit = Permit {
+    let lock = ClusterLock {
         holder: Some("n1".into()),
-        evidence_wanted: true,
+        etcd_check_requested: true,
         evidence_after: 12,
         abandoned: true,
         addresses: vec!["192.0.2.12".into()],
-        ..Permit::default()
+        ..ClusterLock::default()
     };
-    (view, permit)
+    (view, lock)
 }
 
 /// Returns a certificate signing request that is on hold.
-pub(in crate::golden) fn held() -> JudgedRequest {
-    JudgedRequest {
+pub(in crate::golden) fn held() -> CsrRecord {
+    CsrRecord {
         uid: "u-1".into(),
         name: "csr-x".into(),
         digest: digest(6),
@@ -89,8 +89,8 @@ fn etcd_commands() -> Vec<(&'static str, CommandEnvelope)> {
     let remove = RemoveEtcdMember { cluster: cluster(), member: member.clone(), reason: "it burned".into() };
     let end = EndEtcdRemoval { cluster: cluster(), member: member.clone(), problem: "etcd refuses".into() };
     vec![
-        ("ObserveEtcd-members", observe(EtcdSeen::Members(vec![learner()]))),
-        ("ObserveEtcd-nothing", observe(EtcdSeen::Nothing("refused".into()))),
+        ("ObserveEtcd-members", observe(EtcdObserved::Members(vec![learner()]))),
+        ("ObserveEtcd-nothing", observe(EtcdObserved::Nothing("refused".into()))),
         ("DropEtcdLearner", plain(DropEtcdLearner { cluster: cluster(), member, peer_url })),
         ("RemoveEtcdMember", plain(remove)),
         ("EndEtcdRemoval", plain(end)),
@@ -105,11 +105,11 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let strict = world::approved_by(approving.clone(), CsrApproval::Strict);
     let decide =
         |claim| DecideCsr { cluster: "c1".into(), uid: "u-1".into(), name: "csr-x".into(), digest: digest(6), claim };
-    let certificates = |to| plain(MoveCertificates { cluster: "c1".into(), to });
+    let certificates = |to| plain(AdvanceCertsSecret { cluster: "c1".into(), to });
     let mut all = vec![
         (
-            "RecordLink",
-            plain(RecordLink {
+            "RecordApiAccess",
+            plain(RecordApiAccess {
                 cluster: "c1".into(),
                 condition: LinkCondition::Unreachable,
                 message: "refused".into(),
@@ -117,8 +117,8 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
             }),
         ),
         (
-            "RecordLink-with-cluster-info",
-            plain(RecordLink {
+            "RecordApiAccess-with-cluster-info",
+            plain(RecordApiAccess {
                 cluster: "c1".into(),
                 condition: LinkCondition::Connected,
                 message: String::new(),
@@ -130,8 +130,8 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("DecideCsr", plain(decide(claim()))),
         ("DecideCsr-of-a-line", plain(decide(CsrClaim { node_is_ready: true, ..claim() }))),
         ("DecideCsr-unreadable", plain(decide(CsrClaim { content: None, ..claim() }))),
-        ("MoveCertificates-uploaded", certificates(CertificatesStep::Uploaded)),
-        ("MoveCertificates-removed", certificates(CertificatesStep::Removed)),
+        ("AdvanceCertsSecret-uploaded", certificates(CertificatesStep::Uploaded)),
+        ("AdvanceCertsSecret-removed", certificates(CertificatesStep::Removed)),
         ("UpdateCluster-approval", plain(UpdateCluster::new("c1".into(), 3, approving.clone()))),
         ("UpdateCluster-strict", plain(UpdateCluster::new("c1".into(), 3, strict))),
         ("UpdateCluster-closed", plain(UpdateCluster::new("c1".into(), 4, world::closed(approving)))),
@@ -156,7 +156,7 @@ pub(super) fn add_to(world: &mut World) {
 
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
-        ("RecordLink", Reply::RecordLink(())),
+        ("RecordApiAccess", Reply::RecordApiAccess(())),
         ("RecordHealth", Reply::RecordHealth(())),
         ("ObserveNodes", Reply::ObserveNodes(())),
         ("DecideCsr", Reply::DecideCsr(CsrDecision::Approve)),
@@ -164,19 +164,19 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("DecideCsr-wait", Reply::DecideCsr(CsrDecision::Wait("why".into()))),
         ("DecideCsr-hold", Reply::DecideCsr(CsrDecision::Hold("why".into()))),
         ("DecideCsr-ignore", Reply::DecideCsr(CsrDecision::Ignore)),
-        ("MoveTokens", Reply::MoveTokens(())),
+        ("AdvanceTokens", Reply::AdvanceTokens(())),
         ("ObserveEtcd", Reply::ObserveEtcd(())),
         ("DropEtcdLearner", Reply::DropEtcdLearner(())),
         ("RemoveEtcdMember", Reply::RemoveEtcdMember(())),
         ("EndEtcdRemoval", Reply::EndEtcdRemoval(())),
         ("CompareTokens", Reply::CompareTokens(())),
-        ("MoveCertificates", Reply::MoveCertificates(())),
+        ("AdvanceCertsSecret", Reply::AdvanceCertsSecret(())),
     ]
 }
 
 /// Returns samples of the bootstrap token commands.
 fn tokens() -> Vec<(&'static str, CommandEnvelope)> {
-    let tokens = |to| plain(MoveTokens { cluster: "c1".into(), tokens: vec!["b1".into()], to });
+    let tokens = |to| plain(AdvanceTokens { cluster: "c1".into(), tokens: vec!["b1".into()], to });
     vec![
         (
             "CompareTokens",
@@ -222,10 +222,10 @@ fn tokens() -> Vec<(&'static str, CommandEnvelope)> {
                 ttl_ms: 900_000,
             }),
         ),
-        ("MoveTokens-offered", tokens(TokenStep::Offered)),
-        ("MoveTokens-present", tokens(TokenStep::Present)),
-        ("MoveTokens-deleted", tokens(TokenStep::Deleted)),
-        ("MoveTokens-renewing", tokens(TokenStep::Renewing)),
-        ("MoveTokens-renewed", tokens(TokenStep::Renewed)),
+        ("AdvanceTokens-offered", tokens(TokenStep::Offered)),
+        ("AdvanceTokens-present", tokens(TokenStep::Present)),
+        ("AdvanceTokens-deleted", tokens(TokenStep::Deleted)),
+        ("AdvanceTokens-renewing", tokens(TokenStep::Renewing)),
+        ("AdvanceTokens-renewed", tokens(TokenStep::Renewed)),
     ]
 }

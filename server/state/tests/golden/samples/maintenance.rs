@@ -35,7 +35,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     };
     vec![
         ("UpgradeCluster", plain(with_files)),
-        ("SteerMaintenance", plain(steer(MaintenanceAction::Pause))),
+        ("ControlMaintenance", plain(steer(MaintenanceAction::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
         ("AdvanceMaintenance", plain(AdvanceMaintenance { cluster: "c1".into() })),
         ("RecordDrain", drain(Ok(drained))),
@@ -47,7 +47,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("UpgradeCluster", Reply::UpgradeCluster(())),
-        ("SteerMaintenance", Reply::SteerMaintenance(())),
+        ("ControlMaintenance", Reply::ControlMaintenance(())),
         ("MaintainNodes", Reply::MaintainNodes(())),
         ("AdvanceMaintenance", Reply::AdvanceMaintenance(())),
         ("RecordDrain", Reply::RecordDrain(())),

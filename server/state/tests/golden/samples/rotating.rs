@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use muster_state::{
     Bytes, CommandEnvelope, Sealed, SecretName,
     command::{
-        AddOperator, EndEpoch, FinishRotation, FinishUpgrade, RenewOperator, ReplaceDataKeyCopies, ResealSecrets,
-        Resealed, RevokeOperator, RotateAuthorities,
+        AddUser, EndEpoch, FinishCaRotation, FinishServerUpgrade, RenewUser, ReplaceDataKeyCopies, ResealSecrets,
+        Resealed, RevokeUser, RotateCa,
     },
-    record::{OperatorRole, SealedSecret},
+    record::{SealedSecret, UserRole},
 };
 
 use super::plain;
@@ -20,8 +20,8 @@ pub(super) fn resealed(name: SecretName) -> Resealed {
 }
 
 /// Returns a command that rotates the fleet's CAs to keys with the given revision.
-pub(crate) fn rotate(revision: u64) -> RotateAuthorities {
-    RotateAuthorities {
+pub(crate) fn rotate(revision: u64) -> RotateCa {
+    RotateCa {
         root: Bytes(vec![11]),
         intermediates: BTreeMap::from([("node".into(), Bytes(vec![12]))]),
         keys: BTreeMap::from([("root".into(), SealedSecret { revision, ..secret(13) })]),
@@ -40,19 +40,16 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     vec![
         ("ResealSecrets", plain(ResealSecrets { secrets: names.into_iter().map(resealed).collect() })),
         ("EndEpoch", plain(EndEpoch { epoch: 1 })),
-        ("RotateAuthorities", plain(rotate(2))),
-        ("FinishRotation", plain(FinishRotation {})),
-        ("FinishUpgrade", plain(FinishUpgrade {})),
+        ("RotateCa", plain(rotate(2))),
+        ("FinishCaRotation", plain(FinishCaRotation {})),
+        ("FinishServerUpgrade", plain(FinishServerUpgrade {})),
         (
             "ReplaceDataKeyCopies",
             plain(ReplaceDataKeyCopies { server: 1, keys: BTreeMap::from([(1, Bytes(vec![2, 8]))]) }),
         ),
-        ("RenewOperator", plain(RenewOperator { name: "ann".into(), key: digest(4) })),
-        ("RevokeOperator", plain(RevokeOperator { name: "ann".into(), with_all_but: None })),
-        ("RevokeOperator-with-all", plain(RevokeOperator { name: "ann".into(), with_all_but: Some("bob".into()) })),
-        (
-            "AddOperator",
-            plain(AddOperator { name: "ann".into(), key: digest(4), role: OperatorRole::Approve, server: None }),
-        ),
+        ("RenewUser", plain(RenewUser { name: "ann".into(), key: digest(4) })),
+        ("RevokeUser", plain(RevokeUser { name: "ann".into(), with_all_but: None })),
+        ("RevokeUser-with-all", plain(RevokeUser { name: "ann".into(), with_all_but: Some("bob".into()) })),
+        ("AddUser", plain(AddUser { name: "ann".into(), key: digest(4), role: UserRole::Approver, server: None })),
     ]
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use muster_state::{
     Bytes, CommandEnvelope,
     command::{
-        ApproveServer, HandDataKeys, IssueServerCertificate, PromoteServer, RecordCopy, RecordServer, RemoveServer,
-        RequestServer, StartEpoch,
+        ApproveServer, DistributeDataKeys, IssueServerCertificate, PromoteServer, RecordCopy, RecordServer,
+        RemoveServer, RequestServer, StartEpoch,
     },
     version::FIRST,
 };
@@ -31,7 +31,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("RemoveServer", plain(remove)),
         ("RecordServer", plain(RecordServer { knows: FIRST, ..world::record_server(2) })),
         ("RecordCopy", plain(RecordCopy { server: 2, address: "192.0.2.9:9446".into() })),
-        ("HandDataKeys", plain(HandDataKeys { server: 2, keys: BTreeMap::from([(1, Bytes(vec![2, 8]))]) })),
+        ("DistributeDataKeys", plain(DistributeDataKeys { server: 2, keys: BTreeMap::from([(1, Bytes(vec![2, 8]))]) })),
         ("CompareState", plain(world::servers::compare(2, 512, 7))),
         ("StartEpoch", plain(StartEpoch { epoch: 2, keys: BTreeMap::from([(1, Bytes(vec![2, 9]))]) })),
     ]

@@ -12,7 +12,7 @@ use crate::world::{self, World};
 
 /// Returns samples of the etcd snapshot commands.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
-    let release = ReleaseSnapshot { cluster: "c1".into(), number: 1, caller: "spiffe://fleet/operator/ann".into() };
+    let release = ReleaseSnapshot { cluster: "c1".into(), number: 1, caller: "spiffe://fleet/user/ann".into() };
     let resealed = rotating::resealed(SecretName::SnapshotKey("c1".into(), id(1)));
     let off = ClusterSpec { etcd_snapshots: Some(false), ..world::spec("c1") };
     vec![

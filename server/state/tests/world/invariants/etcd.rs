@@ -3,10 +3,10 @@
 use muster_state::{
     State,
     etcd::{check_removal, is_peer_url_of},
-    record::{Cluster, EtcdRemoval, PermitKind},
+    record::{Cluster, EtcdRemoval, LockKind},
 };
 
-/// Checks every member removal and permit grant that a command decided.
+/// Checks every member removal and lock grant that a command decided.
 #[track_caller]
 pub(super) fn check_step(before: &State, after: &State) {
     for (id, cluster) in &after.clusters {
@@ -26,19 +26,19 @@ pub(super) fn check_step(before: &State, after: &State) {
 fn is_allowed(was: &Cluster, removal: &EtcdRemoval) -> bool {
     let Some(view) = was.etcd.as_ref().filter(|view| view.problem.is_none()) else { return false };
     let Some(watched) = view.member(&removal.member) else { return false };
-    if removal.by_operator {
+    if removal.by_user {
         return check_removal(&view.members, &removal.member).is_ok();
     }
-    let permit = was.permit(PermitKind::EtcdJoin);
-    let own = |url: &String| permit.addresses.iter().any(|address| is_peer_url_of(url, address));
-    let over = permit.holder.is_some() && permit.evidence_wanted && permit.abandoned;
+    let lock = was.lock(LockKind::EtcdJoin);
+    let own = |url: &String| lock.addresses.iter().any(|address| is_peer_url_of(url, address));
+    let over = lock.holder.is_some() && lock.etcd_check_requested && lock.abandoned;
     over && watched.member.learner && watched.member.name.is_empty() && watched.member.peer_urls.iter().any(own)
 }
 
 /// Checks that no node joins etcd during a member removal, or while its own old member is still
 /// listed.
 fn check_grant(after: &State, was: &Cluster, cluster: &Cluster) {
-    let (old, new) = (was.permit(PermitKind::EtcdJoin), cluster.permit(PermitKind::EtcdJoin));
+    let (old, new) = (was.lock(LockKind::EtcdJoin), cluster.lock(LockKind::EtcdJoin));
     let Some(holder) = new.holder.as_ref().filter(|_| new.grants > old.grants) else { return };
     assert!(
         cluster.etcd.as_ref().is_none_or(|view| view.removals.is_empty()),

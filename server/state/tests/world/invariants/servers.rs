@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use muster_state::{
     Change, CommandEnvelope, State, limits,
-    record::{ServerRecord, ServerStanding},
+    record::{ServerRecord, ServerStatus},
 };
 
 /// Checks the server invariants of a single state.
@@ -18,7 +18,7 @@ pub(super) fn check(state: &State) {
         assert!(keys.insert(server.key), "key {} is known twice", server.key);
         assert!(server.token.iter().all(|token| redeemed.insert(token.clone())), "a server token was used twice");
         assert!(
-            server.standing != ServerStanding::Pending || server.certificate.is_none(),
+            server.approval_status != ServerStatus::Pending || server.certificate.is_none(),
             "pending server {id} has a certificate"
         );
     }
@@ -26,9 +26,9 @@ pub(super) fn check(state: &State) {
         let Some(user) = token.used_by.and_then(|user| state.servers.get(&user)) else { continue };
         assert_eq!(user.token.as_ref(), Some(&token.id), "token {} names another server", token.id);
     }
-    let count = |standing| state.servers_with_standing(standing).count();
-    assert!(count(ServerStanding::Voter) <= limits::VOTERS_MAX);
-    assert!(count(ServerStanding::Pending) <= limits::PENDING_SERVERS_MAX);
+    let count = |approval_status| state.servers_with_approval_status(approval_status).count();
+    assert!(count(ServerStatus::Voter) <= limits::VOTERS_MAX);
+    assert!(count(ServerStatus::Pending) <= limits::PENDING_SERVERS_MAX);
     check_epochs(state);
 }
 
@@ -42,7 +42,11 @@ fn check_epochs(state: &State) {
         for holder in copies.keys() {
             // The founder has no record until it registers.
             let Some(server) = state.servers.get(holder) else { continue };
-            assert_eq!(server.standing, ServerStanding::Voter, "server {holder} has the data key of epoch {epoch}");
+            assert_eq!(
+                server.approval_status,
+                ServerStatus::Voter,
+                "server {holder} has the data key of epoch {epoch}"
+            );
             assert!(server.knew_epoch >= *epoch);
         }
     }
@@ -60,7 +64,7 @@ fn holds_any(state: &State, server: u64) -> bool {
 #[track_caller]
 pub(super) fn check_step(before: &State, after: &State, changes: &[Change], envelope: &CommandEnvelope) {
     assert!(after.last_server >= before.last_server);
-    let voters = |state: &State| state.servers_with_standing(ServerStanding::Voter).count();
+    let voters = |state: &State| state.servers_with_approval_status(ServerStatus::Voter).count();
     assert!(voters(before) == 0 || voters(after) > 0, "{envelope:?} took the last voter away");
     for (id, is) in &after.servers {
         match before.servers.get(id) {
@@ -77,7 +81,7 @@ pub(super) fn check_step(before: &State, after: &State, changes: &[Change], enve
             epochs.filter_map(|copies| copies.get(id).cloned()).collect()
         };
         // Pruning a tombstone needs no change notification.
-        let gone = before.servers.get(id).is_some_and(|was| was.standing.is_removed()) && shown(after).is_none();
+        let gone = before.servers.get(id).is_some_and(|was| was.approval_status.is_removed()) && shown(after).is_none();
         let differs = shown(before) != shown(after) || copies(before) != copies(after);
         assert!(
             gone || !differs || changes.contains(&Change::Server(*id)),
@@ -89,8 +93,11 @@ pub(super) fn check_step(before: &State, after: &State, changes: &[Change], enve
 #[track_caller]
 fn check_server(was: &ServerRecord, is: &ServerRecord, envelope: &CommandEnvelope) {
     let id = was.id;
-    assert!(!was.standing.is_removed() || is.standing.is_removed(), "server {id} came back by {envelope:?}");
-    assert!(!was.standing.is_member() || is.standing != ServerStanding::Pending);
+    assert!(
+        !was.approval_status.is_removed() || is.approval_status.is_removed(),
+        "server {id} came back by {envelope:?}"
+    );
+    assert!(!was.approval_status.is_member() || is.approval_status != ServerStatus::Pending);
     assert!(was.key == is.key || was.token.is_none(), "the approved key of {id} changed by {envelope:?}");
     assert!(was.sealing_key == is.sealing_key || was.sealing_key.0.is_empty(), "{id} has another sealing key");
     assert!(is.generation >= was.generation, "the generation of {id} went back");

@@ -210,7 +210,7 @@ impl Host for Machine {
     }
     fn entries(&self, dir: &str) -> io::Result<Vec<Entry>> {
         let entry = |path: String| match path.split_once('/') {
-            Some((name, _)) => Entry { name: name.to_owned(), kind: EntryKind::Folder },
+            Some((name, _)) => Entry { name: name.to_owned(), kind: EntryKind::Directory },
             None => Entry { name: path, kind: EntryKind::File },
         };
         let mut entries: Vec<Entry> = self.below(dir).into_iter().map(entry).collect();

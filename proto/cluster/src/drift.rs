@@ -1,0 +1,145 @@
+//! Settings that Muster checks for drift in clusters and on machines, because `kubeadm upgrade`
+//! reverts them. See docs/concepts/drift-correction.md.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::{ClusterSpec, JobKind, Labelling, Relabel};
+
+/// The ClusterRoleBinding that auto-approves the initial CSR of any token in kubeadm's bootstrap
+/// group (kubeadm cmd/phases/bootstraptoken/node).
+pub const APPROVES_TOKENS: &str = "kubeadm:node-autoapprove-bootstrap";
+/// The ClusterRoleBinding that auto-approves kubelet certificate renewals.
+pub const APPROVES_RENEWALS: &str = "kubeadm:node-autoapprove-certificate-rotation";
+/// The RoleBinding in `kube-public` that allows anonymous access to `cluster-info`.
+pub const OPENS_CLUSTER_INFO: &str = "kubeadm:bootstrap-signer-clusterinfo";
+
+/// The [`check`](crate::facts::Finding::check) reported when a machine's kubeconfigs have lost
+/// their second CA.
+pub const CA_LOST: &str = "CaLost";
+
+/// Substrings of the keys of startup taints, such as `node.cilium.io/agent-not-ready`. A controller
+/// removes these taints once a new Node is ready.
+const STARTUP_TAINT_KEYWORDS: [&str; 4] = ["not-ready", "uninitialized", "startup", "readiness"];
+
+/// An add-on that kubeadm installs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Addon {
+    /// kube-proxy.
+    Proxy,
+    /// CoreDNS.
+    Dns,
+}
+
+impl Addon {
+    /// Returns the name used for the add-on's kubeadm phase and its Kubernetes objects.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Proxy => "kube-proxy",
+            Self::Dns => "coredns",
+        }
+    }
+
+    /// Returns the add-on's field name in `ClusterConfiguration`.
+    pub const fn field(self) -> &'static str {
+        match self {
+            Self::Proxy => "proxy",
+            Self::Dns => "dns",
+        }
+    }
+}
+
+/// The cluster-wide settings that drift correction enforces through the Kubernetes API.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ClusterSettings {
+    /// Whether kubeadm's 2 CSR auto-approval bindings must stay disabled.
+    pub no_approvals: bool,
+    /// Whether anonymous access to `cluster-info` must stay disabled.
+    pub closed: bool,
+    /// The add-ons that `kubeadm init` skipped.
+    pub excluded: Vec<Addon>,
+    /// Whether an API server's version has changed since the last check.
+    pub upgraded: bool,
+}
+
+/// The settings that drift correction enforces on one machine.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct MachineSettings {
+    /// The kubeadm patches directory on the machine. Empty if it joined without patches.
+    pub patches: String,
+    /// Whether the machine is a control plane node, whose static Pods may be restarted.
+    pub control_plane: bool,
+}
+
+impl MachineSettings {
+    /// Returns the kind of job that enforces these settings.
+    pub const fn kind(&self) -> JobKind {
+        if self.control_plane { JobKind::ReconcileControlPlane } else { JobKind::ReconcileWorker }
+    }
+}
+
+impl ClusterSpec {
+    /// Returns the add-ons that the cluster file skips or disables.
+    pub fn excluded(&self) -> Vec<Addon> {
+        let skipped = self.kubeadm.init["skipPhases"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let is_left_out = |addon: &Addon| {
+            skipped.clone().any(|phase| phase == "addon" || phase.strip_prefix("addon/") == Some(addon.name()))
+                || self.kubeadm.cluster[addon.field()]["disabled"] == true
+        };
+        [Addon::Proxy, Addon::Dns].into_iter().filter(is_left_out).collect()
+    }
+
+    /// Returns the patches directory for `kubeadm init` if `ran_init`, and for `kubeadm join`
+    /// otherwise. Empty if none is configured.
+    pub fn patches(&self, ran_init: bool) -> &str {
+        let fields = if ran_init { &self.kubeadm.init } else { &self.kubeadm.join };
+        fields["patches"]["directory"].as_str().unwrap_or_default()
+    }
+}
+
+impl Labelling {
+    /// Returns the change that restores missing labels and taints, with an empty Node list, or
+    /// `None` if there is nothing to restore. `NoExecute` taints and startup taints are not
+    /// restored.
+    pub fn restoring(&self) -> Option<Relabel> {
+        let stays_off = |taint: &&String| {
+            let key = taint.split(['=', ':']).next().unwrap_or_default();
+            taint.ends_with(":NoExecute") || STARTUP_TAINT_KEYWORDS.iter().any(|word| key.contains(word))
+        };
+        let from = Self { taints: self.taints.iter().filter(stays_off).cloned().collect(), ..Self::default() };
+        (from != *self).then(|| Relabel { nodes: Vec::new(), from, to: self.clone() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn restoring_skips_no_execute_and_startup_taints() {
+        let taints = ["team=not-ready:NoSchedule", "gpu:NoExecute", "node.cilium.io/agent-not-ready=true:NoSchedule"];
+        let all = Labelling { labels: [("rack".into(), "7".into())].into(), taints: taints.map(Into::into).to_vec() };
+        let patch = all.restoring().unwrap().patch(&json!({ "metadata": { "labels": { "rack": "8" } } })).unwrap();
+        assert_eq!(patch["metadata"]["labels"], json!({ "rack": "7" }));
+        assert_eq!(patch["spec"]["taints"], json!([{ "key": "team", "value": "not-ready", "effect": "NoSchedule" }]));
+        assert_eq!(Labelling { taints: vec!["gpu:NoExecute".into()], ..Labelling::default() }.restoring(), None);
+    }
+
+    #[test]
+    fn addon_is_skipped_by_phase_or_disabled_field() {
+        let excluded = |init, cluster| {
+            let kubeadm = crate::KubeadmFields { init, cluster, ..crate::KubeadmFields::default() };
+            ClusterSpec { kubeadm, ..ClusterSpec::default() }.excluded()
+        };
+        assert_eq!(excluded(json!({ "skipPhases": ["addon"] }), Value::Null), [Addon::Proxy, Addon::Dns]);
+        assert_eq!(excluded(json!({ "skipPhases": ["addon/kube-proxy"] }), Value::Null), [Addon::Proxy]);
+        assert_eq!(
+            excluded(json!({ "skipPhases": ["preflight"] }), json!({ "dns": { "disabled": true } })),
+            [Addon::Dns]
+        );
+    }
+}

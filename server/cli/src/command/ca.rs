@@ -1,0 +1,85 @@
+//! `muster ca`: shows and rotates the fleet's root and intermediate CAs.
+
+use muster_proto::admin::v1::{CaStatus, FinishCaRotationRequest, GetCaStatusRequest, RotateCaRequest};
+
+use crate::args::CaCommand;
+use crate::client::{Session, request_id};
+use crate::console::{Console, Document, format_timestamp, plain};
+use crate::exit::{Exit, Failure};
+
+/// The manual step that remains if a voter's keys may have been compromised.
+const CLUSTER_CA_HINT: &str = "the clusters' CA keys are unchanged: rotate them manually as the Kubernetes documentation describes, or \
+     rebuild the clusters";
+
+pub(super) async fn run(command: &CaCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+    match command {
+        CaCommand::Status => {
+            let now = session.call(async |mut client| client.get_ca_status(GetCaStatusRequest {}).await).await?;
+            show(&now, console)?;
+        }
+        CaCommand::Rotate => {
+            let request = RotateCaRequest { request_id: request_id() };
+            let now = session.call(async |mut client| client.rotate_ca(request.clone()).await).await?;
+            show(&now, console)?;
+            console.next(
+                "update the pin in your boot configuration (muster snippet); have every user run any muster \
+                 command, because Muster cannot track their certificates; muster ca status shows which \
+                 servers and machines still use the old CA; then: muster ca finish",
+            );
+        }
+        CaCommand::Finish(args) => {
+            console.confirm(
+                "Invalidate all certificates issued by the old CAs? Anyone still using them loses access.",
+                args.yes,
+            )?;
+            let before = session.call(async |mut client| client.get_ca_status(GetCaStatusRequest {}).await).await?;
+            let request = FinishCaRotationRequest { request_id: request_id(), force: args.force };
+            let now = session.call(async |mut client| client.finish_ca_rotation(request.clone()).await).await?;
+            show(&now, console)?;
+            warn_about_lost_access(&before, console);
+            console
+                .info("Create a new backup: earlier backups restore the old root CA, which machines no longer trust.");
+            console.next(CLUSTER_CA_HINT);
+        }
+    }
+    Ok(Exit::Done)
+}
+
+fn warn_about_lost_access(before: &CaStatus, console: &mut Console) {
+    for server in &before.servers_behind {
+        console.warn(&format!(
+            "warning: server {server} is cut off: muster server remove {server}, empty its data directory, and \
+             join it again"
+        ));
+    }
+    if before.nodes_behind > 0 {
+        let names = plain(&before.node_names.join(", "));
+        console.warn(&format!(
+            "warning: {} machines are cut off: {names}. Start their agents with the new pin (--ca-hash, or \
+             muster.ca= in their boot configuration) and keep their state directories, so that they keep their node \
+             identities",
+            before.nodes_behind
+        ));
+    }
+}
+
+fn show(now: &CaStatus, console: &mut Console) -> Result<(), Failure> {
+    if !console.is_human_readable() {
+        return console.document(&Document::new("CaStatus", now));
+    }
+    let CaStatus { pin, previous_pin, since, servers_behind, nodes_behind, node_names } = now;
+    let mut lines = vec![format!("root {}", plain(pin))];
+    if !previous_pin.is_empty() {
+        lines.push(format!(
+            "previous root is still trusted: {}, rotated at {}",
+            plain(previous_pin),
+            format_timestamp(since.as_ref())
+        ));
+        let servers: Vec<String> = servers_behind.iter().map(ToString::to_string).collect();
+        let servers = if servers.is_empty() { "none".to_owned() } else { servers.join(", ") };
+        lines.push(format!("servers still on the old CA: {servers}"));
+        let names = if node_names.is_empty() { String::new() } else { format!(" ({})", plain(&node_names.join(", "))) };
+        lines.push(format!("machines still on the old CA: {nodes_behind}{names}"));
+    }
+    console.data(&lines.join("\n"))
+}

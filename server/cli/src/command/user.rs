@@ -1,0 +1,193 @@
+//! `muster user`: lists, adds and revokes users, and renews the caller's certificate.
+
+use std::fs;
+
+use muster_common::files;
+use muster_kubeadm::user_rbac::{ADMINISTRATORS, VIEWERS};
+use muster_proto::Timestamp;
+use muster_proto::admin::v1::{
+    AddUserRequest, Grant, ListUsersRequest, LiveCertificate, RevokeUserRequest, User, UserCertificate,
+    UserRole as WireRole,
+};
+use muster_secrets::pki::certificates_to_pem;
+use rcgen::KeyPair;
+use rustls_pki_types::CertificateDer;
+use serde::Serialize;
+use zeroize::Zeroizing;
+
+use crate::args::{AddUserArgs, RevokeUserArgs, UserCommand, UserRole};
+use crate::client::{Session, renewal, request_id};
+use crate::console::{Console, Document, Table, format_timestamp, plain, span};
+use crate::context::{Context, write_first_context};
+use crate::exit::{Exit, Failure};
+
+/// The context name in a new user's credentials directory.
+const CONTEXT: &str = "fleet";
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct CertificateSummary {
+    certificate: String,
+    not_after: String,
+}
+
+pub(super) async fn run(
+    command: UserCommand,
+    context: &Context,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    match command {
+        UserCommand::List => list(session, console).await?,
+        UserCommand::Add(args) => add(&args, context, session, console).await?,
+        UserCommand::Revoke(args) => revoke(&args, session, console).await?,
+        UserCommand::Renew => {
+            let not_after_ms = renewal::renew(context, session).await?;
+            let seconds = i64::try_from(not_after_ms / 1000).unwrap_or(i64::MAX);
+            let not_after = format_timestamp(Some(&Timestamp { seconds, nanos: 0 }));
+            let certificate = context.certificate.display().to_string();
+            let message = format!("{certificate}: renewed, expires {not_after}");
+            console.print_result(
+                "UserCertificate",
+                &CertificateSummary { certificate, not_after },
+                &message,
+                &message,
+            )?;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let users = session.call(async |mut client| client.list_users(ListUsersRequest::default()).await).await?;
+    if !console.is_human_readable() {
+        return console.document(&Document::new("UserList", &users));
+    }
+    let mut table = Table::new(["NAME", "ROLE", "ADDED", "REVOKED", "KEY"]);
+    for User { name, role, key_fingerprint, added, revoked, .. } in &users.items {
+        let role = match WireRole::try_from(*role) {
+            Ok(WireRole::Viewer) => "viewer",
+            Ok(WireRole::Approver) => "approver",
+            Ok(WireRole::Admin) => "admin",
+            Ok(WireRole::Unspecified) | Err(_) => "?",
+        };
+        let revoked = revoked.as_ref().map(|at| format_timestamp(Some(at))).unwrap_or_default();
+        table.row([
+            plain(name).to_string(),
+            role.to_owned(),
+            format_timestamp(added.as_ref()),
+            revoked,
+            plain(key_fingerprint).to_string(),
+        ]);
+    }
+    console.table(&table)
+}
+
+/// Adds a user and writes their credentials directory. The key is generated locally and never sent
+/// to the servers.
+async fn add(args: &AddUserArgs, context: &Context, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let directory = &args.to;
+    let failed =
+        |error: &dyn std::fmt::Display| Failure::new(Exit::Failed, format!("{}: {error}", directory.display()));
+    if fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some()) {
+        let why = format!("{} is not empty: use a new or empty directory for each user", directory.display());
+        return Err(Failure::new(Exit::Invalid, why));
+    }
+    let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|error| failed(&error))?;
+    let role = match args.role {
+        UserRole::Viewer => WireRole::Viewer,
+        UserRole::Approver => WireRole::Approver,
+        UserRole::Admin => WireRole::Admin,
+    };
+    let request = AddUserRequest {
+        request_id: request_id(),
+        name: args.name.clone(),
+        role: role.into(),
+        csr_der: renewal::csr_for_key(&pair).map_err(|error| failed(&error))?,
+    };
+    let (certificate, key) = (format!("{}.crt", args.name), format!("{}.key", args.name));
+    // Write the key first, so that a user is never created with a lost key.
+    files::make_directory(directory, 0o700).map_err(|error| failed(&error))?;
+    let key_pem = Zeroizing::new(pair.serialize_pem());
+    files::replace(&directory.join(&key), 0o600, key_pem.as_bytes()).map_err(|error| failed(&error))?;
+    let added = session.call(async |mut client| client.add_user(request.clone()).await).await;
+    if added.is_err() {
+        files::remove(&directory.join(&key)).map_err(|error| failed(&error))?;
+    }
+    let again = format!("muster user revoke {0}; then add {0} again, with another key", args.name);
+    let added = added.map_err(|failure| match failure.exit {
+        Exit::Conflict => failure.with_next(again),
+        _ => failure,
+    });
+    let UserCertificate { chain_der, not_after } = added?;
+    let chain: Vec<CertificateDer<'_>> = chain_der.into_iter().map(CertificateDer::from).collect();
+    files::replace(&directory.join(&certificate), 0o644, certificates_to_pem(&chain).as_bytes())
+        .map_err(|error| failed(&error))?;
+    let mut given = Context { certificate: certificate.into(), key: key.into(), ..context.clone() };
+    given.removed.extend(session.last_response_metadata().removed);
+    write_first_context(&directory.join("config.toml"), CONTEXT, &given, None).map_err(|error| failed(&error))?;
+    let (certificate, not_after) = (directory.display().to_string(), format_timestamp(not_after.as_ref()));
+    let message =
+        format!("user/{} added; {certificate} holds the key, and a certificate that expires {not_after}", args.name);
+    console.print_result("UserCertificate", &CertificateSummary { certificate, not_after }, &message, &message)?;
+    console.next(
+        "give the directory only to its owner, who imports it with `muster context add NAME FOLDER`; then delete \
+         your copy",
+    );
+    Ok(())
+}
+
+async fn revoke(args: &RevokeUserArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let (name, with_grants) = (plain(&args.name), args.with_grants);
+    let request = ListUsersRequest { grants_of: args.name.clone() };
+    let listed = session.call(async |mut client| client.list_users(request.clone()).await).await?;
+    let before = listed.items.into_iter().flat_map(|user| user.grants);
+    let ending: Vec<Grant> = before.filter(|grant| with_grants && grant.revocable).collect();
+    let named = |grant: &Grant| plain(&format!("{}/{}", grant.kind, grant.id));
+    let all: Vec<String> = [format!("user {name}")].into_iter().chain(ending.iter().map(named)).collect();
+    console.confirm(&format!("Revoke {}? The key becomes permanently invalid.", all.join(", ")), args.yes)?;
+    let request =
+        RevokeUserRequest { request_id: request_id(), name: args.name.clone(), with_grants, force: args.force };
+    let revoked = session.call(async |mut client| client.revoke_user(request.clone()).await).await?;
+    if !console.is_human_readable() {
+        return console.document(&Document::new("User", &revoked));
+    }
+    console.data(&format!("user/{name} revoked"))?;
+    ending.iter().try_for_each(|grant| console.data(&format!("{} revoked", named(grant))))?;
+    show_certificates(&revoked.cluster_certificates, console)?;
+    show_grants(&name, &revoked.grants, console)
+}
+
+/// Prints how long the revoked users' kubectl certificates remain valid.
+fn show_certificates(live: &[LiveCertificate], console: &mut Console) -> Result<(), Failure> {
+    for LiveCertificate { user, cluster, not_after } in live {
+        let left = not_after.as_ref().map_or(0, |end| end.seconds.saturating_sub(console.now().as_second()));
+        let (left, end) = (span(u64::try_from(left).unwrap_or_default()), format_timestamp(not_after.as_ref()));
+        console.data(&plain(&format!("kubectl of {user} still works in cluster {cluster} for {left}, until {end}")))?;
+    }
+    if !live.is_empty() {
+        console.info(&format!(
+            "Kubernetes can't revoke a certificate. To lock all users out of a cluster now: kubectl delete \
+             clusterrolebinding {} {}. After the certificates expire: muster kubeconfig CLUSTER --restore-bindings",
+            VIEWERS.name, ADMINISTRATORS.name
+        ));
+    }
+    Ok(())
+}
+
+fn show_grants(name: &str, grants: &[Grant], console: &mut Console) -> Result<(), Failure> {
+    if grants.is_empty() {
+        return Ok(());
+    }
+    let mut table = Table::new(["STILL VALID", "CREATED BY", "FIX"]);
+    for Grant { kind, id, created_by, next, revocable: _ } in grants {
+        let what = if kind == "backups" { format!("backups: {id}") } else { format!("{kind}/{id}") };
+        table.row([plain(&what), plain(created_by), plain(next)]);
+    }
+    console.table(&table)?;
+    if grants.iter().any(|grant| grant.revocable) {
+        console
+            .next(&format!("to revoke these users, tokens and join commands: muster user revoke {name} --with-grants"));
+    }
+    Ok(())
+}

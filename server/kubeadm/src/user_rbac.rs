@@ -1,0 +1,61 @@
+//! The Kubernetes identities and permissions of Muster users.
+//!
+//! A user's certificate names one of two groups, and a ClusterRoleBinding of the same name grants
+//! that group its permissions. Kubernetes can't revoke a certificate, but a binding can be deleted.
+//! For that reason, `system:masters`, which needs no binding, is never used.
+
+use muster_state::record::UserRole;
+use serde_json::{Value, json};
+
+const RBAC: &str = "rbac.authorization.k8s.io";
+
+/// A Kubernetes group for Muster users.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Group {
+    /// The name of the group and of its ClusterRoleBinding.
+    pub name: &'static str,
+    /// The built-in ClusterRole that the group is bound to.
+    pub cluster_role: &'static str,
+}
+
+/// The group for users with the role `admin`.
+pub const ADMINISTRATORS: Group = Group { name: "muster:users:admin", cluster_role: "cluster-admin" };
+/// The group for users with any role other than `admin`.
+pub const VIEWERS: Group = Group { name: "muster:users:view", cluster_role: "view" };
+
+/// Returns the Kubernetes group for a Muster role.
+#[must_use]
+pub const fn group(role: UserRole) -> Group {
+    match role {
+        UserRole::Viewer | UserRole::Approver => VIEWERS,
+        UserRole::Admin => ADMINISTRATORS,
+    }
+}
+
+/// Returns the Kubernetes user name of a Muster user. The prefix avoids collisions with the users
+/// of Kubernetes and kubeadm.
+#[must_use]
+pub fn user(user: &str) -> String {
+    format!("muster:user:{user}")
+}
+
+/// Returns the ClusterRoleBindings of the administrator and viewer groups.
+#[must_use]
+pub fn bindings() -> Vec<Value> {
+    let binding = |Group { name, cluster_role }| {
+        json!({
+            "apiVersion": format!("{RBAC}/v1"),
+            "kind": "ClusterRoleBinding",
+            "metadata": { "name": name },
+            "roleRef": { "apiGroup": RBAC, "kind": "ClusterRole", "name": cluster_role },
+            "subjects": [{ "apiGroup": RBAC, "kind": "Group", "name": name }],
+        })
+    };
+    [ADMINISTRATORS, VIEWERS].map(binding).into()
+}
+
+/// Returns the kubectl command with which a cluster administrator can create a group's binding.
+#[must_use]
+pub fn binding_command(group: &str, cluster_role: &str) -> String {
+    format!("kubectl create clusterrolebinding {group} --clusterrole={cluster_role} --group={group}")
+}

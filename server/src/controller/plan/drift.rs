@@ -1,0 +1,17 @@
+//! Plans drift correction, in which nodes restore the settings that an upgrade or certificate
+//! renewal overwrote.
+
+use muster_state::{command::ReconcileMachine, record::Cluster};
+
+use super::{PlanInput, PlannedAction};
+
+/// The maximum number of drift checks per cluster in one plan.
+const MACHINES_MAX: usize = 64;
+
+pub(super) fn plan(PlanInput { state, now_ms, sweeps, .. }: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
+    if !sweeps || !cluster.initialised {
+        return Vec::new();
+    }
+    let machines = state.nodes_of(&cluster.id).filter(|node| state.machine_due(node, now_ms).is_some());
+    machines.take(MACHINES_MAX).map(|node| PlannedAction::propose(ReconcileMachine { node: node.id.clone() })).collect()
+}

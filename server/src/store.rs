@@ -1,0 +1,253 @@
+//! The state store: the server's interface to the Raft-replicated state. It accepts typed commands
+//! and returns typed replies or refusals.
+
+mod confirmed;
+mod journal;
+mod node_watch;
+#[cfg(test)]
+pub(crate) mod testing;
+
+use std::{
+    ops::Deref,
+    time::{Duration, Instant},
+};
+
+use confirmed::Confirmed;
+pub use journal::{Journal, Revision};
+use muster_state::{Change, CommandEnvelope, NodeId, Refusal, Reply, Request, State, TypedCommand};
+pub use node_watch::NodeWatch;
+use node_watch::NodeWatches;
+use tokio::sync::watch;
+use tracing::Instrument as _;
+
+use crate::web::metrics::{self, Proposal};
+use crate::web::traces;
+use muster_consensus::{Changes, Consensus};
+use muster_storage::process;
+
+pub use muster_consensus::{
+    Checkpoint, LogPosition, Member, MembershipError, Peer, QuorumMargin, ReadError, Role, Status,
+};
+
+/// Timeout for a proposal. It is longer than a leader failover and shorter than a client's timeout,
+/// so that the client gets a "no leader" error instead of timing out.
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Timeout for a quorum read. Like the proposal timeout, it is longer than a failover and shorter
+/// than a client's timeout.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A handle to the replicated state store. Cheap to clone. It adds typed commands, timeouts and
+/// watches to this server's [`Consensus`], and dereferences to it for other methods (`read`,
+/// `status`, `now_ms`, …).
+#[derive(Clone)]
+pub struct StateStore {
+    consensus: Consensus<State>,
+    watches: NodeWatches,
+    confirmed: Confirmed,
+    /// If set, commands are applied only in this Raft term.
+    fence: Option<u64>,
+}
+
+/// An error from proposing a command.
+#[derive(Debug, thiserror::Error)]
+pub enum ProposeError {
+    /// The state machine rejected the command. The result is the same on every replica.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// The command was not committed to the Raft log, or its outcome is unknown.
+    #[error(transparent)]
+    Consensus(#[from] muster_consensus::ProposeError),
+}
+
+impl ProposeError {
+    /// Checks whether the proposal timed out, in which case it may still have been applied.
+    pub fn outcome_is_unknown(&self) -> bool {
+        matches!(self, Self::Consensus(muster_consensus::ProposeError::TimedOut))
+    }
+
+    /// Checks whether the proposal was rejected because the Raft term has changed. It was then not
+    /// applied.
+    pub fn is_fenced(&self) -> bool {
+        matches!(self, Self::Consensus(muster_consensus::ProposeError::Fenced))
+    }
+
+    /// Returns the machine-readable reason code for clients, such as `NoLeader`.
+    pub fn reason_code(&self) -> &'static str {
+        match self {
+            Self::Refused(refusal) => refusal.reason_code(),
+            Self::Consensus(muster_consensus::ProposeError::NoLeader) => "NoLeader",
+            Self::Consensus(muster_consensus::ProposeError::Fenced) => "Fenced",
+            Self::Consensus(muster_consensus::ProposeError::Overloaded) => "Overloaded",
+            Self::Consensus(muster_consensus::ProposeError::Unavailable) => "Stopping",
+            Self::Consensus(muster_consensus::ProposeError::TooLarge { .. }) => "TooLarge",
+            Self::Consensus(muster_consensus::ProposeError::Malformed) => "Malformed",
+            Self::Consensus(muster_consensus::ProposeError::TimedOut) => "OutcomeUnknown",
+        }
+    }
+}
+
+impl StateStore {
+    /// Creates the store and spawns the task that notifies node watchers. Requires a Tokio runtime.
+    pub fn new(consensus: Consensus<State>) -> Self {
+        let watches = NodeWatches::default();
+        process::spawn(watches.clone().run(consensus.watch(NodeWatches::concerns)));
+        Self { consensus, watches, confirmed: Confirmed::default(), fence: None }
+    }
+
+    /// Returns a handle fenced to `term`: its commands are applied in that Raft term or not at all.
+    #[must_use]
+    pub fn as_leader(&self, term: u64) -> Self {
+        Self { fence: Some(term), ..self.clone() }
+    }
+
+    /// Proposes an internal command and waits for its reply. It is not deduplicated, so it must be
+    /// idempotent.
+    pub async fn propose<V: TypedCommand>(&self, command: V) -> Result<V::Reply, ProposeError> {
+        self.execute(None, command).await
+    }
+
+    /// Proposes a client's command, deduplicated by `request`: a retry gets the same reply and is
+    /// not applied again.
+    pub async fn propose_for<V: TypedCommand>(&self, request: Request, command: V) -> Result<V::Reply, ProposeError> {
+        self.execute(Some(request), command).await
+    }
+
+    /// Runs `work` once for each term in which this server is the leader, passing a handle fenced
+    /// to that term. Cancels the work when the term ends. Returns when the server stops.
+    pub async fn while_leading<W: Future<Output = ()>>(&self, mut work: impl FnMut(Self) -> W) {
+        let mut leadership = self.leadership();
+        loop {
+            let term = *leadership.borrow_and_update();
+            let working = async {
+                if let Some(term) = term {
+                    work(self.as_leader(term)).await;
+                }
+                std::future::pending::<()>().await;
+            };
+            tokio::select! {
+                biased;
+                changed = leadership.changed() => if changed.is_err() { return },
+                () = working => {}
+            }
+        }
+    }
+
+    async fn execute<V: TypedCommand>(&self, request: Option<Request>, command: V) -> Result<V::Reply, ProposeError> {
+        let id = request.as_ref().map(|request| request.id.clone()).unwrap_or_default();
+        let reply = self.submit(CommandEnvelope { request, command: command.into() }).await?;
+        // The reply has the wrong type if one request ID was used for two different commands with
+        // the same body.
+        Ok(V::reply(reply).ok_or(Refusal::RequestReused(id))?)
+    }
+
+    /// Proposes a command and waits for its reply. A command that some server may not support yet
+    /// is rejected here and never enters the log. Not generic, so that it is compiled only once.
+    async fn submit(&self, envelope: CommandEnvelope) -> Result<Reply, ProposeError> {
+        let started = Instant::now();
+        let span = traces::command(envelope.command.name());
+        let outcome = match self.read(|state| state.check_version(&envelope.command)) {
+            Ok(()) => self.propose_fenced(self.fence, envelope, PROPOSE_TIMEOUT).instrument(span.clone()).await,
+            Err(refusal) => Ok(Err(refusal)),
+        };
+        let result = match &outcome {
+            Ok(Ok(_)) => Proposal::Done,
+            Ok(Err(_)) => Proposal::Refused,
+            Err(_) => Proposal::Failed,
+        };
+        if outcome.is_ok() {
+            self.record_quorum_contact(started);
+        }
+        span.record("result", tracing::field::debug(result));
+        metrics::proposal(result, started.elapsed());
+        Ok(outcome??)
+    }
+
+    /// Runs `reader` on a state that includes every write acknowledged before this call. Works on any
+    /// server, and costs one quorum round trip.
+    pub async fn linearizable_read<T>(&self, reader: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
+        self.read_within(READ_TIMEOUT, reader).await
+    }
+
+    async fn read_within<T>(&self, within: Duration, reader: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
+        let started = Instant::now();
+        let read = self.consensus.linearizable_read(within, reader).await?;
+        self.record_quorum_contact(started);
+        Ok(read)
+    }
+
+    /// Watches for future changes that match `concerns`. To avoid missing a change, create the
+    /// watch before reading the state.
+    pub fn watch(&self, concerns: impl Fn(&Change) -> bool + Send + 'static) -> Watch {
+        Watch { changes: self.consensus.watch(concerns) }
+    }
+
+    /// Waits until `reader` returns `Some`. Evaluates it immediately and after each change that
+    /// matches `concerns`.
+    ///
+    /// # Errors
+    /// Returns [`Stopped`] if the server shuts down first.
+    pub async fn until<T>(
+        &self,
+        concerns: impl Fn(&Change) -> bool + Send + 'static,
+        reader: impl Fn(&State) -> Option<T>,
+    ) -> Result<T, Stopped> {
+        let mut watch = self.watch(concerns);
+        loop {
+            if let Some(found) = self.read(&reader) {
+                return Ok(found);
+            }
+            watch.changed().await?;
+        }
+    }
+
+    /// Watches for future changes to one node or to any server. To avoid missing a change, create
+    /// the watch before reading the state.
+    pub fn watch_node(&self, id: &NodeId) -> NodeWatch {
+        self.watches.watch(id.clone())
+    }
+
+    /// Watches for future changes to fleet-level records, including users. The receiver is not
+    /// notified after the server has stopped.
+    pub fn watch_fleet(&self) -> watch::Receiver<()> {
+        self.watches.watch_fleet()
+    }
+
+    /// Returns the journal of recent changes, which lets clients resume watches.
+    pub fn journal(&self) -> &Journal {
+        &self.watches.journal
+    }
+}
+
+impl Deref for StateStore {
+    type Target = Consensus<State>;
+
+    fn deref(&self) -> &Consensus<State> {
+        &self.consensus
+    }
+}
+
+/// A subscription to state changes, created by [`StateStore::watch`].
+pub struct Watch {
+    changes: Changes<State>,
+}
+
+/// The error returned by a watch when the server is shutting down.
+#[derive(Debug, thiserror::Error)]
+#[error("the server is stopping")]
+pub struct Stopped;
+
+impl Watch {
+    /// Waits until a matching change occurs, or until changes were missed. Multiple changes are
+    /// coalesced into one notification.
+    pub async fn changed(&mut self) -> Result<(), Stopped> {
+        self.changes.next().await.ok_or(Stopped)?;
+        self.mark_seen();
+        Ok(())
+    }
+
+    /// Discards pending notifications. Read the state after calling this.
+    pub fn mark_seen(&mut self) {
+        self.changes.skip();
+    }
+}
