@@ -2,7 +2,6 @@
 //! that only `muster-trust` verifies the server, with the pin as the only trust anchor.
 
 pub mod kubelet_signer;
-pub(crate) mod upload;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::client::kubelet_signer::KubeletSigner;
-use crate::client::upload::Upload;
+use crate::etcd_backup::upload::Upload;
 use crate::host::SharedHost;
 use crate::instruction::{JobKind, Key, Payload};
 use crate::kubeadm::Kubeadm;

@@ -4,38 +4,34 @@
 //! redacted before further processing.
 
 mod adopt;
-mod advice;
 mod argv;
 mod ca_bundles;
-mod call;
+pub(crate) mod call;
 mod cause;
-mod certificates;
-mod changes;
+pub(crate) mod change_detection;
 mod configuration;
-mod control_plane;
+pub(crate) mod control_plane;
 mod drift;
 mod executor;
 mod existing_cluster;
-#[cfg(test)]
-mod field;
+mod hints;
 mod image_pulls;
 mod inspect;
 mod join;
-mod kubelet_certificate;
-mod logs;
+pub(crate) mod kubelet_certificate;
+pub(crate) mod logs;
 mod manifests;
 mod membership;
 mod output;
 mod patches;
-mod preflight;
+pub(crate) mod preflight;
 mod preserved_files;
 mod probe;
-mod reboot;
-mod renew;
 mod reset;
 mod scrub;
+#[cfg(test)]
+mod tests;
 mod tunnel_targets;
-mod upgrade;
 
 pub use argv::{init_remainder, join_arguments};
 pub use cause::{Cause, Diagnosis, diagnose};
@@ -46,4 +42,4 @@ pub use scrub::Scrubber;
 pub(crate) use tunnel_targets::etcd_address;
 
 /// The Node annotation in which kubeadm before 1.34 stores the container runtime's socket.
-const CRI_SOCKET_ANNOTATION: &str = "kubeadm.alpha.kubernetes.io/cri-socket";
+pub(crate) const CRI_SOCKET_ANNOTATION: &str = "kubeadm.alpha.kubernetes.io/cri-socket";

@@ -35,12 +35,14 @@
 //! ```
 
 pub mod api;
+mod certificate_renewal;
 pub mod cli;
 pub mod client;
 pub mod clock;
 pub mod device_key;
 pub mod error;
 pub mod etcd;
+mod etcd_backup;
 pub mod executor;
 pub mod facts;
 pub mod host;
@@ -48,13 +50,13 @@ pub mod identity;
 pub mod instruction;
 pub mod journal;
 pub mod kubeadm;
+mod maintenance;
 pub mod phase;
 pub mod preflight;
 pub mod report;
 pub mod session;
 pub mod settings;
 pub mod simulator;
-mod snapshot;
 pub mod state_lock;
 pub mod status;
 pub mod url;

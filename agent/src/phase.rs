@@ -8,7 +8,6 @@
 mod event;
 mod probe;
 mod reporting;
-mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +31,7 @@ enum ActiveJob {
 }
 
 impl ActiveJob {
-    fn key(&self) -> &Key {
+    pub(crate) fn key(&self) -> &Key {
         match self {
             ActiveJob::Probing { key, .. } | ActiveJob::Opening { key, .. } | ActiveJob::Running { key, .. } => key,
         }
@@ -43,8 +42,8 @@ impl ActiveJob {
 #[derive(Debug, Clone, Default)]
 pub struct Decider {
     journal: Journal,
-    instruction: Option<Instruction>,
-    attached: bool,
+    pub(crate) instruction: Option<Instruction>,
+    pub(crate) attached: bool,
     stopping: bool,
     sequence: u64,
     unacknowledged: BTreeMap<u64, Key>,
@@ -53,7 +52,7 @@ pub struct Decider {
     busy: Option<ActiveJob>,
     watching: Option<(Key, JobKind)>,
     /// The running etcd snapshot job, which may run concurrently with other jobs.
-    copying: Option<Key>,
+    pub(crate) copying: Option<Key>,
     /// The latest progress of each running job, to resend on a new stream.
     latest: BTreeMap<Key, (Progress, u64)>,
 }
@@ -223,7 +222,7 @@ impl Decider {
         join.or_else(task)
     }
 
-    fn has_ended(&self, key: &Key) -> bool {
+    pub(crate) fn has_ended(&self, key: &Key) -> bool {
         self.journal.entries.get(key).is_some_and(|entry| entry.state.is_terminal())
     }
 
@@ -240,7 +239,7 @@ impl Decider {
         self.open(key, kind, mode, actions);
     }
 
-    fn open(&mut self, key: Key, kind: JobKind, mode: Mode, actions: &mut Vec<Action>) {
+    pub(crate) fn open(&mut self, key: Key, kind: JobKind, mode: Mode, actions: &mut Vec<Action>) {
         self.busy = Some(ActiveJob::Opening { key: key.clone(), kind, mode });
         actions.push(Action::Open(key));
     }
@@ -265,7 +264,7 @@ impl Decider {
         self.run(key, kind, mode, actions);
     }
 
-    fn run(&mut self, key: Key, kind: JobKind, mode: Mode, actions: &mut Vec<Action>) {
+    pub(crate) fn run(&mut self, key: Key, kind: JobKind, mode: Mode, actions: &mut Vec<Action>) {
         self.journal.entries.insert(key.clone(), Entry { kind, state: State::Started { phase: String::new() } });
         actions.push(Action::Save);
         self.send(key.clone(), Outcome::Started, 0, actions);

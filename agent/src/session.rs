@@ -1,7 +1,7 @@
 //! The agent's event loop. It connects to a server, drives the state machine, executes its actions
 //! and sends reports. On a connection error it backs off and tries the next server.
 
-mod act;
+mod actions;
 mod backoff;
 mod enrol;
 mod kubelet;
@@ -9,7 +9,7 @@ mod lifecycle;
 mod link;
 mod readiness;
 mod renew;
-mod safety;
+mod rollback_detection;
 mod server_updates;
 mod stop;
 mod tick;

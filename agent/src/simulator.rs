@@ -13,6 +13,7 @@
 //! the server, whose simulated cluster implements faults such as `Blocks=NODE` and `DnsDown`.
 
 mod certificates;
+pub(crate) mod etcd_snapshot;
 mod maintenance;
 
 use std::fs::OpenOptions;
@@ -219,7 +220,7 @@ impl Simulator {
     /// Simulates a job.
     pub(crate) async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
         if job.kind == JobKind::TakeSnapshot {
-            return crate::snapshot::take(None, &job, reporter).await;
+            return crate::etcd_backup::take(None, &job, reporter).await;
         }
         if job.mode == Mode::GiveUp {
             let interrupted = Failure::untouched(Cause::Interrupted, "simulated: interrupted and reset");

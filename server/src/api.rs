@@ -6,10 +6,8 @@
 pub mod access;
 pub mod admin;
 pub mod caller;
-pub mod enrolment;
 pub mod fleet_clock;
 pub mod in_process_client;
-pub mod join;
 pub mod listener;
 pub mod middleware;
 pub mod peers;

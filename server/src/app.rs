@@ -6,7 +6,7 @@ mod certificate;
 mod group;
 mod health_loop;
 mod host_credentials;
-mod listeners;
+pub mod listeners;
 mod register;
 mod sockets;
 mod start_mode;
@@ -31,20 +31,22 @@ use crate::{
     boot::BootPages,
     clock::now_ms,
     config::{Config, Https},
-    consistency_check, controller,
-    history::{self, History},
-    kubernetes, membership,
-    operations::{
-        Server, audit_log, create_fleet,
+    consistency_check,
+    context::{
+        Server,
         keyring::Keyring,
-        snapshots::{self, Store},
         urls::{BootLocation, DiscoveryLocation, UrlSettings, Urls},
     },
+    controller,
+    etcd_backup::Store,
+    history::{self, History},
+    kubernetes, membership,
     releases::Releases,
     sessions::Sessions,
     sign_in::SignIn,
     web::{self, Health, certificate::WebCertificate},
 };
+use crate::{audit::log, etcd_backup, fleet::create, telemetry::metrics};
 use certificate::LocalIdentity;
 use group::Group;
 use health_loop::Stage;
@@ -95,7 +97,7 @@ pub async fn serve(
     let config = sockets.with_bound_ports(config)?;
     let (discovery_certificate, sign_in) = (web_certificate("discovery", &config.discovery)?, sign_in(&config)?);
     let start = start_mode::detect(&config)?;
-    let metrics = web::metrics::recorder()?;
+    let metrics = metrics::recorder()?;
     let (reporter, health) = Health::starting();
     let Sockets { enrolment, nodes, users, peers, http, discovery, dashboard } = sockets;
     let (stage, sessions, tasks) = (Stage::starting(), Sessions::default(), TaskTracker::new());
@@ -175,7 +177,7 @@ async fn load_identity(
         peers: group.client.clone(),
         url_settings: Arc::new(url_settings(config)),
         releases: Releases::default(),
-        simulator: &crate::kubernetes::simulated::Clusters,
+        simulator: &crate::simulator::Clusters,
         snapshots: Store::new(&config.server.data_dir, config.snapshots.max_size_mib, config.snapshots.min_free_mib),
         sign_in: None,
         stopping: shutdown.clone(),
@@ -188,7 +190,7 @@ async fn create_fleet(group: &Group, config: &Config, keyring: &Keyring, id: u64
     group.consensus.wait_ready(READY_TIMEOUT).await.context("the log did not become ready")?;
     let store = &group.store;
     if store.read(|state| state.fleet.is_none()) {
-        store.propose(create_fleet::build(&keyring.own().seal, id, now_ms())?).await?;
+        store.propose(create::build(&keyring.own().seal, id, now_ms())?).await?;
         tracing::warn!(
             "this machine has created a new fleet. To join an existing fleet instead, stop muster and run muster \
              server join … --discard-fleet"
@@ -344,9 +346,9 @@ impl Running {
         self.spawn(background::renew_unused_cluster_cas(server.clone()));
         self.spawn(background::reseal(server.clone()));
         self.spawn(background::snapshot_on_version_change(server.clone()));
-        self.spawn(audit_log::run_writer(server.clone()));
-        self.spawn(snapshots::hourly(server.clone()));
-        self.spawn(snapshots::keep(server.clone()));
+        self.spawn(log::run_writer(server.clone()));
+        self.spawn(etcd_backup::hourly(server.clone()));
+        self.spawn(etcd_backup::keep(server.clone()));
         self.spawn(controller::run(server.clone()));
         self.spawn(kubernetes::run(server.clone()));
         self.spawn(membership::run(server.clone(), config.server.promote_after.duration()));

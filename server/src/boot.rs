@@ -19,7 +19,7 @@ use tower::ServiceExt as _;
 use tower_http::services::ServeFile;
 
 use crate::config::Boot;
-use crate::operations::Server;
+use crate::context::Server;
 use crate::releases::Release;
 use crate::web::connection::Download;
 

@@ -9,13 +9,12 @@
 
 mod address;
 mod boot;
+mod duration;
 mod error;
 mod https;
 mod keys;
 mod listeners;
 mod print;
-mod snapshots;
-mod span;
 #[cfg(test)]
 mod tests;
 
@@ -27,12 +26,12 @@ use muster_dial::authority;
 use muster_state::record::ServerUrls;
 use serde::{Deserialize, Serialize};
 
+pub use crate::etcd_backup::config::Snapshots;
 use address::{check_authority, check_host, loopback, outward_address};
 pub use boot::{Boot, BootProfile};
+pub use duration::Span;
 pub use error::ConfigError;
 pub use https::Https;
-pub use snapshots::Snapshots;
-pub use span::Span;
 
 /// The configuration file that is used without `--config`. It may be missing.
 pub const DEFAULT_FILE: &str = "/etc/muster/server.toml";

@@ -43,12 +43,10 @@ use tonic::transport::Channel;
 
 use crate::{
     api::{in_process_client::InProcessClient, middleware::until_revoked},
-    operations::Server,
+    context::Server,
     sign_in::{ExpiringMap, NoRandomness, Refused, SignIn},
-    web::{
-        connection::{self, Download, Remote},
-        metrics::{self, AuthenticationFailure},
-    },
+    telemetry::metrics::{self, AuthenticationFailure},
+    web::connection::{self, Download, Remote},
 };
 
 /// Maximum lifetime of a browser session: one working day.

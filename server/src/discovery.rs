@@ -27,14 +27,10 @@ use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use crate::{
-    operations::{
-        discovery_file::{DiscoveryFileError, DiscoveryFiles},
-        urls::DISCOVERY_PATH,
-    },
-    web::{
-        connection::{self, Remote},
-        metrics::{self, AuthenticationFailure},
-    },
+    context::urls::DISCOVERY_PATH,
+    join::discovery_file::{DiscoveryFileError, DiscoveryFiles},
+    telemetry::metrics::{self, AuthenticationFailure},
+    web::connection::{self, Remote},
 };
 use muster_kubeadm::token::BootstrapToken;
 

@@ -16,30 +16,26 @@
 //! to run late, because Kubernetes cannot fence requests by Raft term. Response sizes are limited
 //! (`bounded`, `watcher`), and Secrets are never read.
 
-mod access;
+pub(crate) mod access;
 mod backoff;
-mod bounded;
+mod body_limit;
 mod certificates;
 mod cluster_info;
 mod csr;
 mod csr_claim;
-mod drain;
-mod error;
-mod etcd;
+pub(crate) mod error;
+pub(crate) mod etcd;
 mod health;
-mod http_calls;
+pub(crate) mod http_calls;
 mod import_survey;
 mod link;
-mod maintenance;
 mod manifests;
 mod nodes;
-mod preflight;
 mod rbac_install;
-mod route;
+pub(crate) mod route;
 mod secrets;
 mod settings;
 mod signatures;
-pub mod simulated;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -48,20 +44,20 @@ mod tokens;
 mod transport;
 mod watcher;
 
+pub use crate::maintenance::kubernetes::preflight::check_upgrade;
 pub use import_survey::{confirm_endpoint, survey};
 pub use manifests::bind_users;
 use muster_state::{Change, ClusterId};
-pub use preflight::check_upgrade;
 pub use settings::restore_renewals;
 pub use task::run;
 
 /// Returns a watch filter that matches changes to the given cluster's record.
-fn cluster_change_filter(id: &ClusterId) -> impl Fn(&Change) -> bool + Send + use<> {
+pub(crate) fn cluster_change_filter(id: &ClusterId) -> impl Fn(&Change) -> bool + Send + use<> {
     let id = id.clone();
     move |change| matches!(change, Change::Cluster(changed) if *changed == id)
 }
 
 /// Checks whether a change affects any cluster or node.
-const fn is_cluster_or_node_change(change: &Change) -> bool {
+pub(crate) const fn is_cluster_or_node_change(change: &Change) -> bool {
     matches!(change, Change::Cluster(_) | Change::Node(_))
 }

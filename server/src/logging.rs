@@ -18,7 +18,7 @@ use tracing_subscriber::util::{SubscriberInitExt as _, TryInitError};
 use tracing_subscriber::{EnvFilter, Registry};
 
 use crate::config::{Log, LogFormat};
-use crate::web::traces::{self, Traces};
+use crate::telemetry::traces::{self, Traces};
 
 /// Log targets that are silenced by default:
 ///
@@ -148,6 +148,7 @@ pub(crate) mod tests {
     use opentelemetry_sdk::trace::SpanExporter as _;
 
     use super::*;
+    use crate::telemetry::traces;
 
     #[derive(Clone, Default)]
     pub(crate) struct Lines(Arc<Mutex<Vec<u8>>>);

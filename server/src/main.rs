@@ -5,7 +5,8 @@ use std::process::ExitCode;
 
 use clap::CommandFactory as _;
 use muster_cli::{Runners, args, exit::Exit};
-use muster_server::{app, demo, foreground, host, joining, offline};
+use muster_server::server_join;
+use muster_server::{app, demo, foreground, host, offline};
 
 /// The global allocator. The C library's allocator used 10% of a server's CPU time.
 #[global_allocator]
@@ -17,7 +18,7 @@ fn main() -> ExitCode {
         serve: |args| Box::pin(foreground::run(args)),
         demo: |args, fleet| Box::pin(demo::run(args, fleet)),
         init: host::init::run,
-        join: |args| Box::pin(joining::run(args)),
+        join: |args| Box::pin(server_join::run(args)),
         storage: |command| Box::pin(offline::storage(command)),
         backup: |args, recipient| Box::pin(offline::backup(args, recipient)),
         inspect_host: host::inspect,

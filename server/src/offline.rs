@@ -3,7 +3,7 @@
 
 mod force_new_cluster;
 mod restore;
-mod survivor;
+mod stopped_server;
 
 use std::path::PathBuf;
 
@@ -14,8 +14,9 @@ use muster_cli::{
 use muster_secrets::backup::{Archive, Recipient};
 use muster_state::State;
 
-use crate::operations::{snapshots::Store, take_backup};
-use survivor::Survivor;
+use crate::etcd_backup::Store;
+use crate::fleet::backup;
+use stopped_server::Survivor;
 
 pub use restore::run as restore;
 
@@ -56,9 +57,9 @@ fn build_backup(survivor: &Survivor, recipient: &Recipient) -> anyhow::Result<(A
         let mut kept = cluster.snapshots.kept.iter();
         if let Some(newest) = kept.rfind(|it| store.disk().is_intact(&it.key.id, it.content.sha256).unwrap_or_default())
         {
-            snapshots.push(take_backup::snapshot_input(sealer, cluster, newest)?);
+            snapshots.push(backup::snapshot_input(sealer, cluster, newest)?);
             files.push(store.disk().path(&newest.key.id)?);
         }
     }
-    Ok((take_backup::seal((&state, &survivor.history), sealer, index, recipient, snapshots)?, files))
+    Ok((backup::seal((&state, &survivor.history), sealer, index, recipient, snapshots)?, files))
 }

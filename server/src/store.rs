@@ -1,9 +1,9 @@
 //! The state store: the server's interface to the Raft-replicated state. It accepts typed commands
 //! and returns typed replies or refusals.
 
-mod confirmed;
 mod journal;
 mod node_watch;
+mod quorum_contact;
 #[cfg(test)]
 pub(crate) mod testing;
 
@@ -12,16 +12,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use confirmed::Confirmed;
 pub use journal::{Journal, Revision};
 use muster_state::{Change, CommandEnvelope, NodeId, Refusal, Reply, Request, State, TypedCommand};
 pub use node_watch::NodeWatch;
 use node_watch::NodeWatches;
+use quorum_contact::Confirmed;
 use tokio::sync::watch;
 use tracing::Instrument as _;
 
-use crate::web::metrics::{self, Proposal};
-use crate::web::traces;
+use crate::telemetry::metrics::{self, Proposal};
+use crate::telemetry::traces;
 use muster_consensus::{Changes, Consensus};
 use muster_storage::process;
 

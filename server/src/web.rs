@@ -13,13 +13,9 @@
 pub mod certificate;
 pub(crate) mod connection;
 pub mod connection_limits;
-pub mod fleet;
-pub mod grpc;
 pub mod health;
-pub mod metrics;
 #[cfg(test)]
 mod tests;
-pub mod traces;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -115,7 +111,7 @@ struct ConnectionLimiter {
 }
 
 impl ConnectionLimiter {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let active = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_NETWORK_MAX);
         Self { open: ConnectionSlots::new(OPEN_MAX, OPEN_PER_NETWORK_MAX), active: Arc::new(active) }
     }
@@ -151,7 +147,7 @@ impl ConnectionLimiter {
 
 /// A connection's slot, which is taken at its first request. A silent connection takes none.
 struct LazySlot {
-    from: IpAddr,
+    pub(crate) from: IpAddr,
     active: Arc<ConnectionSlots>,
     slot: OnceLock<Option<ConnectionSlot>>,
 }

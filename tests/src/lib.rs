@@ -29,14 +29,14 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
-mod binaries;
+pub mod binaries;
 mod browser;
 mod clock;
 mod cluster_file;
 mod compromised_server;
 pub mod disk;
 mod downloads;
-mod eventually;
+pub mod eventually;
 mod fail_over_test;
 mod fleet;
 mod https;
@@ -44,7 +44,7 @@ mod load_generator;
 mod loopback;
 mod machine;
 pub mod network;
-mod percentile;
+pub mod percentile;
 mod process;
 mod prometheus;
 pub mod raw;

@@ -6,7 +6,7 @@
 
 mod applicant;
 mod attached;
-mod call;
+pub mod call;
 mod certified;
 
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //! mounted image.
 
 #[cfg(test)]
-mod regressions;
+mod regression_tests;
 mod system;
 
 use std::os::unix::fs::symlink;

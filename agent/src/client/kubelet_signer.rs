@@ -9,7 +9,7 @@ use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use tokio::time::timeout;
 use tonic::Status;
 
-use super::upload::Upload;
+use crate::etcd_backup::upload::Upload;
 
 /// The request timeout. It allows 1 second for a commit on a slow disk, and a few more for a leader
 /// election.

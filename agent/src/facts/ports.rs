@@ -3,6 +3,9 @@
 //! A physical port's address is unique and survives reboots. This does not hold for virtual
 //! functions, bridges, the interfaces of guests and Pods, or the USB link to a BMC.
 
+#[cfg(test)]
+mod regression_tests;
+
 use std::fs;
 use std::path::Path;
 
@@ -119,6 +122,3 @@ fn is_stacked(interface: &Path) -> bool {
 fn is_locally_administered(mac: &str) -> bool {
     mac.get(..2).and_then(|first| u8::from_str_radix(first, 16).ok()).is_some_and(|first| first & 2 != 0)
 }
-
-#[cfg(test)]
-mod regressions;

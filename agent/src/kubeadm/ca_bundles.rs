@@ -63,7 +63,7 @@ fn certificates_in(pem: &[u8]) -> usize {
 }
 
 /// Returns the path of the kubeconfig file `name`.
-pub(super) fn path(name: &str) -> String {
+pub(crate) fn path(name: &str) -> String {
     format!("/etc/kubernetes/{name}")
 }
 
@@ -81,7 +81,7 @@ pub(super) fn lost(host: &dyn Host) -> Vec<&'static str> {
 }
 
 /// Returns a non-fatal preflight finding if kubeadm has dropped a CA from any kubeconfig.
-pub(super) fn finding(host: &dyn Host) -> Option<Finding> {
+pub(crate) fn finding(host: &dyn Host) -> Option<Finding> {
     let lost = lost(host);
     let message = format!("kubeadm dropped the second CA from {}; Muster will restore it", lost.join(", "));
     (!lost.is_empty()).then(|| Finding { check: CA_LOST.to_owned(), message, fatal: false })

@@ -12,7 +12,7 @@ use crate::report::Progress;
 
 /// The outcome of a kubeadm command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum CallOutcome {
+pub(crate) enum CallOutcome {
     /// kubeadm exited with code 0.
     Done,
     /// kubeadm failed, timed out or could not be started.
@@ -23,7 +23,7 @@ pub(super) enum CallOutcome {
 
 /// Runs kubeadm with `arguments` and the timeout `limit`, sending redacted output and phase
 /// progress to `reporter`.
-pub(super) async fn kubeadm(
+pub(crate) async fn kubeadm(
     host: &dyn Host,
     arguments: Vec<String>,
     limit: Duration,

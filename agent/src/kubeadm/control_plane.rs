@@ -3,27 +3,27 @@
 
 use muster_cluster::certificates::{CertificateKind, CertificateValidity, DAY_MS, DEFAULT_LIFETIME_MS};
 
-use super::certificates::{self, API_SERVER, CA};
 use super::{Kubeadm, kubelet_certificate};
 use crate::api;
+use crate::certificate_renewal::certificates::{self, API_SERVER, CA};
 use crate::etcd::{EtcdError, alarm};
 use crate::host::{Host, PodProcess};
 use crate::preflight::ControlPlane;
 
 /// One of kubeadm's static Pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Pod {
+pub(crate) struct Pod {
     /// The Pod's name, which is also the name of its binary.
-    pub(super) name: &'static str,
+    pub(crate) name: &'static str,
     /// The Pod's default port.
-    pub(super) port: u16,
+    pub(crate) port: u16,
 }
 
-pub(super) const ETCD: Pod = Pod { name: "etcd", port: 2379 };
-pub(super) const API: Pod = Pod { name: "kube-apiserver", port: 6443 };
-pub(super) const CONTROLLER_MANAGER: Pod = Pod { name: "kube-controller-manager", port: 10257 };
-pub(super) const SCHEDULER: Pod = Pod { name: "kube-scheduler", port: 10259 };
-pub(super) const PODS: [Pod; 4] = [ETCD, API, CONTROLLER_MANAGER, SCHEDULER];
+pub(crate) const ETCD: Pod = Pod { name: "etcd", port: 2379 };
+pub(crate) const API: Pod = Pod { name: "kube-apiserver", port: 6443 };
+pub(crate) const CONTROLLER_MANAGER: Pod = Pod { name: "kube-controller-manager", port: 10257 };
+pub(crate) const SCHEDULER: Pod = Pod { name: "kube-scheduler", port: 10259 };
+pub(crate) const PODS: [Pod; 4] = [ETCD, API, CONTROLLER_MANAGER, SCHEDULER];
 
 /// A file that exists only on a control-plane node with a local etcd member.
 const ETCD_PEER_CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/peer.crt";
@@ -33,12 +33,12 @@ const LOOPBACK: &str = "kube-apiserver:loopback";
 
 impl Pod {
     /// Returns the path of the Pod's manifest.
-    pub(super) fn manifest(self) -> String {
+    pub(crate) fn manifest(self) -> String {
         format!("/etc/kubernetes/manifests/{}.yaml", self.name)
     }
 
     /// Returns the Pod's process if it is running and visible to the agent.
-    pub(super) fn process(self, host: &dyn Host) -> Option<PodProcess> {
+    pub(crate) fn process(self, host: &dyn Host) -> Option<PodProcess> {
         host.pod_processes(&[self.name]).pop()
     }
 }
@@ -97,7 +97,7 @@ impl Kubeadm {
 /// The API server generates this certificate in memory at startup and stops working when it expires
 /// (kubernetes#86552). Only a restart renews it. It is valid for 3 years since Kubernetes 1.33, and
 /// for 1 year before.
-pub(super) fn loopback(host: &dyn Host, process: &PodProcess) -> CertificateValidity {
+pub(crate) fn loopback(host: &dyn Host, process: &PodProcess) -> CertificateValidity {
     let manifest = String::from_utf8_lossy(&host.read(&API.manifest()).unwrap_or_default()).into_owned();
     let tag = manifest.split_once("kube-apiserver:v").map_or("", |(_, rest)| rest);
     let minor =

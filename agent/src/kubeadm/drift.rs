@@ -8,11 +8,12 @@ use muster_cluster::drift::MachineSettings;
 use tokio::time::{Instant, sleep};
 use zeroize::Zeroizing;
 
+use super::change_detection;
 use super::patches::{self, KUBELET, TARGETS};
 use super::preflight::{KUBELET_SOCKET, first_line};
-use super::renew::restart;
-use super::{Cause, Kubeadm, ca_bundles, changes};
+use super::{Cause, Kubeadm, ca_bundles};
 use crate::api::{self, Request};
+use crate::certificate_renewal::restart;
 use crate::executor::{Job, JobReporter};
 use crate::report::{Failure, JobResult, Observations};
 
@@ -100,7 +101,7 @@ impl Kubeadm {
         done: &mut Vec<String>,
     ) -> Result<(), JobResult> {
         let host = self.host.as_ref();
-        let mut backups = changes::backups(host);
+        let mut backups = change_detection::backups(host);
         backups.retain(|dir| !settings.patches.is_empty() && !host.exists(&format!("{dir}/{CHECKED}")));
         let mut lost = Vec::new();
         for target in TARGETS.into_iter().filter(|target| settings.control_plane || *target == KUBELET) {
@@ -135,7 +136,7 @@ impl Kubeadm {
     }
 
     /// Fails if another kubeadm process is running, because it may be writing the same files.
-    pub(super) fn check_no_kubeadm(&self) -> Result<(), JobResult> {
+    pub(crate) fn check_no_kubeadm(&self) -> Result<(), JobResult> {
         let message = "kubeadm is running on this machine, so no changes are made until it exits";
         if self.is_kubeadm_running() { Err(failed(Cause::Interrupted, message)) } else { Ok(()) }
     }

@@ -10,6 +10,10 @@ use crate::instruction::{JobKind, PayloadFile};
 use crate::kubeadm::{Cause, Diagnosis, Scrubber, kubelet_certificate, logs, preserved_files};
 use crate::preflight::Requirements;
 use crate::report::{EtcdMembers, Failure, JobResult, Observations};
+use crate::{
+    certificate_renewal::backup,
+    maintenance::{reboot, upgrade},
+};
 
 /// The timeout of a kubeadm call that normally takes a second.
 pub(super) const SHORT_TIMEOUT: Duration = Duration::from_secs(2 * 60);
@@ -20,14 +24,14 @@ pub(super) const LOG_LOOKBACK_MS: u64 = 5 * 60_000;
 /// The job executor that runs unmodified kubeadm on a machine.
 #[derive(Clone)]
 pub struct Kubeadm {
-    pub(super) host: SharedHost,
+    pub(crate) host: SharedHost,
     /// The preflight requirements. `None` until a server has sent them.
     requirements: Arc<Mutex<Option<Requirements>>>,
     /// Serialises preflight runs. kubeadm's checks bind ports briefly, so concurrent runs could
     /// fail.
     pub(super) checking: Arc<tokio::sync::Mutex<()>>,
     /// The cached result of the last check for a reboot required by package updates.
-    pub(super) reboot_cache: Arc<super::reboot::NeedsRestartingCache>,
+    pub(super) reboot_cache: Arc<reboot::NeedsRestartingCache>,
 }
 
 impl Kubeadm {
@@ -62,9 +66,9 @@ impl Kubeadm {
             }
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => self.renew_certificates(&job, reporter).await,
-            JobKind::TakeSnapshot => crate::snapshot::take(Some(self.host.as_ref()), &job, reporter).await,
+            JobKind::TakeSnapshot => crate::etcd_backup::take(Some(self.host.as_ref()), &job, reporter).await,
             JobKind::Adopt => self.adopt(&job, reporter).await,
-            JobKind::Reboot => super::reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
+            JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
             JobKind::FetchBinaries | JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane | JobKind::UpgradeKubelet => {
                 Box::pin(self.upgrade(&job, reporter)).await
             }
@@ -94,10 +98,10 @@ impl Kubeadm {
         {
             tracing::error!(%error, "the kubelet's certificate is not a symlink, so the kubelet cannot renew it");
         }
-        if let Err(error) = super::renew::backup::roll_back(self.host.as_ref()) {
+        if let Err(error) = backup::roll_back(self.host.as_ref()) {
             tracing::error!(%error, "cannot roll back an interrupted certificate renewal");
         }
-        super::upgrade::take_over(self.host.as_ref()).await;
+        upgrade::take_over(self.host.as_ref()).await;
     }
 
     /// Deletes the credential files at `paths`. Failures are only logged.
@@ -128,16 +132,13 @@ impl Kubeadm {
             JobResult::Failed(failure) if failure.cause == Cause::NotReady => {
                 let message =
                     logs::explain(host, (&failure.message, 0), since_ms, &Scrubber::default(), reporter).await;
-                JobResult::Failed(Failure {
-                    message: super::advice::append_hint(failure.cause, &message, 0),
-                    ..failure
-                })
+                JobResult::Failed(Failure { message: super::hints::append_hint(failure.cause, &message, 0), ..failure })
             }
             outcome => outcome,
         }
     }
 
-    pub(super) fn write_atomic(&self, files: &[PayloadFile]) -> Result<(), Diagnosis> {
+    pub(crate) fn write_atomic(&self, files: &[PayloadFile]) -> Result<(), Diagnosis> {
         for file in files {
             self.host.write_atomic(&file.path, file.mode, &file.content).map_err(|error| Diagnosis {
                 cause: Cause::FilesNotWritten,
@@ -149,7 +150,7 @@ impl Kubeadm {
     }
 }
 
-pub(super) fn seen(members: EtcdMembers) -> Observations {
+pub(crate) fn seen(members: EtcdMembers) -> Observations {
     Observations { members: Some(Box::new(members)), ..Observations::default() }
 }
 

@@ -30,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(4);
 /// called after any reset and before any file is written.
 ///
 /// An unreachable endpoint allows the init, because that is normal for a new cluster.
-pub(super) async fn refusal(job: &Job) -> Option<Failure> {
+pub(crate) async fn refusal(job: &Job) -> Option<Failure> {
     // A resumed init would find this machine's own API server.
     if job.kind != JobKind::Init || job.mode == Mode::Remainder {
         return None;
@@ -40,7 +40,7 @@ pub(super) async fn refusal(job: &Job) -> Option<Failure> {
     serves_ca(&endpoint, file(CA_FILE)?).await.then(|| {
         let message =
             format!("{endpoint} already serves a certificate from this cluster's CA, so kubeadm init was not run");
-        Failure::untouched(Cause::ClusterExists, super::advice::append_hint(Cause::ClusterExists, &message, 0))
+        Failure::untouched(Cause::ClusterExists, super::hints::append_hint(Cause::ClusterExists, &message, 0))
     })
 }
 

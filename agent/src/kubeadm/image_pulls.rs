@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::reboot::boot_id;
 use super::{Kubeadm, preflight};
 use crate::executor::JobReporter;
 use crate::host::Host;
+use crate::maintenance::reboot::boot_id;
 
 /// A record of the images present before the pulls. Exists from [`ImagePulls::begin`] until the
 /// pulled images are flushed.
@@ -34,13 +34,13 @@ struct Record {
 pub(super) struct ImagePulls<'a> {
     host: &'a dyn Host,
     /// The path of the runtime's CRI socket.
-    pub(super) socket: String,
+    pub(crate) socket: String,
 }
 
 impl Kubeadm {
     /// Returns the image pull tracker for the runtime named in the cluster file, or else for the
     /// first runtime that responds.
-    pub(super) async fn image_pulls(&self) -> ImagePulls<'_> {
+    pub(crate) async fn image_pulls(&self) -> ImagePulls<'_> {
         let host = self.host.as_ref();
         let socket =
             match self.requirements().map(|requirements| requirements.cri_socket).filter(|socket| !socket.is_empty()) {
@@ -54,7 +54,7 @@ impl Kubeadm {
 impl ImagePulls<'_> {
     /// Removes the images that a power loss may have damaged, and starts a new record.
     /// Only images for which `will_fetch` is true are removed.
-    pub(super) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) {
+    pub(crate) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) {
         if let Err(error) = self.try_begin(will_fetch, reporter).await {
             tracing::debug!(%error, "cannot protect image pulls against power loss");
         }
@@ -76,7 +76,7 @@ impl ImagePulls<'_> {
 
     /// Flushes the pulled images and deletes the record. After a failure, a record from an earlier
     /// boot is kept, because a damaged image may be the cause.
-    pub(super) async fn end(&self, has_succeeded: bool) {
+    pub(crate) async fn end(&self, has_succeeded: bool) {
         if self.host.exists(RECORD)
             && (has_succeeded || self.record_of_earlier_boot().is_none())
             && let Err(error) = self.flush().await.and_then(|()| self.host.remove(RECORD))

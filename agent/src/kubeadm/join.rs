@@ -10,9 +10,10 @@ use super::CRI_SOCKET_ANNOTATION;
 use super::argv::join_remainder;
 use super::call::{self, CallOutcome};
 use super::executor::{LOG_LOOKBACK_MS, SHORT_TIMEOUT, seen};
+use super::hints;
 use super::image_pulls::ImagePulls;
 use super::{
-    Cause, Diagnosis, Kubeadm, Scrubber, advice, init_remainder, join_arguments, kubelet_certificate, logs, membership,
+    Cause, Diagnosis, Kubeadm, Scrubber, init_remainder, join_arguments, kubelet_certificate, logs, membership,
     preserved_files, skip_phases,
 };
 use crate::api;
@@ -48,7 +49,7 @@ const OUTCOME_BYTES: usize = 384;
 const PREFIX_BYTES: usize = 128;
 
 impl Kubeadm {
-    pub(super) async fn join(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+    pub(crate) async fn join(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         drop(self.checking.lock().await);
         let scrubber = Scrubber::new(&job.payload.scrub);
         if job.mode == Mode::GiveUp {
@@ -109,7 +110,7 @@ impl Kubeadm {
             let is_member = kubelet_certificate::is_in_use(self.host.as_ref());
             let cause = if is_member { Cause::AlreadyJoined } else { Cause::Leftovers };
             let message = format!("the machine has files from an earlier join: {}", traces.join(", "));
-            return Err(Failure::untouched(cause, advice::append_hint(cause, &message, 0)));
+            return Err(Failure::untouched(cause, hints::append_hint(cause, &message, 0)));
         }
         preserved_files::before_join(self.host.as_ref()).map_err(|error| {
             let message = format!("cannot back up the files that a reset would delete: {error}");
@@ -176,7 +177,7 @@ impl Kubeadm {
         if matches!(job.kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) {
             let is_written = |path| self.host.read(path).is_ok_and(|content| !content.is_empty());
             let can_etcd_start =
-                || is_written(membership::MANIFEST) && self.host.exists(super::changes::KUBELET_CONFIG);
+                || is_written(membership::MANIFEST) && self.host.exists(super::change_detection::KUBELET_CONFIG);
             poll_until(|| is_written(API_SERVER_MANIFEST) || can_etcd_start()).await;
             self.sync_written();
             pulls.end(false).await;
@@ -280,7 +281,7 @@ impl Kubeadm {
         }
         let clean = outcome.is_ok();
         let state = outcome.unwrap_or_else(|why| format!("; {why}"));
-        let message = advice::append_hint(diagnosis.cause, &message, state.len() + PREFIX_BYTES) + &state;
+        let message = hints::append_hint(diagnosis.cause, &message, state.len() + PREFIX_BYTES) + &state;
         JobResult::Failed(Failure { clean, ..Failure::untouched(diagnosis.cause, message) })
     }
 

@@ -14,13 +14,13 @@ use serde::Deserialize;
 use zeroize::Zeroizing;
 
 use super::call::{self, CallOutcome};
-use super::certificates::CertificateInfo;
 use super::{Cause, Diagnosis, Kubeadm, Scrubber};
+use crate::certificate_renewal::certificates::CertificateInfo;
 use crate::executor::{Job, JobReporter};
 use crate::host::Host;
 
 /// The certificate and key that the kubelet uses, in one file. It may be a symlink.
-pub(super) const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
+pub(crate) const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 
 /// The directory of the kubelet's current and previous certificates, which are named by date.
 const DIRECTORY: &str = "/var/lib/kubelet/pki";
@@ -47,7 +47,7 @@ pub(super) fn is_in_use(host: &dyn Host) -> bool {
 
 /// Returns the kubelet's certificate if it has expired. The kubelet cannot renew an expired
 /// certificate.
-pub(super) fn expired(host: &dyn Host) -> Option<CertificateInfo> {
+pub(crate) fn expired(host: &dyn Host) -> Option<CertificateInfo> {
     CertificateInfo::from_pem(&Zeroizing::new(host.read(CURRENT).ok()?)).filter(|it| it.ends_ms <= host.unix_ms())
 }
 
@@ -154,7 +154,7 @@ impl Kubeadm {
     }
 
     /// Runs kubeadm to sign a kubelet certificate with this machine's `ca.key`, and installs it.
-    pub(super) async fn certify_kubelet_with_config(
+    pub(crate) async fn certify_kubelet_with_config(
         &self,
         config: &str,
         job: &Job,

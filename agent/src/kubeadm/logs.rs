@@ -193,7 +193,7 @@ pub(super) struct Restarts {
     /// Whether one of the last two runs ended with a fatal error.
     pub(super) is_fatal: bool,
     /// The last of the most severe error lines, redacted.
-    pub(super) error: Option<String>,
+    pub(crate) error: Option<String>,
 }
 
 /// Reads the logs of the static Pod `name`. Returns `None` if its container has never been restarted,
@@ -250,7 +250,7 @@ fn container_logs(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Lo
 
 /// Returns `message` with the most relevant log errors since `since_ms` appended, and sends each
 /// log's tail to `reporter`. Leaves `max_bytes` bytes of the message size limit free.
-pub(super) async fn explain(
+pub(crate) async fn explain(
     host: &dyn Host,
     (message, max_bytes): (&str, usize),
     since_ms: u64,

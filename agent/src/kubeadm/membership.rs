@@ -25,7 +25,7 @@ pub(super) struct LocalMember {
 
 impl LocalMember {
     /// Checks whether this machine has an etcd manifest or etcd data.
-    pub(super) const fn exists(&self) -> bool {
+    pub(crate) const fn exists(&self) -> bool {
         self.manifest.is_some() || self.has_data
     }
 
@@ -38,9 +38,9 @@ impl LocalMember {
 /// The result of a linearizable member list, served by another member.
 pub(super) struct Listing {
     /// `HOST:PORT` of the member that responded.
-    pub(super) endpoint: String,
+    pub(crate) endpoint: String,
     /// This machine's member, if it is listed.
-    pub(super) own: Option<EtcdMember>,
+    pub(crate) own: Option<EtcdMember>,
 }
 
 /// The reason why this machine's etcd membership could not be determined.

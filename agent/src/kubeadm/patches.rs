@@ -11,11 +11,11 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use super::changes::KUBELET_CONFIG;
+use super::change_detection::KUBELET_CONFIG;
 use crate::host::{Call, Host, LINE_BYTES_MAX};
 
 /// The patch target for the kubelet configuration.
-pub(super) const KUBELET: &str = "kubeletconfiguration";
+pub(crate) const KUBELET: &str = "kubeletconfiguration";
 /// The patch targets that are files on a node (kubeadm util/patches).
 pub(super) const TARGETS: [&str; 5] = [KUBELET, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
@@ -25,7 +25,7 @@ const PATCH: &str = "/run/muster/patch.yaml";
 const LIMIT: Duration = Duration::from_secs(30);
 
 /// Returns the path of the file that `target` patches.
-pub(super) fn path(target: &str) -> String {
+pub(crate) fn path(target: &str) -> String {
     if target == KUBELET { KUBELET_CONFIG.to_owned() } else { format!("/etc/kubernetes/manifests/{target}.yaml") }
 }
 
@@ -65,7 +65,7 @@ pub(super) async fn restored(
 }
 
 /// Reads a file as text, into a buffer that is zeroed on drop.
-pub(super) fn read(host: &dyn Host, path: &str) -> Result<Zeroizing<String>, String> {
+pub(crate) fn read(host: &dyn Host, path: &str) -> Result<Zeroizing<String>, String> {
     let content = Zeroizing::new(host.read(path).map_err(|error| format!("cannot read {path}: {error}"))?);
     Ok(Zeroizing::new(String::from_utf8_lossy(&content).into_owned()))
 }

@@ -12,9 +12,11 @@ use std::time::Duration;
 use muster_cluster::release::minor;
 use tokio_util::sync::CancellationToken;
 
+use super::change_detection;
 use crate::host::{Call, Host};
-use crate::kubeadm::{Kubeadm, Scrubber, ca_bundles, changes, kubelet_certificate, logs, manifests};
+use crate::kubeadm::{Kubeadm, Scrubber, ca_bundles, kubelet_certificate, logs, manifests};
 use crate::preflight::{Finding, JoinProgress, NOT_CHECKED, Preflight, Requirements, kubelet_down};
+use crate::{certificate_renewal::certificates, maintenance::reboot};
 
 pub(super) use machine::ETCD_DIR;
 pub(super) use runtime::listening_sockets;
@@ -88,11 +90,11 @@ impl Kubeadm {
         }
         report.findings.extend(joined_node_findings(host, &report));
         if report.joined {
-            report.api_server_version = changes::api_server_version(host);
-            report.signing_duration = changes::signing_duration(host);
-            report.upgraded_ms = changes::upgraded_ms(host);
+            report.api_server_version = change_detection::api_server_version(host);
+            report.signing_duration = change_detection::signing_duration(host);
+            report.upgraded_ms = change_detection::upgraded_ms(host);
             report.findings.extend(ca_bundles::finding(host));
-            report.findings.extend(Box::pin(super::reboot::finding(host, &self.reboot_cache)).await);
+            report.findings.extend(Box::pin(reboot::finding(host, &self.reboot_cache)).await);
         }
         if report.joined && self.is_kubelet_down().await {
             let mut down = kubelet_down();
@@ -248,15 +250,14 @@ fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
         findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
     }
     if report.joined && kubelet_certificate::expired(host).is_some() {
-        let advice =
-            match (report.certificates.is_empty(), super::certificates::can_sign(host, super::certificates::CA)) {
-                (false, true) => "Muster renews it with the other certificates of this control plane",
-                (false, false) => "give it a new kubelet.conf, as described in docs/clusters/certificates.md",
-                (true, _) => {
-                    "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve \
+        let advice = match (report.certificates.is_empty(), certificates::can_sign(host, certificates::CA)) {
+            (false, true) => "Muster renews it with the other certificates of this control plane",
+            (false, false) => "give it a new kubelet.conf, as described in docs/clusters/certificates.md",
+            (true, _) => {
+                "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve \
                  the machine to rejoin it"
-                }
-            };
+            }
+        };
         let message = format!("its kubelet's certificate has expired, for example after a long shutdown: {advice}");
         findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
     }
@@ -276,19 +277,19 @@ fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
 /// individually.
 ///
 /// Probing a phase does not work, because `kubeadm join phase ANYTHING --help` always succeeds.
-pub(super) fn join_phases(help: &[String]) -> Vec<String> {
+pub(crate) fn join_phases(help: &[String]) -> Vec<String> {
     let is_fence = |line: &&String| line.trim() == "```";
     let listed = help.iter().skip_while(|line| !is_fence(line)).skip(1).take_while(|line| !is_fence(line));
     let own = listed.filter(|line| line.starts_with(|c: char| c.is_ascii_lowercase()));
     own.filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect()
 }
 
-pub(super) async fn first_line(host: &dyn Host, program: &'static str, arguments: &[&str]) -> String {
+pub(crate) async fn first_line(host: &dyn Host, program: &'static str, arguments: &[&str]) -> String {
     output(host, program, arguments).await.first().map(|line| line.trim().to_owned()).unwrap_or_default()
 }
 
 /// Runs `program` and returns its stdout lines, or no lines if it fails.
-pub(super) async fn output(host: &dyn Host, program: &'static str, arguments: &[&str]) -> Vec<String> {
+pub(crate) async fn output(host: &dyn Host, program: &'static str, arguments: &[&str]) -> Vec<String> {
     match host.run(mk_call(program, arguments), &mut |_| {}).await {
         Ok(output) if output.succeeded() => output.stdout,
         _ => Vec::new(),

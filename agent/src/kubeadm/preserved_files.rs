@@ -11,6 +11,7 @@
 use std::io;
 
 use super::manifests;
+use crate::certificate_renewal::backup;
 use crate::host::{EntryKind, Host};
 
 /// The root of the backup, which mirrors the original paths and directory permissions.
@@ -22,7 +23,7 @@ const ALL: &str = "/var/lib/muster-agent-kept";
 const LEGACY_POD_BACKUP_DIR: &str = "/etc/kubernetes/manifests-kept";
 
 const KUBELET: &str = "/var/lib/kubelet";
-pub(super) const PKI: &str = "/etc/kubernetes/pki";
+pub(crate) const PKI: &str = "/etc/kubernetes/pki";
 
 /// The file stems of the certificates and keys that kubeadm writes.
 const KUBEADM_PKI_STEMS: [&str; 10] = [
@@ -64,7 +65,7 @@ pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
 pub(super) fn before_reset(host: &dyn Host, installed: &[String]) -> io::Result<()> {
     back_up_pods(host)?;
     back_up(host, KUBELET, &|path, _| KUBELET_USER_FILES.iter().any(|start| path.starts_with(start)))?;
-    let is_musters = |path: String| path == super::renew::backup::SAVED || installed.contains(&path);
+    let is_musters = |path: String| path == backup::SAVED || installed.contains(&path);
     back_up(host, PKI, &|path, _| !is_kubeadm_pki_file(path) && !is_musters(format!("{PKI}/{path}")))?;
     host.sync_dirs(&[BACKUP_DIR])
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::kubeadm::Cause;
 use crate::report::{EtcdMember, EtcdMembers, NodeObservation};
 
-mod orders;
+mod on_demand_jobs;
 mod properties;
 mod reporting;
 

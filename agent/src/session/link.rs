@@ -282,7 +282,7 @@ impl Dial {
         let Agent { facts, executor, instance, keyring, .. } = &self.agent;
         let config = tls(&self.identity, keyring)?;
         let mut hello = hello(facts, &preflight, self.identity.generation, executor.is_simulated(), *instance);
-        hello.log_position = super::safety::stored_position(&self.agent.settings.state_dir);
+        hello.log_position = super::rollback_detection::stored_position(&self.agent.settings.state_dir);
         let link = attach(server, config, hello, &self.identity).await;
         Ok(Dialled {
             link: link.inspect_err(|_| client::deprioritise_address(server)).map(|link| (link, preflight)),

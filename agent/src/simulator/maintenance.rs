@@ -3,8 +3,8 @@
 //! Faults: `Fails=KIND` fails each job of that kind, `RebootRequired` asks for a reboot, and
 //! `Boots=v1.37.0` sets the version that runs after one.
 
-use muster_cluster::drain::REBOOT_REQUIRED;
-use muster_cluster::upgrade::Target;
+use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
+use muster_cluster::maintenance::upgrade::Target;
 use muster_common::files;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -3,34 +3,31 @@ use muster_trust::sealing::seal_to;
 use super::*;
 use crate::kubeadm::Cause;
 use crate::report::{EtcdMember, Observations};
+use muster_proto::join::v1;
 
 fn mk_key(step: &str) -> Key {
     Key { attempt: 3, step: step.to_owned() }
 }
 
-fn seal(key: &SealingPrivateKey, payload: &join::StepPayload, of: &Key) -> SealedToNode {
-    let context = join::SealContext {
-        fleet: "f".to_owned(),
-        node_id: "n".to_owned(),
-        attempt: of.attempt,
-        step: of.step.clone(),
-    };
+fn seal(key: &SealingPrivateKey, payload: &v1::StepPayload, of: &Key) -> SealedToNode {
+    let context =
+        v1::SealContext { fleet: "f".to_owned(), node_id: "n".to_owned(), attempt: of.attempt, step: of.step.clone() };
     let sealed = seal_to(&key.public(), &context.encode_to_vec(), &payload.encode_to_vec()).unwrap();
     SealedToNode { enc: sealed.enc, ciphertext: sealed.ciphertext }
 }
 
-fn mk_file(path: &str, mode: u32) -> join::File {
-    join::File { path: path.to_owned(), mode, content: b"secret".to_vec(), transient: true }
+fn mk_file(path: &str, mode: u32) -> v1::File {
+    v1::File { path: path.to_owned(), mode, content: b"secret".to_vec(), transient: true }
 }
 
 #[test]
 fn payload_decrypts_only_for_its_node_attempt_and_step() {
     let key = SealingPrivateKey::generate().unwrap();
-    let message = join::StepPayload {
+    let message = v1::StepPayload {
         files: vec![mk_file("/run/muster/join.yaml", 0o600)],
         config_path: "/run/muster/join.yaml".to_owned(),
         scrub: vec!["hunter2-hunter2".to_owned()],
-        ..join::StepPayload::default()
+        ..v1::StepPayload::default()
     };
     let sealed = seal(&key, &message, &mk_key("join"));
     let opened = payload(&sealed, &key, "f", "n", &mk_key("join")).unwrap();
@@ -49,22 +46,22 @@ fn payload_decrypts_only_for_its_node_attempt_and_step() {
 #[test]
 fn unsafe_payload_paths_and_modes_are_rejected() {
     for path in ["", "relative", "/etc/../root/.ssh/authorized_keys", "/etc/", "/a\0b"] {
-        let message = join::StepPayload { files: vec![mk_file(path, 0o600)], ..join::StepPayload::default() };
+        let message = v1::StepPayload { files: vec![mk_file(path, 0o600)], ..v1::StepPayload::default() };
         assert!(matches!(convert_payload(message), Err(WireError::Payload(_))), "{path:?}");
     }
     let setuid =
-        join::StepPayload { files: vec![mk_file("/run/muster/join.yaml", 0o4644)], ..join::StepPayload::default() };
+        v1::StepPayload { files: vec![mk_file("/run/muster/join.yaml", 0o4644)], ..v1::StepPayload::default() };
     assert!(matches!(convert_payload(setuid), Err(WireError::Payload(_))));
 }
 
 #[test]
 fn unknown_job_kind_rejects_whole_instruction() {
     let step =
-        |kind: &str| join::Step { id: "x".to_owned(), kind: kind.to_owned(), limit_ms: 1500, ..join::Step::default() };
-    let message = |kind: &str| join::Instruction {
+        |kind: &str| v1::Step { id: "x".to_owned(), kind: kind.to_owned(), limit_ms: 1500, ..v1::Step::default() };
+    let message = |kind: &str| v1::Instruction {
         attempt: 1,
         steps: vec![step("init"), step(kind)],
-        ..join::Instruction::default()
+        ..v1::Instruction::default()
     };
     for kind in ["of-later", ""] {
         assert_eq!(
@@ -82,7 +79,7 @@ fn unknown_job_kind_rejects_whole_instruction() {
 fn report_conversion_preserves_outcome_fields() {
     let mk = |outcome| report(Report { sequence: 5, key: mk_key("etcd-join"), outcome, elapsed_ms: 9 });
     let failed = mk(Outcome::Failed(Failure::unclean(Cause::TooManyLearners, "full")));
-    assert_eq!(failed.outcome(), join::Outcome::Failed);
+    assert_eq!(failed.outcome(), v1::Outcome::Failed);
     let failure = failed.failure.unwrap();
     assert_eq!((failure.cause.as_str(), failure.clean), ("TooManyLearners", false));
     let member = EtcdMember { id: "a1".to_owned(), name: String::new(), peer_urls: Vec::new(), learner: true };
@@ -92,5 +89,5 @@ fn report_conversion_preserves_outcome_fields() {
     let member = done.etcd_members.unwrap().members.remove(0);
     assert!(member.learner && !member.started);
     assert_eq!(mk(Outcome::Progress(Progress::Phase("etcd".to_owned()))).phase, "etcd");
-    assert_eq!(mk(Outcome::Started).outcome(), join::Outcome::Started);
+    assert_eq!(mk(Outcome::Started).outcome(), v1::Outcome::Started);
 }

@@ -6,6 +6,7 @@ use muster_agent::Machine;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
+use muster_proto::join::v1;
 
 /// Stops an agent without a grace period during a join that ends with the shell command `last`.
 /// Checks that kubeadm gets that far, and that the next run completes the join without a reset.
@@ -33,10 +34,10 @@ async fn stop_during_join(last: &str) {
     fleet.until("kubeadm still runs", |world| world.lines.iter().any(|line| line == "running")).await;
     fs::write(at("second"), "").unwrap();
     assert!(matches!(agent.end().await, Ok(Outcome::Stopped)) && done.exists());
-    assert!(fleet.world().reports_of("ready", join::Outcome::Started).is_empty(), "it started another job");
+    assert!(fleet.world().reports_of("ready", v1::Outcome::Started).is_empty(), "it started another job");
 
     must_be_ready(fleet.agent_on(settings, machine.clone()).end().await);
-    assert!(fleet.world().reports_of("join", join::Outcome::Failed).is_empty());
+    assert!(fleet.world().reports_of("join", v1::Outcome::Failed).is_empty());
     assert_eq!(machine.joins(), 1);
 }
 

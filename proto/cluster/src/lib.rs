@@ -34,7 +34,6 @@ pub mod check;
 pub mod claim;
 pub mod condition;
 mod diff;
-pub mod drain;
 pub mod drift;
 pub mod enums;
 pub mod etcd;
@@ -49,7 +48,6 @@ pub mod naming;
 pub mod release;
 pub mod requirements;
 pub mod selector;
-pub mod upgrade;
 
 use std::{collections::BTreeMap, net::IpAddr};
 

@@ -3,6 +3,9 @@
 //!
 //! Named time zones are not supported, because servers may have different time zone data.
 
+pub mod drain;
+pub mod upgrade;
+
 use serde_json::Value;
 
 use crate::{ClusterSpec, Pool, Role, check::Faults};

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     claim,
-    upgrade::{NamedFile, Survey},
+    maintenance::upgrade::{NamedFile, Survey},
 };
 
 /// The etcd image tag of the intermediate upgrade before etcd 3.6. When upgrading from a version
@@ -155,7 +155,7 @@ fn fault(file: &NamedFile) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::upgrade::EtcdStatus;
+    use crate::maintenance::upgrade::EtcdStatus;
 
     fn verdict(versions: &[&str], to: &str) -> EtcdVerdict {
         let member = |(at, version): (usize, &&str)| EtcdStatus {

@@ -26,18 +26,18 @@
 //! assert_eq!(pin.as_bytes(), &[0xab; 32]);
 //! ```
 
+pub mod audit_signature;
 mod config;
 pub mod device_key;
 mod identity;
 mod peer;
 mod pin;
 pub mod sealing;
-pub mod signed;
 pub mod snapshot;
 mod spiffe;
 pub mod statement;
 mod token;
-mod verify;
+pub mod verify;
 mod x509;
 
 pub use config::{

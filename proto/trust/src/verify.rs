@@ -7,7 +7,7 @@ mod chain;
 mod error;
 mod role;
 mod server;
-mod successor;
+pub mod successor;
 
 pub use anchor::Anchor;
 pub use caller::CallerVerifier;

@@ -1,21 +1,10 @@
 //! Command-line argument definitions. The `command` module executes the parsed commands.
 
-mod audit;
-mod backup;
-mod cluster;
-mod context;
-mod doctor;
 pub(crate) mod help;
-mod job;
-mod kubeconfig;
 mod local;
-mod maintenance;
-mod node;
 mod options;
 mod read;
-mod server;
-mod token;
-mod values;
+pub(crate) mod values;
 
 #[cfg(test)]
 mod tests;
@@ -25,31 +14,31 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
-pub use audit::{AuditCommand, ListAuditArgs, VerifyAuditArgs};
-pub use backup::{BackupArgs, BackupCommand, BackupKeyArgs, RestoreArgs, VerifyBackupArgs};
-pub use cluster::{
+pub use crate::audit::args::{AuditCommand, ListAuditArgs, VerifyAuditArgs};
+pub use crate::backup::args::{BackupArgs, BackupCommand, BackupKeyArgs, RestoreArgs, VerifyBackupArgs};
+pub use crate::cluster::args::{
     ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, EtcdArgs, EtcdCommand, ImportArgs,
     JoinCommandArgs, RemoveEtcdMemberArgs, SnapshotCommand,
 };
-pub use context::ContextCommand;
-pub use doctor::{DoctorArgs, SupportArgs};
-pub use help::definition;
-pub use job::{JobCommand, LockCommand, ReleaseLockArgs};
-pub use kubeconfig::KubeconfigArgs;
-pub use local::{
-    CompletionArgs, DashboardArgs, DemoArgs, Fault, ForceNewClusterArgs, HelpArgs, ManualArgs, PinArgs, ServeArgs,
-    SnippetArgs, SnippetKind, StoppedArgs, StoppedBackupArgs, StorageCommand, VersionArgs,
-};
-pub use maintenance::{DrainArgs, MaintainedNodes, UpgradeArgs};
-pub use node::{ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemoveNodeArgs};
-pub use options::parse;
-pub use read::{DescribeArgs, EventsArgs, GetArgs, Kind, LogsArgs, WaitArgs};
-pub use server::{
+pub use crate::context::args::ContextCommand;
+pub use crate::doctor::args::{DoctorArgs, SupportArgs};
+pub use crate::job::args::{JobCommand, LockCommand, ReleaseLockArgs};
+pub use crate::kubeconfig::args::KubeconfigArgs;
+pub use crate::maintenance::args::{DrainArgs, MaintainedNodes, UpgradeArgs};
+pub use crate::node::args::{ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemoveNodeArgs};
+pub use crate::server::args::{
     AddUserArgs, ApproveServerArgs, CaCommand, CreateServerTokenArgs, FinishCaRotationArgs, FinishServerUpgradeArgs,
     InitServerArgs, JoinServerArgs, ListServersArgs, RemoveServerArgs, RevokeUserArgs, SealCommand, ServerArgs,
     ServerCommand, ServerTokenCommand, TransferLeaderArgs, UserCommand, UserRole,
 };
-pub use token::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
+pub use crate::token::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
+pub use help::definition;
+pub use local::{
+    CompletionArgs, DashboardArgs, DemoArgs, Fault, ForceNewClusterArgs, HelpArgs, ManualArgs, PinArgs, ServeArgs,
+    SnippetArgs, SnippetKind, StoppedArgs, StoppedBackupArgs, StorageCommand, VersionArgs,
+};
+pub use options::parse;
+pub use read::{DescribeArgs, EventsArgs, GetArgs, Kind, LogsArgs, WaitArgs};
 pub use values::{Condition, LabelQuery, Since, Subject};
 
 /// Provision and maintain Kubernetes clusters on bare metal

@@ -1,19 +1,19 @@
 //! The admin API client. Connects over mutual TLS, trusts only the fleet's pinned root CA, and
 //! tries the context's voters in order.
 
-pub(super) mod address;
+pub(crate) mod address;
 mod connect;
 mod find;
 mod follow;
-pub(super) mod reach;
-pub(super) mod renewal;
+pub(crate) mod reach;
+pub(crate) mod renewal;
 mod response_metadata;
 mod sealed;
 mod session;
 mod watch;
 
 #[cfg(test)]
-pub(super) mod testing;
+pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
 

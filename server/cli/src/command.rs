@@ -1,39 +1,27 @@
 //! Command implementations, one module per command. Each validates its arguments, calls the API and
 //! prints the result.
 
-mod audit;
-pub(super) mod backup;
 mod ca;
-mod cluster;
 mod completion;
-mod contexts;
 mod dashboard_link;
-mod describe;
-mod enrolment;
-mod etcd;
+pub(crate) mod describe;
+pub(crate) mod enrolment;
 mod events;
-mod fingerprint;
-mod get;
+pub(crate) mod fingerprint;
+pub(crate) mod get;
 mod help;
-mod job;
 mod join_command;
-mod kubeconfig;
-mod lock;
-mod node;
 mod phase;
-mod pin;
+pub(crate) mod pin;
 mod seal;
-mod server;
-mod snippet;
 mod status;
-mod token;
 mod user;
 mod wait;
 
+pub(crate) use crate::node::{NodeAction, RecognisedMachine, recognised_machines};
+pub(crate) use crate::token::{approval_note, make as make_token};
 pub(crate) use enrolment::EnrolmentEndpoint;
 pub(super) use help::manual;
-pub(crate) use node::{NodeAction, RecognisedMachine, recognised_machines};
-pub(crate) use token::{approval_note, make as make_token};
 
 #[cfg(test)]
 mod tests;
@@ -50,6 +38,14 @@ use crate::context;
 use crate::dashboard;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
+use crate::{
+    audit, backup,
+    cluster::{self, import},
+    context::command,
+    etcd,
+    job::{self, lock},
+    kubeconfig, node, server, snippet, token,
+};
 
 /// Runs a command, except those that [`super::run`] delegates to its runners, such as `serve` and
 /// `doctor`.
@@ -68,13 +64,13 @@ pub(super) async fn run(
             backup::verify(&args, context::trusted_pin(args.ca.as_deref(), globals, environment)?, console)
         }
         Command::Cluster(ClusterCommand::Import(ImportArgs { kubeadm: Some(file), name, .. })) => {
-            cluster::import::print_cluster_file(&file, name, console)
+            import::print_cluster_file(&file, name, console)
         }
         Command::Audit(AuditCommand::Verify(args)) => audit::verify(&args, globals, environment, console),
         Command::Context(command @ ContextCommand::Add { .. }) => {
-            contexts::run(&command, &context::own_file(globals, environment)?, console)
+            command::run(&command, &context::own_file(globals, environment)?, console)
         }
-        Command::Context(command) => contexts::run(&command, &context::file(globals, environment)?, console),
+        Command::Context(command) => command::run(&command, &context::file(globals, environment)?, console),
         Command::Completion(args) => completion::run(&args, environment, console),
         Command::Help(args) => help::run(&args, console),
         // Without a context, only the client's version is shown.
@@ -142,7 +138,7 @@ async fn follow_root(
 }
 
 /// Validates the arguments that can be checked without a server, before a context is loaded.
-fn validate_args(command: &Command) -> Result<(), Failure> {
+pub(crate) fn validate_args(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Backup(args) => backup::validate_args(args),
         Command::Cluster(command) => cluster::validate_args(command),
@@ -153,7 +149,12 @@ fn validate_args(command: &Command) -> Result<(), Failure> {
 }
 
 /// Dispatches the commands that call a server.
-async fn call(command: Command, session: &Session, globals: &Globals, console: &mut Console) -> Result<Exit, Failure> {
+pub(crate) async fn call(
+    command: Command,
+    session: &Session,
+    globals: &Globals,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
     let cluster = globals.cluster.as_deref();
     match command {
         Command::Audit(command) => audit::run(&command, session, console).await,

@@ -4,7 +4,7 @@
 //! self-reported hostname could move the cursor and overwrite a fingerprint that the user is
 //! comparing.
 
-mod age;
+pub(crate) mod age;
 mod message;
 mod stderr;
 mod table;
@@ -279,7 +279,7 @@ impl Console {
 }
 
 #[cfg(test)]
-pub(super) mod testing;
+pub(crate) mod testing;
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,8 @@
 //! Client contexts, which select the fleet that a command connects to. They are similar to kubectl
 //! contexts and are stored in `~/.config/muster/config.toml`.
 
+pub(crate) mod args;
+pub(crate) mod command;
 mod edit;
 mod first;
 mod learn;

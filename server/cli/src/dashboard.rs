@@ -20,13 +20,13 @@ mod cache;
 mod choices;
 mod demo;
 mod eta;
-mod machines;
+pub(crate) mod machines;
 mod notices;
 mod pages;
 mod racks;
 mod sign_in;
 mod terminal;
-mod timeline;
+pub(crate) mod timeline;
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};

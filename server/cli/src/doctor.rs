@@ -9,6 +9,7 @@
 //! The command deliberately fixes nothing. It also does not check the machines' hosts, because
 //! their agents run their own preflight.
 
+pub(crate) mod args;
 mod clusters;
 mod fleet;
 pub mod host;

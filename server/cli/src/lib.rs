@@ -27,21 +27,33 @@
 //! ```
 
 pub mod args;
+mod audit;
+mod backup;
+mod certificate_renewal;
 pub mod client;
-pub mod cluster_file;
+pub mod cluster;
 mod command;
 mod console;
 pub mod context;
 pub mod dashboard;
 pub mod doctor;
 mod environment;
+mod etcd;
+mod etcd_backup;
 pub mod exit;
 pub mod inventory;
+mod job;
+mod kubeconfig;
+mod maintenance;
 pub mod muster_token;
 mod new_file;
+mod node;
+mod server;
 mod show;
+mod snippet;
 mod support;
 pub mod time_limit;
+mod token;
 mod verdict;
 
 use std::future::Future;
@@ -119,12 +131,12 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         Command::Server(ServerCommand::Init(args)) => done((runners.init)(&args)),
         Command::Server(ServerCommand::Join(args)) => done(block_on_all_cores((runners.join)(args))),
         Command::Storage(StorageCommand::Backup(args)) => {
-            command::backup::back_up_stopped_server(&args, &mut console, |recipient| {
+            backup::back_up_stopped_server(&args, &mut console, |recipient| {
                 block_on_all_cores((runners.backup)(args.server.clone(), recipient))
             })
         }
         Command::Storage(command) => done(block_on_all_cores((runners.storage)(command))),
-        Command::Restore(args) => command::backup::contents(&args, &environment, &mut console)
+        Command::Restore(args) => backup::contents(&args, &environment, &mut console)
             .and_then(|contents| done(block_on_all_cores((runners.restore)(args, contents)))),
         Command::Doctor(args) => {
             let inspection = (runners.inspect_host)(&args, context::config_exists(&cli.globals, &environment));

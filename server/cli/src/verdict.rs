@@ -10,7 +10,6 @@ mod conditions;
 mod control_planes;
 mod disconnected;
 mod machines;
-mod maintenance;
 mod servers;
 
 use std::collections::BTreeMap;
@@ -157,7 +156,7 @@ pub(crate) struct Problem {
 
 impl Problem {
     /// Creates a problem of severity `Broken` that refers to no machine.
-    fn new(kind: Kind, subject: &str, what: &str, reason: &str, next: &str) -> Self {
+    pub(crate) fn new(kind: Kind, subject: &str, what: &str, reason: &str, next: &str) -> Self {
         // The servers mark commands with backticks.
         let [subject, what, reason, next] = [subject, what, reason, next].map(|text| plain(text).replace('`', ""));
         Self { kind, severity: Severity::Broken, condition: None, subject, what, reason, next, nodes: Vec::new() }
@@ -268,7 +267,7 @@ fn truncated_list<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
 
 /// Formats a duration as ` for 2m`, or as an empty string during the first minute. Only whole
 /// minutes are shown, so that a screen reader does not repeat the summary every second.
-fn duration_suffix(seconds: i64) -> String {
+pub(crate) fn duration_suffix(seconds: i64) -> String {
     match u64::try_from(seconds / 60) {
         Ok(minutes @ 1..) => format!(" for {}", span(minutes * 60)),
         _ => String::new(),
@@ -282,7 +281,7 @@ pub(crate) fn fleet_time(status: &Status) -> Option<Timestamp> {
 
 impl FleetView<'_> {
     /// Returns the seconds elapsed since `then`, or 0 if it is `None`.
-    fn since(&self, then: Option<&muster_proto::Timestamp>) -> i64 {
+    pub(crate) fn since(&self, then: Option<&muster_proto::Timestamp>) -> i64 {
         then.map_or(0, |then| self.now.as_second().saturating_sub(then.seconds))
     }
 }

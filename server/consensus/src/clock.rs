@@ -5,7 +5,7 @@
 //! clocks that may be wrong), [`keeper`] (queries the other servers and provides timestamps).
 
 mod estimate;
-pub(super) mod keeper;
+pub(crate) mod keeper;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

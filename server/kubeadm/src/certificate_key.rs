@@ -75,13 +75,13 @@ impl fmt::Debug for CertificateKey {
 
 #[cfg(test)]
 mod tests {
-    use super::super::vectors;
     use super::*;
+    use crate::testing;
     use proptest::prelude::*;
 
     #[test]
     fn kubeadm_generated_keys_round_trip() {
-        let text = vectors::text("tokens/certificate-key-10.txt");
+        let text = testing::text("tokens/certificate-key-10.txt");
         assert_eq!(text.lines().count(), 10);
         for line in text.lines() {
             assert_eq!(CertificateKey::parse(line).unwrap().expose().expose(), line);

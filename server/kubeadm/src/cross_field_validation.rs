@@ -13,7 +13,7 @@ mod kubelet;
 mod networks;
 mod nodes;
 #[cfg(test)]
-mod regressions;
+mod regression_tests;
 mod values;
 
 use muster_cluster::{ClusterSpec, Fault};

@@ -80,12 +80,12 @@ pub fn endpoint_of(kubeconfig: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::vectors;
     use super::*;
+    use crate::testing;
     use serde_json::{Value, json};
 
     fn with_discovery<T>(see: impl Fn(Discovery<'_>) -> T) -> T {
-        let ca_pem = vectors::text("cluster-rsa/pki/ca.crt");
+        let ca_pem = testing::text("cluster-rsa/pki/ca.crt");
         let endpoint = "127.0.0.1:26443".parse().unwrap();
         see(Discovery { ca_pem: &ca_pem, endpoint: &endpoint })
     }
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn cluster_info_matches_kubeadm_byte_for_byte() {
-        let expected = &vectors::json("cluster-rsa/cm-cluster-info.json")["data"]["kubeconfig"];
+        let expected = &testing::json("cluster-rsa/cm-cluster-info.json")["data"]["kubeconfig"];
         assert_eq!(with_discovery(|d| d.cluster_info()), expected.as_str().unwrap());
     }
 
@@ -109,7 +109,7 @@ mod tests {
         let token = BootstrapToken::parse("123456.0123456789012345").unwrap();
         let file = with_discovery(|d| d.file_with_token(&token));
         let tree: Value = serde_saphyr::from_str(file.expose()).unwrap();
-        let ca = STANDARD.encode(vectors::bytes("cluster-rsa/pki/ca.crt"));
+        let ca = STANDARD.encode(testing::bytes("cluster-rsa/pki/ca.crt"));
         assert_eq!(tree["clusters"][0]["cluster"]["certificate-authority-data"], json!(ca));
         assert_eq!(tree["clusters"][0]["cluster"]["server"], "https://127.0.0.1:26443");
         assert_eq!(tree["current-context"], tree["contexts"][0]["name"]);

@@ -12,7 +12,7 @@ mod distributions;
 mod imported_fields;
 mod join_prerequisites;
 #[cfg(test)]
-mod regressions;
+mod regression_tests;
 
 use std::{collections::BTreeMap, net::IpAddr};
 

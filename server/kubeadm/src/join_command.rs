@@ -127,8 +127,8 @@ impl JoinCommand<'_> {
 #[cfg(test)]
 mod tests {
     use super::super::pin::pins_of_pem;
-    use super::super::vectors;
     use super::*;
+    use crate::testing;
 
     fn token(text: &str) -> BootstrapToken {
         BootstrapToken::parse(text).unwrap()
@@ -136,8 +136,8 @@ mod tests {
 
     #[test]
     fn command_for_ca_bundle_matches_kubeadm_output() {
-        let mut bundle = vectors::bytes("cluster-rsa/pki/ca.crt");
-        bundle.extend(vectors::bytes("ca/openssl/root.crt"));
+        let mut bundle = testing::bytes("cluster-rsa/pki/ca.crt");
+        bundle.extend(testing::bytes("ca/openssl/root.crt"));
         let line = JoinCommand {
             discovery: DiscoveryMethod::Token {
                 endpoint: &"127.0.0.1:26443".parse().unwrap(),
@@ -148,18 +148,18 @@ mod tests {
             api_port: None,
             node_name: None,
         };
-        let expected = vectors::text("ca/print-join-command-with-bundle.txt");
+        let expected = testing::text("ca/print-join-command-with-bundle.txt");
         assert_eq!(line.render().unwrap().expose(), expected.trim_end());
     }
 
     #[test]
     fn control_plane_command_matches_kubeadm_format() {
-        let expected = vectors::text("transcripts/ok-token-create-print-join-command-cp.out");
+        let expected = testing::text("transcripts/ok-token-create-print-join-command-cp.out");
         let words: Vec<&str> = expected.split_whitespace().collect();
         let line = JoinCommand {
             discovery: DiscoveryMethod::Token {
                 endpoint: &words[2].parse().unwrap(),
-                trust: Trust::Pins(&pins_of_pem(&vectors::bytes("cluster-rsa/pki/ca.crt")).unwrap()),
+                trust: Trust::Pins(&pins_of_pem(&testing::bytes("cluster-rsa/pki/ca.crt")).unwrap()),
             },
             token: &token(words[4]),
             control_plane: Some(&CertificateKey::parse(words[9]).unwrap()),
@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn https_command_passes_root_certificate_through_posix_shell() {
-        let root = vectors::text("cluster-rsa/pki/ca.crt");
+        let root = testing::text("cluster-rsa/pki/ca.crt");
         let line = by_https(Some(&root), false, None);
         // Use a real shell, with kubeadm stubbed by a function that prints its input.
         let script = format!("kubeadm() {{ cat \"$SSL_CERT_FILE\"; rm \"$SSL_CERT_FILE\"; echo \"$@\"; }}\n{line}");

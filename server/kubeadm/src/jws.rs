@@ -33,12 +33,12 @@ pub fn data_key(token_id: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::vectors;
     use super::*;
+    use crate::testing;
 
     #[test]
     fn signatures_match_kubernetes_bootstrap_signer() {
-        let data = &vectors::json("cluster-rsa/cm-cluster-info.json")["data"];
+        let data = &testing::json("cluster-rsa/cm-cluster-info.json")["data"];
         let content = data["kubeconfig"].as_str().unwrap();
         for (id, secret) in
             [("abcdef", "0123456789abcdef"), ("nofzpx", "ntlkkfmwuuyqbmlr"), ("sgmi0z", "v4kj8yn31cs522wu")]

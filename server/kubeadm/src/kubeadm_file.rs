@@ -1,5 +1,8 @@
 //! Converts an existing `kubeadm init` or `kubeadm join` configuration file into a cluster spec.
 
+#[cfg(test)]
+mod regression_tests;
+
 use muster_cluster::{Certificates, ClusterSpec, KubeadmFields, NamedNode, NodeName, Pool, Role};
 use serde_json::Value;
 
@@ -258,9 +261,6 @@ fn prune_empty(tree: &mut Value) {
         *tree = Value::Null;
     }
 }
-
-#[cfg(test)]
-mod regressions;
 
 #[cfg(test)]
 mod tests {

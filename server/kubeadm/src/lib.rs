@@ -38,6 +38,7 @@ pub mod certs_secret;
 pub mod cluster_configuration;
 pub mod cluster_spec;
 pub mod config;
+pub mod controller_rbac;
 pub mod cross_field_validation;
 pub mod discovery;
 pub mod endpoint;
@@ -48,7 +49,6 @@ pub mod join_command;
 pub mod jws;
 pub mod kubeadm_file;
 pub mod labels;
-pub mod link_rbac;
 pub mod manifests;
 mod node_specific_flags;
 pub mod pin;
@@ -58,12 +58,11 @@ pub mod rollout;
 pub mod spec_secrets;
 pub mod subnets;
 pub mod suggestion;
+#[cfg(test)]
+mod testing;
 pub mod token;
 pub mod token_secret;
 pub mod user_rbac;
 pub mod version;
 
 pub use flags::host_files;
-
-#[cfg(test)]
-mod vectors;

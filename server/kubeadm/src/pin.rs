@@ -134,8 +134,8 @@ fn pin_of_certificate(der: &[u8], position: usize) -> Result<Pin, PinError> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::vectors;
     use super::*;
+    use crate::testing;
 
     fn pins(text: &[u8]) -> Result<Vec<String>, PinError> {
         Ok(pins_of_pem(text)?.iter().map(ToString::to_string).collect())
@@ -144,7 +144,7 @@ mod tests {
     /// Parses the expected pins from `HASHES.txt`. Lines are `hash  ./path`, or `hash  path#index`
     /// for certificates in a bundle.
     fn hashes() -> Vec<(String, String, usize)> {
-        let text = vectors::text("ca/HASHES.txt");
+        let text = testing::text("ca/HASHES.txt");
         let lines = text.lines().filter(|line| !line.starts_with('#'));
         lines
             .map(|line| {
@@ -161,15 +161,15 @@ mod tests {
         let hashes = hashes();
         assert_eq!(hashes.len(), 18);
         for (hash, path, index) in hashes {
-            let found = pins(&vectors::bytes(&format!("ca/{path}"))).unwrap();
+            let found = pins(&testing::bytes(&format!("ca/{path}"))).unwrap();
             assert_eq!(found[index], hash, "{path}#{index}");
         }
     }
 
     #[test]
     fn bundle_yields_one_pin_per_certificate_in_order() {
-        let one = pins(&vectors::bytes("ca/openssl/bundle-root-intermediate.crt")).unwrap();
-        let mut other = pins(&vectors::bytes("ca/openssl/bundle-intermediate-root.crt")).unwrap();
+        let one = pins(&testing::bytes("ca/openssl/bundle-root-intermediate.crt")).unwrap();
+        let mut other = pins(&testing::bytes("ca/openssl/bundle-intermediate-root.crt")).unwrap();
         assert_eq!(one.len(), 2);
         other.reverse();
         assert_eq!(one, other);
@@ -178,14 +178,14 @@ mod tests {
     #[test]
     fn pin_survives_renewal_with_same_key() {
         assert_eq!(
-            pins(&vectors::bytes("ca/openssl/req-rsa2048.crt")),
-            pins(&vectors::bytes("ca/openssl/req-rsa2048-renewed.crt"))
+            pins(&testing::bytes("ca/openssl/req-rsa2048.crt")),
+            pins(&testing::bytes("ca/openssl/req-rsa2048-renewed.crt"))
         );
     }
 
     #[test]
     fn kubeconfig_yields_pin_of_inline_ca() {
-        let ca = vectors::bytes("ca/openssl/req-p256.crt");
+        let ca = testing::bytes("ca/openssl/req-p256.crt");
         let data = STANDARD.encode(&ca);
         let cluster = format!("{{name: a, cluster: {{server: \"https://a:1\", certificate-authority-data: {data}}}}}");
         let config = format!("apiVersion: v1\nkind: Config\nclusters: [{cluster}, {cluster}]\n");
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn bom_is_ignored_and_unsupported_formats_are_named() {
-        let ca = vectors::text("ca/openssl/req-p256.crt");
+        let ca = testing::text("ca/openssl/req-p256.crt");
         let pins = pins_of_pem(ca.as_bytes());
         assert_eq!(pins_of_file(format!("\u{feff}{ca}").as_bytes()), pins);
         for (label, command) in [("TRUSTED CERTIFICATE", "openssl x509"), ("PKCS7", "openssl pkcs7")] {
@@ -210,14 +210,14 @@ mod tests {
     #[test]
     fn private_key_gives_specific_error() {
         for key in ["ca/openssl/req-p256.key", "cluster-rsa/pki/ca.key"] {
-            assert_eq!(pins(&vectors::bytes(key)), Err(PinError::PrivateKey));
+            assert_eq!(pins(&testing::bytes(key)), Err(PinError::PrivateKey));
         }
     }
 
     #[test]
     fn private_key_next_to_certificate_is_ignored() {
-        let mut both = vectors::bytes("ca/openssl/req-p256.key");
-        both.extend(vectors::bytes("ca/openssl/req-p256.crt"));
+        let mut both = testing::bytes("ca/openssl/req-p256.key");
+        both.extend(testing::bytes("ca/openssl/req-p256.crt"));
         assert_eq!(pins(&both).unwrap().len(), 1);
     }
 
@@ -226,7 +226,7 @@ mod tests {
         assert_eq!(pins(b""), Err(PinError::NoCertificate));
         assert_eq!(pins(b"hello\n"), Err(PinError::NoCertificate));
         assert_eq!(pins(&[0x30, 0x82, 0x01, 0x00, 0xff]), Err(PinError::Der));
-        let cut = vectors::text("ca/openssl/req-p256.crt").replace("-----END CERTIFICATE-----", "");
+        let cut = testing::text("ca/openssl/req-p256.crt").replace("-----END CERTIFICATE-----", "");
         assert_eq!(pins(cut.as_bytes()), Err(PinError::Pem("a block has no END line".into())));
         let fake = b"-----BEGIN CERTIFICATE-----\naGVsbG8=\n-----END CERTIFICATE-----\n";
         assert!(matches!(pins(fake), Err(PinError::Certificate { position: 1, .. })));

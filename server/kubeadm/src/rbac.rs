@@ -124,14 +124,14 @@ fn subjects(group: &BootstrapGroup) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use super::super::vectors;
     use super::*;
+    use crate::testing;
     use std::collections::BTreeSet;
 
     /// Returns the RBAC objects recorded from a real kubeadm cluster.
     fn kubeadms_objects() -> Vec<Value> {
         let files = ["cluster-kubeadm", "kube-system", "referenced-clusterroles"];
-        let lists = files.map(|file| vectors::yaml(&format!("cluster-rsa/rbac-{file}.yaml")));
+        let lists = files.map(|file| testing::yaml(&format!("cluster-rsa/rbac-{file}.yaml")));
         lists.iter().flat_map(|list| list["items"].as_array().unwrap().clone()).collect()
     }
 

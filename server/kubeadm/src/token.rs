@@ -154,15 +154,15 @@ fn generate_symbols(count: usize, text: &mut String) -> Result<(), EntropyError>
 
 #[cfg(test)]
 mod tests {
-    use super::super::vectors;
     use super::*;
+    use crate::testing;
     use proptest::prelude::*;
     use std::collections::BTreeMap;
 
     #[test]
     fn kubeadm_generated_tokens_round_trip() {
         let mut seen = 0;
-        for line in vectors::text("tokens/token-generate-20.txt").lines() {
+        for line in testing::text("tokens/token-generate-20.txt").lines() {
             let token = BootstrapToken::parse(line).unwrap();
             assert_eq!(token.expose().expose(), line);
             seen += 1;

@@ -108,12 +108,13 @@ fn rfc3339_seconds(time: Timestamp) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{certs_secret, vectors};
+    use super::super::certs_secret;
     use super::*;
+    use crate::testing;
 
     /// Loads a test vector and removes the metadata that the API server added.
     fn as_sent(name: &str) -> Value {
-        let mut secret = vectors::yaml(name);
+        let mut secret = testing::yaml(name);
         let metadata = secret["metadata"].as_object_mut().unwrap();
         metadata.retain(|key, _| key == "name" || key == "namespace");
         secret

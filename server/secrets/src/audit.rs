@@ -6,7 +6,7 @@ use std::io::{self, BufRead};
 use std::time::Duration;
 
 use muster_state::{Bytes, Digest};
-use muster_trust::signed::ServerSignature;
+use muster_trust::audit_signature::ServerSignature;
 use muster_trust::{Anchor, IdentityCell, IdentityError, Pin, ServerVerifier, VerifyError};
 use rustls_pki_types::UnixTime;
 use serde::{Deserialize, Serialize};

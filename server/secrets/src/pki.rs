@@ -11,11 +11,11 @@
 
 mod anchors;
 mod certificate;
-mod cluster;
+pub mod cluster;
 mod cluster_client;
 mod error;
 mod fleet;
-mod import;
+pub mod import;
 mod issue;
 pub mod kubeconfig;
 mod pem;

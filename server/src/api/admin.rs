@@ -1,26 +1,9 @@
 //! The admin API for users. Each submodule handles one group of RPCs.
 
-mod approval;
-mod audit;
-mod call;
-mod cas;
-mod certificates;
-mod clusters;
+pub(crate) mod call;
 mod events;
-mod import;
-mod jobs;
-mod kubectl;
-mod logs;
-mod maintenance;
-mod nodes;
-mod overview;
-mod resolve;
-mod seal;
-mod servers;
-mod snapshots;
-mod stream;
-mod tokens;
-mod users;
+pub(crate) mod resolve;
+pub(crate) mod stream;
 mod watch;
 mod watch_events;
 
@@ -46,11 +29,29 @@ use muster_proto::admin::v1::{
 };
 use tonic::{Request, Response, Status};
 
-use crate::operations::Server;
-use nodes::NodeOperation;
+use crate::context::Server;
+use crate::nodes::api::NodeOperation;
+use crate::{
+    audit, certificate_renewal,
+    clusters::{self, api::import},
+    enrolment::api::tokens,
+    etcd_backup,
+    fleet::{
+        self,
+        api::{ca, seal},
+        backup,
+    },
+    jobs, maintenance,
+    nodes::{
+        self,
+        api::{approval, logs},
+    },
+    servers,
+    users::{self, api::cluster_access},
+};
 use stream::ResponseStream;
 
-type RpcResult<T> = Result<Response<T>, Status>;
+pub(crate) type RpcResult<T> = Result<Response<T>, Status>;
 
 /// The implementation of the `AdminService` gRPC service.
 pub struct Admin {
@@ -70,7 +71,7 @@ impl AdminService for Admin {
     type ExportEtcdSnapshotStream = ResponseStream<EtcdSnapshotPart>;
 
     async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Overview> {
-        overview::get(&self.server, &request).await
+        fleet::api::get(&self.server, &request).await
     }
 
     async fn watch(&self, request: Request<WatchRequest>) -> RpcResult<Self::WatchStream> {
@@ -78,7 +79,7 @@ impl AdminService for Admin {
     }
 
     async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
-        clusters::create(&self.server, request).await
+        clusters::api::create(&self.server, request).await
     }
 
     async fn import_cluster(&self, request: Request<ImportClusterRequest>) -> RpcResult<Cluster> {
@@ -90,30 +91,30 @@ impl AdminService for Admin {
     }
 
     async fn apply_cluster(&self, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
-        clusters::apply(&self.server, request).await
+        clusters::api::apply(&self.server, request).await
     }
 
     async fn list_clusters(&self, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
-        clusters::list(&self.server, request)
+        clusters::api::list(&self.server, request)
     }
 
     async fn delete_cluster(&self, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
-        clusters::delete(&self.server, request).await
+        clusters::api::delete(&self.server, request).await
     }
 
     async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> RpcResult<Cluster> {
-        clusters::remove_etcd_member(&self.server, request).await
+        clusters::api::remove_etcd_member(&self.server, request).await
     }
 
     async fn issue_cluster_certificate(
         &self,
         request: Request<IssueClusterCertificateRequest>,
     ) -> RpcResult<ClusterCertificate> {
-        kubectl::issue(&self.server, request).await
+        cluster_access::issue(&self.server, request).await
     }
 
     async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
-        nodes::list(&self.server, request)
+        nodes::api::list(&self.server, request)
     }
 
     async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
@@ -121,30 +122,30 @@ impl AdminService for Admin {
     }
 
     async fn deny_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, NodeOperation::Deny).await
+        nodes::api::decide(&self.server, request, NodeOperation::Deny).await
     }
 
     async fn retry_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, NodeOperation::Retry).await
+        nodes::api::decide(&self.server, request, NodeOperation::Retry).await
     }
 
     async fn remove_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, NodeOperation::Remove).await
+        nodes::api::decide(&self.server, request, NodeOperation::Remove).await
     }
 
     async fn remove_pending_nodes(
         &self,
         request: Request<RemovePendingNodesRequest>,
     ) -> RpcResult<RemovePendingNodesResponse> {
-        nodes::remove_pending_nodes(&self.server, request).await
+        nodes::api::remove_pending_nodes(&self.server, request).await
     }
 
     async fn lock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, NodeOperation::Lock).await
+        nodes::api::decide(&self.server, request, NodeOperation::Lock).await
     }
 
     async fn unlock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, NodeOperation::Unlock).await
+        nodes::api::decide(&self.server, request, NodeOperation::Unlock).await
     }
 
     async fn create_token(&self, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
@@ -168,51 +169,51 @@ impl AdminService for Admin {
     }
 
     async fn list_locks(&self, request: Request<ListLocksRequest>) -> RpcResult<LockList> {
-        clusters::list_locks(&self.server, request)
+        clusters::api::list_locks(&self.server, request)
     }
 
     async fn release_lock(&self, request: Request<ReleaseLockRequest>) -> RpcResult<ReleaseLockResponse> {
-        jobs::release_lock(&self.server, request).await
+        jobs::api::release_lock(&self.server, request).await
     }
 
     async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
-        certificates::renew(&self.server, request).await
+        certificate_renewal::api::renew(&self.server, request).await
     }
 
     async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<UpgradePlan>> {
-        maintenance::plan(&self.server, request)
+        maintenance::api::plan(&self.server, request)
     }
 
     async fn upgrade_cluster(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
-        maintenance::upgrade(&self.server, request).await
+        maintenance::api::upgrade(&self.server, request).await
     }
 
     async fn pause_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        maintenance::control(&self.server, request, muster_state::command::MaintenanceAction::Pause).await
+        maintenance::api::control(&self.server, request, muster_state::command::MaintenanceAction::Pause).await
     }
 
     async fn resume_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        maintenance::control(&self.server, request, muster_state::command::MaintenanceAction::Resume).await
+        maintenance::api::control(&self.server, request, muster_state::command::MaintenanceAction::Resume).await
     }
 
     async fn cancel_upgrade(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        maintenance::control(&self.server, request, muster_state::command::MaintenanceAction::CancelUpgrade).await
+        maintenance::api::control(&self.server, request, muster_state::command::MaintenanceAction::CancelUpgrade).await
     }
 
     async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
-        maintenance::nodes(&self.server, request).await
+        maintenance::api::nodes(&self.server, request).await
     }
 
     async fn submit_job(&self, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
-        jobs::order(&self.server, request).await
+        jobs::api::order(&self.server, request).await
     }
 
     async fn list_jobs(&self, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
-        jobs::list(&self.server, request)
+        jobs::api::list(&self.server, request)
     }
 
     async fn cancel_job(&self, request: Request<CancelJobRequest>) -> RpcResult<Job> {
-        jobs::cancel(&self.server, request).await
+        jobs::api::cancel(&self.server, request).await
     }
 
     async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
@@ -224,38 +225,38 @@ impl AdminService for Admin {
     }
 
     async fn list_servers(&self, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
-        servers::list(&self.server, request).await
+        servers::api::list(&self.server, request).await
     }
 
     async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
-        servers::create_token(&self.server, request).await
+        servers::api::create_token(&self.server, request).await
     }
 
     async fn approve_server(&self, request: Request<ApproveServerRequest>) -> RpcResult<ServerView> {
-        servers::approve(&self.server, request).await
+        servers::api::approve(&self.server, request).await
     }
 
     async fn promote_server(&self, request: Request<ServerRequest>) -> RpcResult<ServerView> {
-        servers::promote(&self.server, request).await
+        servers::api::promote(&self.server, request).await
     }
 
     async fn remove_server(&self, request: Request<RemoveServerRequest>) -> RpcResult<ServerView> {
-        servers::remove(&self.server, request).await
+        servers::api::remove(&self.server, request).await
     }
 
     async fn transfer_leader(&self, request: Request<TransferLeaderRequest>) -> RpcResult<TransferLeaderResponse> {
-        servers::transfer(&self.server, request).await
+        servers::api::transfer(&self.server, request).await
     }
 
     async fn finish_server_upgrade(&self, request: Request<FinishServerUpgradeRequest>) -> RpcResult<ServerList> {
-        servers::finish_server_upgrade(&self.server, request).await
+        servers::api::finish_server_upgrade(&self.server, request).await
     }
 
     async fn take_raft_snapshot(
         &self,
         request: Request<TakeRaftSnapshotRequest>,
     ) -> RpcResult<TakeRaftSnapshotResponse> {
-        servers::snapshot(&self.server, request).await
+        servers::api::snapshot(&self.server, request).await
     }
 
     async fn follow_logs(&self, request: Request<FollowLogsRequest>) -> RpcResult<Self::FollowLogsStream> {
@@ -263,41 +264,41 @@ impl AdminService for Admin {
     }
 
     async fn take_backup(&self, request: Request<TakeBackupRequest>) -> RpcResult<Self::TakeBackupStream> {
-        servers::take_backup(&self.server, request).await
+        backup(&self.server, request).await
     }
 
     async fn take_etcd_snapshot(
         &self,
         request: Request<TakeEtcdSnapshotRequest>,
     ) -> RpcResult<ResponseStream<EtcdSnapshot>> {
-        snapshots::take(&self.server, request)
+        etcd_backup::api::take(&self.server, request)
     }
 
     async fn export_etcd_snapshot(
         &self,
         request: Request<ExportEtcdSnapshotRequest>,
     ) -> RpcResult<ResponseStream<EtcdSnapshotPart>> {
-        snapshots::export(&self.server, request)
+        etcd_backup::api::export(&self.server, request)
     }
 
     async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::decide(&self.server, request, NodeOperation::Adopt).await
+        nodes::api::decide(&self.server, request, NodeOperation::Adopt).await
     }
 
     async fn export_audit(&self, request: Request<ExportAuditRequest>) -> RpcResult<Self::ExportAuditStream> {
-        audit::export(&self.server, request).await
+        audit::api::export(&self.server, request).await
     }
 
     async fn get_ca_status(&self, request: Request<GetCaStatusRequest>) -> RpcResult<CaStatus> {
-        cas::get(&self.server, request).await
+        ca::get(&self.server, request).await
     }
 
     async fn rotate_ca(&self, request: Request<RotateCaRequest>) -> RpcResult<CaStatus> {
-        cas::rotate(&self.server, request).await
+        ca::rotate(&self.server, request).await
     }
 
     async fn finish_ca_rotation(&self, request: Request<FinishCaRotationRequest>) -> RpcResult<CaStatus> {
-        cas::finish(&self.server, request).await
+        ca::finish(&self.server, request).await
     }
 
     async fn get_seal(&self, request: Request<GetSealRequest>) -> RpcResult<Seal> {
@@ -309,23 +310,23 @@ impl AdminService for Admin {
     }
 
     async fn renew_user(&self, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
-        users::renew(&self.server, request).await
+        users::api::renew(&self.server, request).await
     }
 
     async fn list_users(&self, request: Request<ListUsersRequest>) -> RpcResult<UserList> {
-        users::list(&self.server, request)
+        users::api::list(&self.server, request)
     }
 
     async fn add_user(&self, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
-        users::add(&self.server, request).await
+        users::api::add(&self.server, request).await
     }
 
     async fn revoke_user(&self, request: Request<RevokeUserRequest>) -> RpcResult<User> {
-        users::revoke(&self.server, request).await
+        users::api::revoke(&self.server, request).await
     }
 
     async fn create_dashboard_link(&self, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
-        users::link(&self.server, request)
+        users::api::link(&self.server, request)
     }
 }
 

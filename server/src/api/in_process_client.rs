@@ -9,7 +9,7 @@ use tokio::{io::duplex, runtime::Handle};
 use tonic::transport::{Channel, Endpoint, Server};
 
 use super::{admin::Admin, listener::Accepted, middleware::Guarded};
-use crate::web::grpc::GrpcMetrics;
+use crate::telemetry::grpc::GrpcMetrics;
 
 /// The buffer size in each direction, in bytes.
 const BUFFER_SIZE: usize = 64 * 1024;

@@ -41,9 +41,9 @@ pub use self::accepted::Accepted;
 pub(crate) use self::idle::Call;
 use self::idle::{Calls, IdleTimeout};
 pub(crate) use self::last_activity::LastActivity;
-use crate::web::{
-    connection_limits::ConnectionSlots,
-    metrics::{self, AuthenticationFailure},
+use crate::{
+    telemetry::metrics::{self, AuthenticationFailure},
+    web::connection_limits::ConnectionSlots,
 };
 
 /// The maximum number of connections per listener that have not completed their handshake. Each may

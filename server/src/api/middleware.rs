@@ -23,7 +23,7 @@ use super::{
     refused_calls::{CallAttempt, RefusedCalls},
     status::{no_leader_yet, operation_status},
 };
-use crate::operations::{NotAVoter, Server};
+use crate::context::{NotAVoter, Server};
 
 /// The response header with the comma-separated admin API URLs of all voters. The CLI uses it to
 /// discover new servers.

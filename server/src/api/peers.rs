@@ -18,7 +18,7 @@ use super::access::Listener;
 use super::listener::{Connection, Limits, accept};
 use super::middleware::guard;
 use crate::peers::{Credentials, ServerId, service::Caller};
-use crate::web::grpc::GrpcMetrics;
+use crate::telemetry::grpc::GrpcMetrics;
 
 /// The connection limits of the peer listener.
 ///

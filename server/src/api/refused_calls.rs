@@ -28,7 +28,7 @@ const REASON_MAX: usize = 200;
 pub(super) struct CallAttempt(Option<Connection>, Uri);
 
 impl CallAttempt {
-    pub(super) fn of<B>(request: &Request<B>) -> Self {
+    pub(crate) fn of<B>(request: &Request<B>) -> Self {
         Self(request.extensions().get::<Connection>().cloned(), request.uri().clone())
     }
 }
@@ -40,7 +40,7 @@ pub(super) struct RefusedCalls(Mutex<Counts>);
 impl RefusedCalls {
     /// Logs the attempt if the response headers carry `PERMISSION_DENIED` or `UNAUTHENTICATED`,
     /// from any check or service.
-    pub(super) fn note(&self, CallAttempt(connection, uri): &CallAttempt, answer: &HeaderMap) {
+    pub(crate) fn note(&self, CallAttempt(connection, uri): &CallAttempt, answer: &HeaderMap) {
         let is_denial = |status: &Status| matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated);
         let Some(status) = Status::from_header_map(answer).filter(is_denial) else { return };
         let Some(Connection { remote, peer: Some(peer), .. }) = connection else { return };

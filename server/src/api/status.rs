@@ -4,7 +4,7 @@ use muster_state::Refusal;
 use tonic::{Code, Status, metadata::MetadataValue};
 
 use crate::{
-    operations::OperationError,
+    context::OperationError,
     peers::backend::SignError,
     store::{MembershipError, ProposeError, ReadError},
 };

@@ -6,11 +6,8 @@ use std::time::{Duration, Instant};
 use muster_state::{Change, command::RecordCopy, version::Version};
 use tokio::{sync::mpsc, time::sleep};
 
-use crate::{
-    operations::{Server, group, renew_ca_certificates, reseal_secrets},
-    peers::Peer,
-    store::StateStore,
-};
+use crate::{clusters::renew_ca_certificates, context::Server, peers::Peer, store::StateStore};
+use crate::{fleet::data_keys::reseal, servers::raft_group};
 
 /// The interval between checks of cluster CAs. A new machine takes longer than this to need them.
 const CA_CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -63,7 +60,7 @@ pub(super) async fn report_clones(store: StateStore, mut seen: mpsc::Receiver<(u
 pub(super) async fn monitor_quorum(server: Server) {
     loop {
         let moment = Instant::now();
-        if group::view(&server).await.is_ok_and(|seen| seen.has_quorum(VOTER_SILENCE_MAX_MS)) {
+        if raft_group::view(&server).await.is_ok_and(|seen| seen.has_quorum(VOTER_SILENCE_MAX_MS)) {
             server.store.record_quorum_contact(moment);
         }
         sleep(QUORUM_CHECK_INTERVAL).await;
@@ -85,7 +82,7 @@ pub(super) async fn snapshot_on_version_change(server: Server) {
             }
             continue;
         }
-        match group::take_snapshot(&server).await {
+        match raft_group::take_snapshot(&server).await {
             Ok(_) => saved = now,
             Err(err) => {
                 tracing::warn!(err = %format!("{err:#}"), "failed to save a Raft snapshot for state version {now}");
@@ -99,7 +96,7 @@ pub(super) async fn snapshot_on_version_change(server: Server) {
 /// is done. Does nothing unless `seal.previous` is set.
 pub(super) async fn reseal(server: Server) {
     while server.keyring.own().before.is_some() {
-        match reseal_secrets::replace_copies(&server).await {
+        match reseal::replace_copies(&server).await {
             Ok(true) => {
                 tracing::info!(
                     "this server's seal key was changed: remove seal.previous from its settings, then destroy the \
@@ -121,7 +118,7 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::operations::{test_server::TestServer, urls::UrlSettings};
+    use crate::context::{testing::TestServer, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
     async fn snapshot_is_saved_for_version_activated_before_start() {

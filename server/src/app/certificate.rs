@@ -15,13 +15,13 @@ use tonic::transport::Uri;
 use crate::{
     clock::now_ms,
     config::Config,
+    context::Server,
     identity::{
         Identity, KnownServer, Membership, MembershipStatus,
         keys::IdentityKey,
         marker::{self, Marker},
     },
-    joining::protocol::Applicant,
-    operations::Server,
+    server_join::protocol::Applicant,
 };
 
 /// The interval at which a server without CA keys checks whether its certificate needs renewal.

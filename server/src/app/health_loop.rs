@@ -8,11 +8,12 @@ use muster_trust::{IdentityCell, Peer};
 use tokio::{sync::watch, time::interval};
 
 use crate::{
-    api::wire::condition,
     clock::now_ms,
+    clusters::wire::condition,
     sessions::Sessions,
     store::StateStore,
-    web::{self, Check, HealthReporter, fleet::FleetSampler, metrics},
+    telemetry::{fleet::FleetSampler, metrics},
+    web::{self, Check, HealthReporter},
 };
 
 /// The interval of the health loop.

@@ -15,7 +15,7 @@ use muster_trust::{Peer, Pin};
 use parking_lot::Mutex;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
-use crate::{identity::keys::IdentityKey, operations::Server};
+use crate::{context::Server, identity::keys::IdentityKey};
 
 /// Manages the CLI credentials on this host, and issues their certificate on demand.
 ///
@@ -175,7 +175,7 @@ mod tests {
     use muster_state::command::RevokeUser;
 
     use super::*;
-    use crate::operations::{test_server::TestServer, urls::UrlSettings};
+    use crate::context::{testing::TestServer, urls::UrlSettings};
 
     /// On a tmpfs, a reboot deletes the key file.
     #[tokio::test(flavor = "multi_thread")]

@@ -19,18 +19,19 @@ use crate::{
     api::{
         access::Listener,
         admin::Admin,
-        enrolment::Enrolment,
         fleet_clock::FleetClock,
         in_process_client::{GuardedAdminService, InProcessClient},
-        join::Join,
         listener::{Accepted, Limits, accept},
         middleware::{self, Grpc, Guarded},
     },
+    context::Server,
     dashboard::{self, DashboardSessions},
     discovery,
-    operations::{Server, discovery_file::DiscoveryFiles},
+    enrolment::api::Enrolment,
+    join::{api::Join, discovery_file::DiscoveryFiles},
     sign_in::SignIn,
-    web::{certificate::WebCertificate, grpc::GrpcMetrics},
+    telemetry::grpc::GrpcMetrics,
+    web::certificate::WebCertificate,
 };
 
 /// Limits for unapproved machines. A whole rack behind one address may boot at once and wait hours

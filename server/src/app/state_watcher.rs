@@ -9,7 +9,7 @@ use muster_state::{Change, State, record::ServerStatus};
 use tokio::{sync::watch, time::Instant};
 
 use super::{certificate::LocalIdentity, threads::StopReason};
-use crate::{identity::KnownServer, operations::Server};
+use crate::{context::Server, identity::KnownServer};
 
 /// The polling interval for this server's removal. The Raft membership changes after the state
 /// does, and without a notification.

@@ -5,8 +5,8 @@ use http_body_util::BodyExt as _;
 use sha2::{Digest as _, Sha256};
 
 use super::*;
-use crate::operations::{
-    test_server::TestServer,
+use crate::context::{
+    testing::TestServer,
     urls::{BootLocation, UrlSettings, Urls},
 };
 

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use tokio::task::AbortHandle;
 
 use super::*;
-use crate::operations::create_fleet;
+use crate::fleet::create;
 
 /// A simulated process that only records why it was terminated.
 #[derive(Default)]
@@ -89,7 +89,7 @@ async fn mk_group(voters: u8) -> Group {
         founder.consensus.add_learner(id.into(), peer(id)).await.unwrap();
     }
     founder.consensus.change_voters((1..=voters).map(u64::from).collect()).await.unwrap();
-    let found = create_fleet::build(&SealKey::from_bytes(&[7; 32]).unwrap(), 1, 1_800_000_000_000).unwrap();
+    let found = create::build(&SealKey::from_bytes(&[7; 32]).unwrap(), 1, 1_800_000_000_000).unwrap();
     founder.store.propose(found).await.unwrap();
     founder.store.propose(mk_record(1)).await.unwrap();
     for id in 2..=voters {

@@ -4,16 +4,18 @@
 //! Executing a plan twice is harmless, because every command rechecks its preconditions when it is
 //! applied.
 
-mod certificates;
 mod drift;
-mod init;
-mod join;
-mod locks;
-mod maintenance;
-mod preflight;
 
 use std::collections::BTreeSet;
 
+use crate::{
+    certificate_renewal,
+    join::{
+        self,
+        controller::{init, locks, preflight},
+    },
+    maintenance,
+};
 use muster_cluster::Cause;
 use muster_state::{
     ClusterId, Command, NodeId, State,
@@ -45,13 +47,13 @@ pub enum PlannedAction {
 }
 
 impl PlannedAction {
-    fn propose(command: impl Into<Command>) -> Self {
+    pub(crate) fn propose(command: impl Into<Command>) -> Self {
         Self::Propose(Box::new(command.into()))
     }
 
     /// Reports a job as failed on behalf of its agent, so that it is retried. `attempt` applies
     /// only to join and init steps.
-    fn fail_job(job: &Job, attempt: u32, cause: Cause, why: &str) -> Self {
+    pub(crate) fn fail_job(job: &Job, attempt: u32, cause: Cause, why: &str) -> Self {
         let outcome = JobOutcome::Failed { cause: cause.to_string(), message: why.to_owned(), clean: true };
         Self::propose(Report { attempt, ..Report::new(job.node.clone(), job.id.clone(), outcome) })
     }
@@ -81,11 +83,11 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
     planned.extend(preflight::plan(view));
     for cluster in view.state.clusters.values() {
         planned.extend(init::plan(view, cluster));
-        planned.extend(join::plan(view, cluster));
+        planned.extend(join::controller::plan(view, cluster));
         planned.extend(locks::plan(view, cluster));
-        planned.extend(certificates::plan(view, cluster));
+        planned.extend(certificate_renewal::controller::plan(view, cluster));
         planned.extend(drift::plan(view, cluster));
-        planned.extend(maintenance::plan(view, cluster));
+        planned.extend(maintenance::controller::plan(view, cluster));
     }
     planned
 }

@@ -13,8 +13,10 @@ use muster_state::{
 use tokio::task::JoinSet;
 
 use super::plan::{PlanInput, PlannedAction, end_streams_of_lost_servers, plan};
+use crate::etcd_backup;
 use crate::{
-    operations::{OperationError, Server, mint_token, snapshots},
+    context::{OperationError, Server},
+    join::mint_token,
     store::{ProposeError, StateStore},
 };
 
@@ -129,7 +131,7 @@ async fn execute(server: &Server, planned: PlannedAction) {
             keep_propose_error(minted.map(drop), "failed to create a bootstrap token")
         }
         PlannedAction::Snapshot { cluster, node } => keep_propose_error(
-            snapshots::begin(server, &cluster, node).await.map(drop),
+            etcd_backup::begin(server, &cluster, node).await.map(drop),
             "failed to start an etcd snapshot",
         ),
     };

@@ -17,7 +17,8 @@ use super::{
     route::{Destination, Target},
     transport::{ApiClient, Transport},
 };
-use crate::operations::{Server, SimulatedApi, link_identity};
+use crate::clusters::client_identity;
+use crate::context::{Server, SimulatedApi};
 
 /// The age at which credentials are renewed: two thirds of their 1-hour lifetime.
 pub(super) const RENEW_AFTER: Duration = Duration::from_millis(muster_secrets::pki::LINK_LIFETIME_MS / 3 * 2);
@@ -30,7 +31,7 @@ const API_SERVER_NAME: &str = "kubernetes.default.svc";
 
 /// The identity with which Muster authenticates to an API server.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Identity {
+pub(crate) enum Identity {
     /// The least-privilege identity used for routine work.
     Routine,
     /// A cluster administrator identity that is valid for 5 minutes. The string is the purpose,
@@ -42,17 +43,17 @@ pub(super) enum Identity {
 
 /// A factory for API clients of one cluster with one identity.
 #[derive(Clone)]
-pub(super) enum Access {
+pub(crate) enum Access {
     Real(Box<Transport>),
     Simulated(SimulatedApi),
 }
 
 /// A client for an API server that has responded to `/readyz`.
 pub(super) struct Connected {
-    pub(super) api: ApiClient,
-    pub(super) destination: Destination,
+    pub(crate) api: ApiClient,
+    pub(crate) destination: Destination,
     /// Whether the `/readyz` check passed.
-    pub(super) is_ready: bool,
+    pub(crate) is_ready: bool,
 }
 
 impl Access {
@@ -61,14 +62,14 @@ impl Access {
     /// # Errors
     /// Returns an error if Muster has neither the cluster's CA key nor a kubeconfig, or if they are
     /// invalid.
-    pub(super) fn new(server: &Server, cluster: &Cluster, identity: Identity) -> Result<Self, LinkError> {
+    pub(crate) fn new(server: &Server, cluster: &Cluster, identity: Identity) -> Result<Self, LinkError> {
         if server.store.read(|state| is_simulated(state, cluster)) {
             return Ok(Self::Simulated(server.simulator.api(server, &cluster.id, identity == Identity::Anonymous)));
         }
         let credential = match identity {
             Identity::Anonymous => Ok(None),
-            Identity::Routine => link_identity::issue(server, cluster),
-            Identity::Administrator(purpose) => link_identity::issue_for_administrator(server, cluster, purpose),
+            Identity::Routine => client_identity::issue(server, cluster),
+            Identity::Administrator(purpose) => client_identity::issue_for_administrator(server, cluster, purpose),
         };
         let credential = credential.map_err(|err| LinkError::down(LinkCondition::Failing, format!("{err:#}")))?;
         if credential.is_none() && identity != Identity::Anonymous {
@@ -76,12 +77,12 @@ impl Access {
             let message = format!("Muster does not hold the CA key, so it needs a kubeconfig: {fix}");
             return Err(LinkError::down(LinkCondition::NoKey, message));
         }
-        let ca = link_identity::ca(cluster).unwrap_or_default();
+        let ca = client_identity::ca(cluster).unwrap_or_default();
         Ok(Self::Real(Box::new(Transport::new(Some(server.clone()), ca, credential)?)))
     }
 
     /// Creates a client for one destination.
-    pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, LinkError> {
+    pub(crate) fn client(&self, destination: Destination) -> Result<ApiClient, LinkError> {
         match self {
             Self::Real(transport) => transport.client(destination),
             Self::Simulated(api) => Ok(simulated_client(Arc::clone(api), destination.node_name)),
@@ -92,7 +93,7 @@ impl Access {
     ///
     /// # Errors
     /// Returns the most specific error if no destination responds.
-    pub(super) async fn connect(&self, destinations: Vec<Destination>) -> Result<Connected, LinkError> {
+    pub(crate) async fn connect(&self, destinations: Vec<Destination>) -> Result<Connected, LinkError> {
         let attempts = (0..).zip(destinations).map(|(position, destination)| async move {
             tokio::time::sleep(STAGGER * position).await;
             let api = self.client(destination.clone())?;
@@ -133,7 +134,7 @@ fn simulated_client(api: SimulatedApi, node_name: String) -> ApiClient {
 }
 
 /// Connects to a cluster's API for a short-lived operation.
-pub(super) async fn connect(server: &Server, cluster: &Cluster, identity: Identity) -> Result<kube::Client, LinkError> {
+pub(crate) async fn connect(server: &Server, cluster: &Cluster, identity: Identity) -> Result<kube::Client, LinkError> {
     let access = Access::new(server, cluster, identity)?;
     let destinations = server.store.read(|state| destinations(state, cluster));
     Ok(access.connect(destinations).await?.api.client)
@@ -141,7 +142,7 @@ pub(super) async fn connect(server: &Server, cluster: &Cluster, identity: Identi
 
 /// Lists the cluster's API destinations in order of preference: the endpoint, the kubeconfig's
 /// server, then the joined control planes, with those under maintenance last.
-pub(super) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination> {
+pub(crate) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let mut named = vec![&cluster.spec.kubernetes.endpoint];
     named.extend(cluster.credentials.as_ref().map(|credentials| &credentials.server));
     named.dedup();

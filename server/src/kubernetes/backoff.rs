@@ -22,7 +22,7 @@ pub(super) struct Backoff {
 
 impl Backoff {
     /// Creates a backoff at its initial delay.
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { pauses: pauses(), started: Instant::now() }
     }
 

@@ -20,8 +20,9 @@ use muster_state::{
 use zeroize::Zeroizing;
 
 use super::{error::LinkError, secrets};
+use crate::join::certs_secret;
 use crate::{
-    operations::{Server, certificates_object, sealed_secret::Secret},
+    context::{Server, sealed_secret::Secret},
     store::ProposeError,
 };
 
@@ -41,7 +42,7 @@ enum CertsAction {
 }
 
 /// Reconciles the `kubeadm-certs` Secret until an error occurs.
-pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
+pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
     let mut watch = server.store.watch(|_| true);
     loop {
         let now_ms = server.store.now_ms();
@@ -79,10 +80,10 @@ fn failing(err: &anyhow::Error) -> LinkError {
 /// Uploads `kubeadm-certs`. Creates its owner token first, so that the Secret expires even if
 /// Muster never deletes it.
 async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
-    let owner = certificates_object::owner(&cluster.id, server.store.clock_ms()).map_err(|err| failing(&err))?;
+    let owner = certs_secret::owner(&cluster.id, server.store.clock_ms()).map_err(|err| failing(&err))?;
     let name = owner.name().to_owned();
     let uid = secrets::put(client, &name, owner.to_body()).await?;
-    let object = certificates_object::render(server, cluster, &Owner { name, uid }).map_err(|err| failing(&err))?;
+    let object = certs_secret::render(server, cluster, &Owner { name, uid }).map_err(|err| failing(&err))?;
     let body = serde_json::to_vec(&object).context("cannot serialize the Secret").map_err(|err| failing(&err))?;
     secrets::put(client, NAME, Zeroizing::new(body)).await?;
     record_step(server, &cluster.id, CertificatesStep::Uploaded).await
@@ -106,7 +107,7 @@ fn next_key(server: &Server, cluster: &ClusterId) -> anyhow::Result<ReplaceCerti
 
 async fn delete(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
     secrets::delete(client, NAME).await?;
-    secrets::delete(client, &object_name(&certificates_object::owner_id(&cluster.id))).await?;
+    secrets::delete(client, &object_name(&certs_secret::owner_id(&cluster.id))).await?;
     record_step(server, &cluster.id, CertificatesStep::Removed).await
 }
 

@@ -13,7 +13,7 @@ use muster_state::{
 };
 
 use super::{cluster_change_filter, error::LinkError, http_calls::raw, settings};
-use crate::operations::Server;
+use crate::context::Server;
 
 /// The interval between checks, which detect when public access is granted again.
 const CHECK_INTERVAL: Duration = Duration::from_secs(600);
@@ -26,7 +26,7 @@ const PROPAGATION_CHECKS: usize = 20;
 const PROPAGATION_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns the API path of `cluster-info`.
-pub(super) fn object() -> String {
+pub(crate) fn object() -> String {
     format!("/api/v1/namespaces/{CLUSTER_INFO_NAMESPACE}/configmaps/{CLUSTER_INFO}")
 }
 
@@ -39,7 +39,7 @@ fn binding() -> String {
 
 /// Checks, revokes and records public access until an error occurs. `anonymous` is an anonymous
 /// client.
-pub(super) async fn reconcile(
+pub(crate) async fn reconcile(
     client: &Client,
     anonymous: &Client,
     server: &Server,

@@ -48,7 +48,7 @@ const TOKEN_CACHE_TTL: Duration = Duration::from_millis(limits::TOKEN_CACHE_TTL_
 
 /// Watches CSRs and approves or denies them until an error occurs. Cancels `listed` after the first
 /// list.
-pub(super) async fn watch(
+pub(crate) async fn watch(
     client: Client,
     store: &StateStore,
     cluster: &ClusterId,

@@ -4,7 +4,7 @@
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use muster_state::{Digest, csr::CsrClaim};
 
-use crate::operations::kubelet_request;
+use crate::join::kubelet_request;
 
 /// Extracts the signer, requester, usages and PKCS#10 content from a CSR.
 pub(super) fn from_csr(request: &CertificateSigningRequest) -> CsrClaim {
@@ -21,6 +21,6 @@ pub(super) fn from_csr(request: &CertificateSigningRequest) -> CsrClaim {
 }
 
 /// Returns the SHA-256 digest of the CSR's PKCS#10 request, as submitted.
-pub(super) fn digest(request: &CertificateSigningRequest) -> Digest {
+pub(crate) fn digest(request: &CertificateSigningRequest) -> Digest {
     kubelet_request::digest(&request.spec.request.0)
 }

@@ -5,14 +5,14 @@ use std::{error::Error, time::Duration};
 use muster_state::{limits, record::LinkCondition};
 
 use super::{
-    bounded::TooLong,
+    body_limit::TooLong,
     route::{ConnectError, Evidence},
 };
 use crate::store::ProposeError;
 
 /// An error from a Kubernetes API request or from the link.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum LinkError {
+pub(crate) enum LinkError {
     /// The link is down. The condition is stored in the cluster's record.
     #[error("{condition:?}: {message}")]
     Down {

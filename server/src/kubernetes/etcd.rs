@@ -19,9 +19,9 @@ use muster_state::{
 };
 
 use self::client::EtcdError;
-pub(super) use self::observer::{Observed, Observer};
+pub(crate) use self::observer::{Observed, Observer};
 use super::{cluster_change_filter, health, task::Shared};
-use crate::{operations::Server, store::ProposeError};
+use crate::{context::Server, store::ProposeError};
 
 /// The interval between observations during a join or a removal.
 const BUSY_INTERVAL: Duration = Duration::from_secs(2);

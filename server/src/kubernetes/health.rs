@@ -25,7 +25,7 @@ use tokio::time::sleep;
 
 use self::{api_servers::ApiServers, components::Components};
 use super::{cluster_change_filter, etcd::Observed, task::Shared};
-use crate::{operations::cluster_version, store::Watch};
+use crate::{maintenance::cluster_version, store::Watch};
 
 /// The minimum interval between probes, however often the cluster's record changes.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);

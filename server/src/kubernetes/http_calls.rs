@@ -25,7 +25,7 @@ const MESSAGE_BYTES_MAX: usize = 300;
 
 const JSON: &str = "application/json";
 /// The media type for a list that contains only object metadata.
-pub(super) const METADATA: &str = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
+pub(crate) const METADATA: &str = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 /// Awaits an API server request with a timeout. `what` names the request in the timeout error.
@@ -38,7 +38,7 @@ pub(super) async fn with_timeout<T>(what: &str, future: impl Future<Output = kub
 
 /// Sends a raw request with an optional content type and body, and returns the response text. Both
 /// bodies may contain secrets, so they are zeroized and never quoted in errors.
-pub(super) async fn raw(
+pub(crate) async fn raw(
     client: &Client,
     method: Method,
     path: &str,
@@ -56,7 +56,7 @@ pub(super) async fn raw(
 }
 
 /// Gets the object at `path`. Must not be used for objects that contain secrets.
-pub(super) async fn object(client: &Client, path: &str) -> Result<Value, LinkError> {
+pub(crate) async fn object(client: &Client, path: &str) -> Result<Value, LinkError> {
     let text = raw(client, Method::GET, path, None).await?;
     serde_json::from_str(&text).map_err(|err| kube::Error::SerdeError(err).into())
 }
@@ -105,9 +105,9 @@ pub(super) async fn readiness(client: &Client) -> Result<Readiness, LinkError> {
 
 /// An HTTP status code and a JSON body. The body is null if it cannot be parsed.
 #[derive(Debug)]
-pub(super) struct JsonResponse {
-    pub(super) code: u16,
-    pub(super) body: Value,
+pub(crate) struct JsonResponse {
+    pub(crate) code: u16,
+    pub(crate) body: Value,
 }
 
 impl From<Response<Vec<u8>>> for JsonResponse {
@@ -117,13 +117,13 @@ impl From<Response<Vec<u8>>> for JsonResponse {
 }
 
 impl JsonResponse {
-    pub(super) fn is_ok(&self) -> bool {
+    pub(crate) fn is_ok(&self) -> bool {
         (200..300).contains(&self.code)
     }
 
     /// Returns the error message of a failed request. Prefers the first cause, which is where a
     /// PodDisruptionBudget is named.
-    pub(super) fn message(&self) -> String {
+    pub(crate) fn message(&self) -> String {
         let message = self.body["details"]["causes"][0]["message"].as_str().or(self.body["message"].as_str());
         message.map_or_else(|| format!("status {}", self.code), |message| clip_to(message, MESSAGE_BYTES_MAX))
     }
@@ -136,7 +136,7 @@ impl JsonResponse {
 }
 
 /// Sends a `POST`, or a `PATCH` with a merge patch. The caller must check the status code.
-pub(super) async fn send(client: &Client, method: Method, path: &str, body: &Value) -> Result<JsonResponse, LinkError> {
+pub(crate) async fn send(client: &Client, method: Method, path: &str, body: &Value) -> Result<JsonResponse, LinkError> {
     let media_type = if method == Method::PATCH { "application/merge-patch+json" } else { JSON };
     let sent = exchange(client, (method, path), ("content-type", media_type), body.to_string().into(), REQUEST_TIMEOUT);
     Ok(sent.await?.into())
@@ -144,7 +144,7 @@ pub(super) async fn send(client: &Client, method: Method, path: &str, body: &Val
 
 /// Gets the object at `path`, or `None` if it does not exist. Must not be used for objects that
 /// contain secrets.
-pub(super) async fn find(client: &Client, path: &str) -> Result<Option<Value>, LinkError> {
+pub(crate) async fn find(client: &Client, path: &str) -> Result<Option<Value>, LinkError> {
     find_as(client, path, JSON).await
 }
 
@@ -163,33 +163,33 @@ async fn find_as(client: &Client, path: &str, accept: &str) -> Result<Option<Val
 
 /// Lists the objects at `path` in a single request. Returns an empty list if the API server does
 /// not serve the path.
-pub(super) async fn list(client: &Client, path: &str) -> Result<Vec<Value>, LinkError> {
+pub(crate) async fn list(client: &Client, path: &str) -> Result<Vec<Value>, LinkError> {
     list_as(client, path, JSON).await
 }
 
 /// Lists objects like [`list`], using `accept` as the media type.
-pub(super) async fn list_as(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, LinkError> {
+pub(crate) async fn list_as(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, LinkError> {
     let mut list = find_as(client, path, accept).await?.unwrap_or_default();
     Ok(if let Some(Value::Array(items)) = list.get_mut("items") { std::mem::take(items) } else { Vec::new() })
 }
 
 /// Lists the EndpointSlices of a Service, from the API server's cache.
-pub(super) async fn endpoint_slices(client: &Client, namespace: &str, service: &str) -> Result<Vec<Value>, LinkError> {
+pub(crate) async fn endpoint_slices(client: &Client, namespace: &str, service: &str) -> Result<Vec<Value>, LinkError> {
     let query = format!("labelSelector=kubernetes.io%2Fservice-name%3D{service}&resourceVersion=0");
     list(client, &format!("/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices?{query}")).await
 }
 
 /// A row of `kubectl get nodes`.
-pub(super) struct NodeRow {
-    pub(super) name: String,
-    pub(super) ready: bool,
-    pub(super) control_plane: bool,
-    pub(super) version: String,
+pub(crate) struct NodeRow {
+    pub(crate) name: String,
+    pub(crate) ready: bool,
+    pub(crate) control_plane: bool,
+    pub(crate) version: String,
 }
 
 /// Lists all Nodes with an uncached read in table format, which is about 1% of the size of the full
 /// objects.
-pub(super) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, LinkError> {
+pub(crate) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, LinkError> {
     let table = find_as(client, "/api/v1/nodes?includeObject=None", TABLE).await?.unwrap_or_default();
     let column = |name| items(&table["columnDefinitions"]).iter().position(|column| column["name"] == name);
     let [Some(name), Some(status), Some(roles), Some(version)] = ["Name", "Status", "Roles", "Version"].map(column)
@@ -207,17 +207,17 @@ pub(super) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, LinkError
 }
 
 /// Returns the elements of a JSON array, or an empty slice for any other value.
-pub(super) fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
 /// Returns the content of a JSON string, or an empty string for any other value.
-pub(super) fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
 /// Returns an object's name as `namespace/name`.
-pub(super) fn full_name(object: &Value) -> String {
+pub(crate) fn full_name(object: &Value) -> String {
     let name = format!("{}/{}", text(&object["metadata"]["namespace"]), text(&object["metadata"]["name"]));
     clip_to(&name, MESSAGE_BYTES_MAX)
 }

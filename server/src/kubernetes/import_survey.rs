@@ -21,7 +21,8 @@ use super::{
     route::{Destination, Target},
     transport::Transport,
 };
-use crate::operations::{Server, link_identity};
+use crate::clusters::client_identity;
+use crate::context::Server;
 
 /// The path that lists a sample of Nodes, used only to detect the cluster's installer and subnets.
 const NODES: &str = "/api/v1/nodes?limit=20";
@@ -158,7 +159,7 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
 
 fn connect(kubeconfig: &Kubeconfig) -> Result<Client, String> {
     let server: Endpoint = kubeconfig.server.parse().map_err(|err| format!("server {err}"))?;
-    let credential = link_identity::from_login(&kubeconfig.login).map_err(|err| err.to_string())?;
+    let credential = client_identity::from_login(&kubeconfig.login).map_err(|err| err.to_string())?;
     let api = Transport::new(None, &kubeconfig.ca, Some(credential));
     let api = api.and_then(|transport| transport.client(Destination::at(Target::from_endpoint(&server))));
     Ok(api.map_err(|error| error.to_string())?.client)

@@ -23,7 +23,7 @@ use super::{
     certificates, cluster_info, csr,
     error::LinkError,
     http_calls::{Readiness, readiness},
-    is_cluster_or_node_change, maintenance, manifests,
+    is_cluster_or_node_change, manifests,
     nodes::{self, NodeWatch},
     rbac_install,
     route::Destination,
@@ -31,6 +31,7 @@ use super::{
     task::Shared,
     token_drift, tokens,
 };
+use crate::maintenance;
 
 /// The interval between checks that the API server is ready and accepts the link's credentials.
 const HEARTBEAT: Duration = Duration::from_secs(10);
@@ -151,7 +152,7 @@ impl Link<'_> {
                 token_drift::reconcile(client.clone(), server, id),
                 Box::pin(manifests::reconcile(server, id)),
                 Box::pin(settings::run(&client, server, id)),
-                Box::pin(maintenance::reconcile(&client, server, id)),
+                Box::pin(maintenance::kubernetes::reconcile(&client, server, id)),
                 Box::pin(heartbeat(shared, &access, &client)),
                 only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repaired))),
                 Box::pin(async {

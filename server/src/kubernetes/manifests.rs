@@ -8,7 +8,7 @@ use muster_kubeadm::user_rbac;
 use muster_state::{
     ClusterId, State,
     command::{Applied, RecordApplied},
-    failure::backoff_ms,
+    join::failure::backoff_ms,
     record::{Cluster, LinkCondition},
 };
 use serde_json::Value;
@@ -21,7 +21,7 @@ use super::{
     http_calls::object,
     rbac_install::put,
 };
-use crate::operations::{Server, manifests};
+use crate::{clusters::manifests, context::Server};
 
 /// The kinds that are applied first, because other objects may depend on them.
 const APPLIED_FIRST: [&str; 2] = ["Namespace", "CustomResourceDefinition"];
@@ -31,7 +31,7 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(15);
 const DISCOVERY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Applies the cluster's manifests whenever they are due, until a result cannot be committed.
-pub(super) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
+pub(crate) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let due = |state: &State| {
         let cluster = state.clusters.get(id).filter(|cluster| !cluster.may_be_outdated())?;
         Some((cluster.manifests_due()?, Box::new(cluster.clone())))

@@ -46,8 +46,8 @@ pub(super) type Nodes = BTreeMap<String, CachedNode>;
 
 /// The cached fields of one Node.
 pub(super) struct CachedNode {
-    pub(super) status: ApiNode,
-    pub(super) is_control_plane: bool,
+    pub(crate) status: ApiNode,
+    pub(crate) is_control_plane: bool,
 }
 
 /// The latest state of a cluster's Nodes, as reported by the watch.
@@ -79,7 +79,7 @@ pub(super) struct NodeWatch<'a> {
 impl<'a> NodeWatch<'a> {
     /// Creates a watch that starts with a full list. `client` must always use the link's current
     /// connection.
-    pub(super) fn new(client: Client, cache: &'a Mutex<NodeCache>) -> Self {
+    pub(crate) fn new(client: Client, cache: &'a Mutex<NodeCache>) -> Self {
         *cache.lock() = NodeCache::default();
         Self { watcher: Watcher::new(client), cache, listing: None, missing_labels: BTreeMap::new() }
     }
@@ -186,7 +186,7 @@ fn missing_pool_labels(
 ///
 /// `unfinished` holds a change that may have been applied to only some Nodes. It persists across
 /// reconnects.
-pub(super) async fn relabel(
+pub(crate) async fn relabel(
     client: Client,
     store: &StateStore,
     cluster: &ClusterId,
@@ -272,7 +272,7 @@ pub(super) async fn check_name_taken(
 }
 
 /// Gets the current status of the named Node, or `None` if it does not exist.
-pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiNode>, LinkError> {
+pub(crate) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiNode>, LinkError> {
     match with_timeout("get Node", api.get(name.as_str())).await {
         Ok(node) => Ok(Some(read(&node))),
         Err(LinkError::Absent) => Ok(None),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use http::Method;
 use kube::Client;
 use muster_cluster::drift::ClusterSettings;
-use muster_kubeadm::{link_rbac, rbac, user_rbac, version::KubernetesVersion};
+use muster_kubeadm::{rbac, user_rbac, version::KubernetesVersion};
 use muster_state::{
     command::{Applied, RecordApplied},
     record::{Cluster, LinkCondition, Origin},
@@ -20,7 +20,8 @@ use super::{
     http_calls::{find, object, raw, text},
     manifests, settings,
 };
-use crate::operations::Server;
+use crate::context::Server;
+use muster_kubeadm::controller_rbac;
 
 /// The polling interval and number of attempts while waiting for new bindings to take effect. An
 /// API server receives them asynchronously through a watch.
@@ -42,7 +43,7 @@ fn wanted(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
 /// writes to Secrets.
 pub(super) fn has_policies(cluster: &Cluster) -> bool {
     KubernetesVersion::parse(&cluster.spec.kubernetes.version)
-        .is_ok_and(|version| link_rbac::supports_admission_policies(&version))
+        .is_ok_and(|version| controller_rbac::supports_admission_policies(&version))
 }
 
 /// Checks that the API server can read from etcd, and that the link has its basic permissions.
@@ -52,7 +53,7 @@ pub(super) async fn check(client: &Client) -> Result<(), LinkError> {
 
 /// Returns the first of the link's roles, bindings and policies that is missing or was changed.
 pub(super) async fn find_drift(client: &Client, cluster: &Cluster) -> Result<Option<String>, LinkError> {
-    for wanted in link_rbac::objects(&cluster.spec.name, has_policies(cluster)).unwrap_or_default() {
+    for wanted in controller_rbac::objects(&cluster.spec.name, has_policies(cluster)).unwrap_or_default() {
         if !find(client, &path(&wanted)).await?.is_some_and(|found| contains(&found, &wanted)) {
             return Ok(Some(format!("{} {}", text(&wanted["kind"]), text(&wanted["metadata"]["name"]))));
         }
@@ -78,8 +79,9 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     let access = Access::new(server, cluster, Identity::Administrator("installing RBAC"))?;
     let client = access.client(link.destination.clone())?.client;
     let mut objects = wanted(cluster)?;
-    objects
-        .extend(link_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?);
+    objects.extend(
+        controller_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?,
+    );
     // In an imported cluster, an administrator decides whether Muster users get access.
     let binds_users = cluster.origin == Origin::Created && !cluster.users_bound;
     objects.extend(binds_users.then(user_rbac::bindings).into_iter().flatten());

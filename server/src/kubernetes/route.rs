@@ -26,7 +26,7 @@ use tokio::{
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use crate::operations::Server;
+use crate::context::Server;
 
 /// The timeout of a direct connection, including TLS.
 const DIRECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -43,10 +43,10 @@ const ADDRESSES_MAX: usize = 3;
 
 /// An address of an API server or an etcd member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Target {
+pub(crate) struct Target {
     /// The DNS name or IP address, without brackets. The peer's certificate must be valid for it.
-    pub(super) host: String,
-    pub(super) port: u16,
+    pub(crate) host: String,
+    pub(crate) port: u16,
 }
 
 impl Target {
@@ -56,7 +56,7 @@ impl Target {
     }
 
     /// Parses `HOST:PORT`.
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         text.parse().ok().as_ref().map(Self::from_endpoint)
     }
 
@@ -68,31 +68,31 @@ impl Target {
 
 /// One API server, etcd member or endpoint, with all routes to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Destination {
+pub(crate) struct Destination {
     /// The name of the node that hosts the destination, or empty if unknown.
-    pub(super) node_name: String,
-    pub(super) direct: Vec<Target>,
+    pub(crate) node_name: String,
+    pub(crate) direct: Vec<Target>,
     pub(super) tunnel: Option<TunnelRoute>,
 }
 
 /// A route through one agent's tunnel.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct TunnelRoute {
-    pub(super) node: NodeId,
-    pub(super) target: TunnelTarget,
+    pub(crate) node: NodeId,
+    pub(crate) target: TunnelTarget,
     /// The name for which the peer's certificate must be valid.
     pub(super) server_name: String,
 }
 
 impl Destination {
     /// Creates a destination that only has a direct route.
-    pub(super) fn at(target: Target) -> Self {
+    pub(crate) fn at(target: Target) -> Self {
         Self { direct: vec![target], ..Self::default() }
     }
 
     /// Creates the destination of a service on a joined control plane. `server_name` is verified on
     /// the tunnel route.
-    pub(super) fn on(cluster: &Cluster, node: &Node, port: u16, target: TunnelTarget, server_name: &str) -> Self {
+    pub(crate) fn on(cluster: &Cluster, node: &Node, port: u16, target: TunnelTarget, server_name: &str) -> Self {
         let declared = node.placement().and_then(|location| cluster.spec.named_node(&location.name));
         let declared = declared.into_iter().flat_map(|(_, named)| named.addresses());
         let mut direct = Vec::new();
@@ -124,7 +124,7 @@ pub(super) enum Evidence {
 #[error("{message}")]
 pub(super) struct ConnectError {
     pub(super) evidence: Evidence,
-    pub(super) message: String,
+    pub(crate) message: String,
 }
 
 impl ConnectError {
@@ -161,7 +161,7 @@ pub(super) struct Stream {
     pub(super) io: Box<dyn Io>,
     pub(super) is_http2: bool,
     /// A description of the route: `directly to HOST:PORT` or `through the agent of NODE`.
-    pub(super) route: String,
+    pub(crate) route: String,
 }
 
 impl Stream {
@@ -176,7 +176,7 @@ pub(super) struct Dialer {
     pub(super) tls: TlsConnector,
     /// The server that provides tunnels. `None` before a cluster is imported, when only direct
     /// routes exist.
-    pub(super) server: Option<Server>,
+    pub(crate) server: Option<Server>,
 }
 
 impl Dialer {

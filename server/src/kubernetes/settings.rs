@@ -27,7 +27,7 @@ use super::{
     http_calls::{find, items, raw, text},
     manifests,
 };
-use crate::{clock::now_ms, operations::Server, store::StateStore};
+use crate::{clock::now_ms, context::Server, store::StateStore};
 
 /// The interval between checks for kubeadm's CSR auto-approval bindings.
 const INTERVAL: Duration = Duration::from_secs(30);

@@ -22,7 +22,7 @@ use muster_state::{
 };
 
 use super::{error::LinkError, http_calls::with_timeout};
-use crate::operations::Server;
+use crate::context::Server;
 
 /// The time after which a signature is overdue. The signer normally takes less than a second.
 const SIGNATURE_TIMEOUT: Duration = Duration::from_secs(5);

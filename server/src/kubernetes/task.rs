@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::{etcd, health, link, nodes::NodeCache};
-use crate::operations::Server;
+use crate::context::Server;
 
 /// The polling interval. Watching state changes is not enough, because a server may receive its
 /// keys after becoming leader.
@@ -24,11 +24,11 @@ const LEADER_KNOWN_S: u32 = 5;
 
 /// The state shared by a cluster's link, health and etcd tasks.
 pub(super) struct Shared {
-    pub(super) server: Server,
-    pub(super) id: ClusterId,
+    pub(crate) server: Server,
+    pub(crate) id: ClusterId,
     /// The link's client while it is connected.
-    pub(super) client: std::sync::Arc<Mutex<Option<Client>>>,
-    pub(super) nodes: Mutex<NodeCache>,
+    pub(crate) client: std::sync::Arc<Mutex<Option<Client>>>,
+    pub(crate) nodes: Mutex<NodeCache>,
     /// The `--quota-backend-bytes` value of each etcd member's Pod, by node name.
     pub(super) etcd_quotas: Mutex<BTreeMap<String, u64>>,
     pub(super) recorder: tokio::sync::Mutex<health::Recorder>,

@@ -19,10 +19,10 @@ mod real_import;
 mod real_strict;
 mod resources;
 mod response_limits;
+mod scale;
 mod secrets;
 mod signing;
 mod strict;
-mod thousand;
 mod token_drift;
 mod tunnels;
 

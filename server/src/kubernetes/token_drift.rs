@@ -20,7 +20,7 @@ use super::{
     error::LinkError,
     tokens::{call, token_secret_path},
 };
-use crate::operations::Server;
+use crate::context::Server;
 
 /// The interval between two comparisons.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
@@ -37,7 +37,7 @@ const RECHECK_WINDOW_MS: u64 = 60 * 60 * 1000;
 
 /// Compares the cluster's tokens with the state immediately and then every 10 minutes, until an
 /// error occurs.
-pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
+pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
     let mut swept = BTreeSet::new();
     loop {
         let now_ms = server.store.now_ms();

@@ -18,10 +18,8 @@ use muster_state::{
 use zeroize::Zeroizing;
 
 use super::{error::LinkError, nodes, secrets, signatures::Unsigned};
-use crate::operations::{
-    Server,
-    token_object::{self, TokenObject},
-};
+use crate::join::token_secret;
+use crate::{context::Server, join::token_secret::TokenObject};
 
 /// The maximum number of tokens per round, so that the first nodes can proceed while more tokens
 /// are created.
@@ -30,7 +28,7 @@ const BATCH_SIZE: usize = 64;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Creates, renews and deletes bootstrap token Secrets until an error occurs.
-pub(super) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
+pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
     let (mut watch, mut unsigned) = (server.store.watch(|_| true), Unsigned::default());
     let mut last_checked = Instant::now();
     loop {
@@ -185,7 +183,7 @@ fn object(
         let token = state.bootstrap_tokens.get(id).filter(|token| is_due(token))?;
         Some((token.clone(), state.clusters.get(cluster)?.spec.clone()))
     });
-    let object = record.map(|(record, spec)| token_object::render(server, &spec, &record)).transpose();
+    let object = record.map(|(record, spec)| token_secret::render(server, &spec, &record)).transpose();
     object.map_err(|err| LinkError::down(LinkCondition::Failing, format!("bootstrap token {id}: {err:#}")))
 }
 

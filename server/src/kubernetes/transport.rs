@@ -41,11 +41,11 @@ use tower::{Layer as _, service_fn};
 use zeroize::{Zeroize as _, Zeroizing};
 
 use super::{
-    bounded::bounded,
+    body_limit::bounded,
     error::LinkError,
     route::{ConnectError, Destination, Dialer, Stream},
 };
-use crate::operations::{Server, link_identity::LinkCredential};
+use crate::{clusters::client_identity::LinkCredential, context::Server};
 
 /// The time after which an idle connection is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -61,9 +61,9 @@ pub(super) struct Transport {
 /// which also ends their watches.
 #[derive(Clone)]
 pub(super) struct ApiClient {
-    pub(super) client: Client,
+    pub(crate) client: Client,
     /// A description of the route used by the most recent connection.
-    pub(super) route: Arc<Mutex<String>>,
+    pub(crate) route: Arc<Mutex<String>>,
 }
 
 impl Transport {
@@ -72,7 +72,7 @@ impl Transport {
     ///
     /// # Errors
     /// Returns an error if the PEM CA certificate or the credential cannot be parsed.
-    pub(super) fn new(server: Option<Server>, ca: &str, credential: Option<LinkCredential>) -> Result<Self, LinkError> {
+    pub(crate) fn new(server: Option<Server>, ca: &str, credential: Option<LinkCredential>) -> Result<Self, LinkError> {
         let bearer = bearer(credential.as_ref()).map_err(|_| unusable("the token"))?;
         let identity = credential.and_then(|credential| match credential {
             LinkCredential::Certificate(identity) => Some(identity),
@@ -87,7 +87,7 @@ impl Transport {
     ///
     /// # Errors
     /// Returns an error if the destination's address is not valid in a URL.
-    pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, LinkError> {
+    pub(crate) fn client(&self, destination: Destination) -> Result<ApiClient, LinkError> {
         let host = destination.direct.first().map_or_else(|| "kubernetes".to_owned(), |target| target.ca());
         let base: Uri = format!("https://{host}").parse().map_err(|_| unusable("the endpoint"))?;
         let (route, closed) = (Arc::<Mutex<String>>::default(), CancellationToken::new());

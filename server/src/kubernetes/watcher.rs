@@ -48,7 +48,7 @@ impl<K> Watcher<K>
 where
     K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    pub(super) fn new(client: Client) -> Self {
+    pub(crate) fn new(client: Client) -> Self {
         let is_watching = Arc::<AtomicBool>::default();
         let guard = Guard {
             client,
@@ -73,7 +73,7 @@ where
     }
 
     /// Returns the next event, relisting if the watch has expired. This method is cancel safe.
-    pub(super) async fn next(&mut self) -> Result<Event<K>, LinkError> {
+    pub(crate) async fn next(&mut self) -> Result<Event<K>, LinkError> {
         loop {
             let error = match self.events.next().await {
                 Some(Ok(event)) => {
@@ -100,7 +100,7 @@ where
     }
 
     /// Collects the rest of a list, up to [`Event::InitDone`].
-    pub(super) async fn list(&mut self) -> Result<Vec<K>, LinkError> {
+    pub(crate) async fn list(&mut self) -> Result<Vec<K>, LinkError> {
         let mut all = Vec::new();
         loop {
             match self.next().await? {

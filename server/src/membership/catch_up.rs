@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::{operations::remove_server::VOTER_UNREACHABLE_AFTER_MS, store::Status};
+use crate::{servers::remove::VOTER_UNREACHABLE_AFTER_MS, store::Status};
 
 /// Maximum lag, in entries, of an up-to-date server. That many may be in flight on a busy leader.
 const LAG_MAX: u64 = 256;

@@ -9,7 +9,7 @@ use muster_state::{
 };
 
 use crate::{
-    operations::{remove_server::VOTER_UNREACHABLE_AFTER_MS, transfer_leader},
+    servers::{remove::VOTER_UNREACHABLE_AFTER_MS, transfer_leader},
     store::{Member, Role, Status},
 };
 

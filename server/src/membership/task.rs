@@ -10,8 +10,9 @@ use super::{
     catch_up::CatchUpTracker,
     plan::{Step, View, plan, uncertified_learners},
 };
+use crate::fleet::data_keys::{self, distribute, reseal};
 use crate::{
-    operations::{OperationError, Server, reseal_secrets, share_data_keys, start_epoch},
+    context::{OperationError, Server},
     store::Peer,
 };
 
@@ -84,9 +85,9 @@ async fn execute_step(server: &Server, step: &Step) -> Result<(), OperationError
         Step::SetAddress { server, address } => store.set_peer(*server, peer(address)).await?,
         Step::ChangeVoters(voters) => store.change_voters(voters.clone()).await?,
         Step::RemoveMember(server) => store.remove(*server).await?,
-        Step::DistributeDataKeys(to) => share_data_keys::run(server, *to).await?,
-        Step::StartEpoch => drop(start_epoch::run(server, None).await?),
-        Step::ResealSecrets => reseal_secrets::run(server).await?,
+        Step::DistributeDataKeys(to) => distribute::run(server, *to).await?,
+        Step::StartEpoch => drop(data_keys::run(server, None).await?),
+        Step::ResealSecrets => reseal::run(server).await?,
         Step::EndEpoch(epoch) => store.propose(EndEpoch { epoch: *epoch }).await?,
     }
     Ok(())

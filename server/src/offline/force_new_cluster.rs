@@ -14,7 +14,7 @@ use muster_cli::{
 };
 use muster_state::{CommandEnvelope, Stamp, State, command::RemoveServer, record::ServerRecord};
 
-use super::survivor::Survivor;
+use super::stopped_server::Survivor;
 use crate::clock::now_ms;
 
 /// Prints what would be lost, and removes the other servers if `--yes` was given.

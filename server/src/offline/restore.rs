@@ -10,15 +10,14 @@ use muster_secrets::backup::{Contents, EmbeddedEtcdSnapshot};
 use muster_state::State;
 use muster_storage::directory::DataDirectory;
 
+use crate::fleet::restore;
 use crate::{
     clock::now_ms,
     config::Config,
+    etcd_backup::Store,
+    fleet::restore::Restored,
     history::{self, History},
     identity::{Identity, MembershipStatus, seal_key},
-    operations::{
-        restore_fleet::{self, Restored},
-        snapshots::Store,
-    },
 };
 
 /// ID of the restored fleet's first server, regardless of the old fleet's server IDs.
@@ -62,7 +61,7 @@ async fn restore_data_dir(config: &Config, contents: Contents) -> anyhow::Result
         tracing::warn!(path = %path.display(), "generated a new seal key; keep a copy elsewhere: without it the data can't be decrypted");
     })?;
     let (audit, enclosed) = (contents.audit.clone(), contents.snapshots.clone());
-    let mut restored = restore_fleet::build(contents, &key, FOUNDER, now_ms())?;
+    let mut restored = restore::build(contents, &key, FOUNDER, now_ms())?;
     forget_other_snapshots(&mut restored.state, &enclosed);
     let options = Options::new(directory, FOUNDER);
     let peer = Peer { address: config.server.peer_address() };

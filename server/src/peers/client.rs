@@ -30,7 +30,7 @@ use super::raft_access::RaftAccess;
 use super::rpc::{self, PeerRequest};
 use super::start_check::PeerHistories;
 use super::{MESSAGE_BYTES_MAX, PROCESS_REPLACED};
-use crate::web::metrics::{PeerCall, PeerFailure};
+use crate::telemetry::metrics::{PeerCall, PeerFailure};
 
 /// A connection is closed after being unused for this long: its server may have left.
 const IDLE_MAX: Duration = Duration::from_secs(300);

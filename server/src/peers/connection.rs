@@ -16,7 +16,7 @@ use tonic::transport::Channel;
 use super::MESSAGE_BYTES_MAX;
 use super::dial::{self, Dialled, Target};
 use super::exchange::StreamPool;
-use crate::web::metrics::PeerMetrics;
+use crate::telemetry::metrics::PeerMetrics;
 
 /// The backoff after the first failure.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);

@@ -20,8 +20,8 @@ pub fn may_forward(from: ServerId, votes: bool, command: &Command) -> bool {
 #[cfg(test)]
 mod tests {
     use muster_state::command::{LockNode, RecordDisconnection, RecordServer, Report};
-    use muster_state::fixture::{done, mk_enrol, mk_hello};
     use muster_state::record::{Attachment, ServerUrls, StreamEnd};
+    use muster_state::testing::{done, mk_enrol, mk_hello};
     use muster_state::{Bytes, Digest, NodeId};
 
     use super::*;

@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use super::agent_logs::LogRequest;
 use super::backend::SnapshotRequest;
 use super::start_check::{Announcement, StartId};
-use crate::web::metrics::PeerCall;
+use crate::telemetry::metrics::PeerCall;
 
 /// A request. Who may send it depends on its kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -21,8 +21,8 @@ use tokio_util::sync::CancellationToken;
 use webpki::EndEntityCert;
 use zeroize::Zeroizing;
 
-use super::metrics;
 use crate::clock::now_ms;
+use crate::telemetry::metrics;
 
 /// Interval between checks of the files. A renewal writes them one after the other and need not
 /// notify the server.

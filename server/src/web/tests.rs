@@ -1,3 +1,1 @@
 mod endpoints;
-mod grpc_metrics;
-mod recorded_metrics;

@@ -2,6 +2,9 @@
 //! those that release a secret. Commands that machines can repeat without limit are excluded, so
 //! the log cannot be flooded.
 
+pub(crate) mod messages;
+pub mod record;
+
 use crate::{
     ClusterId, Command, Digest, NodeId, Reply, Request, State, TokenId, limits,
     message::{Message, ToMessage, msg},

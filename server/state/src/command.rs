@@ -9,96 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Digest, Refusal, State, limits, message::msg, size_limit::Effect, state::Context};
 
-mod add_user;
-mod adopt_node;
-mod advance_certs_secret;
-mod advance_maintenance;
-mod advance_tokens;
-mod approve_node;
-mod approve_server;
-mod begin_snapshot;
-mod cancel_job;
-mod compare_state;
-mod compare_tokens;
-mod control_maintenance;
-mod create_cluster;
-mod create_enrolment_token;
-mod create_fleet;
-mod create_server_token;
-mod decide_csr;
-mod delete_cluster;
-mod deny_node;
-mod distribute_data_keys;
-mod drop_etcd_learner;
-mod end_epoch;
-mod end_etcd_removal;
-mod enrol;
-mod evaluate_preflight;
-mod finish_ca_rotation;
-mod finish_server_upgrade;
-mod grant_lock;
-mod instruct;
-mod issue_certificate;
-mod issue_kubelet_certificate;
-mod issue_server_certificate;
-mod lock_node;
-mod maintain_nodes;
-mod mint_bootstrap_token;
-mod observe_etcd;
-mod observe_nodes;
-mod promote_server;
-mod reconcile_machine;
-mod record_api_access;
-mod record_applied;
-mod record_clock;
-mod record_cluster_version;
-mod record_copy;
-mod record_disconnection;
-mod record_drain;
-mod record_drift_check;
-mod record_health;
-mod record_hello;
-mod record_labels;
-mod record_lost_entries;
-mod record_rollback;
-mod record_server;
-mod record_settings;
-mod record_snapshot;
-mod record_snapshot_copies;
-mod record_survey;
-mod record_token_misuse;
-mod release;
-mod release_backup;
-mod release_cluster_certificate;
-mod release_join_command;
-mod release_lock;
-mod release_snapshot;
-mod remove_etcd_member;
-mod remove_node;
-mod remove_pending_nodes;
-mod remove_server;
-mod renew_ca_certificates;
-mod renew_certificates;
-mod renew_enrolment_token;
-mod renew_identity;
-mod renew_user;
-mod replace_certificate_key;
-mod replace_data_key_copies;
-mod report;
-mod request_server;
-mod reseal_secrets;
-mod retry_node;
-mod revoke_token;
-mod revoke_user;
-mod rotate_ca;
-mod set_credentials;
-mod set_manifests;
-mod start_epoch;
-mod submit_job;
-mod sweep;
-mod unlock_node;
-mod update_cluster;
-mod upgrade_cluster;
+pub(crate) mod sweep;
 
 /// The idempotency key of a request, which distinguishes a retry from a new request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -181,9 +92,7 @@ impl TypedCommand for Command {
 }
 
 macro_rules! commands {
-    ($($module:ident :: $command:ident: $effect:ident -> $reply:ty),* $(,)?) => {
-        $(pub use $module::$command;)*
-
+    ($($command:ident: $effect:ident -> $reply:ty),* $(,)?) => {
         /// A state machine command. Variant and field names are part of the stored format: add new
         /// ones, but never rename them. Variants are boxed because the largest is about 1 KiB and
         /// commands are moved often.
@@ -240,106 +149,196 @@ macro_rules! commands {
 }
 
 commands! {
-    create_fleet::CreateFleet: Spares -> (),
-    create_cluster::CreateCluster: Adds -> crate::ClusterId,
-    update_cluster::UpdateCluster: Adds -> u64,
-    create_enrolment_token::CreateEnrolmentToken: Adds -> (),
-    revoke_token::RevokeToken: Spares -> (),
-    renew_enrolment_token::RenewEnrolmentToken: Changes -> u64,
-    enrol::Enrol: Adds -> enrol::Enrolled,
-    issue_certificate::IssueCertificate: Changes -> crate::record::Certificate,
-    renew_identity::RenewIdentity: Changes -> u64,
-    approve_node::ApproveNode: Changes -> (),
-    deny_node::DenyNode: Spares -> (),
-    retry_node::RetryNode: Changes -> (),
-    remove_node::RemoveNode: Spares -> (),
-    lock_node::LockNode: Spares -> (),
-    unlock_node::UnlockNode: Changes -> (),
-    record_hello::RecordHello: Changes -> (),
-    record_disconnection::RecordDisconnection: Spares -> (),
-    evaluate_preflight::EvaluatePreflight: Changes -> (),
-    instruct::Instruct: Changes -> u32,
-    grant_lock::GrantLock: Changes -> (),
-    mint_bootstrap_token::MintBootstrapToken: Changes -> (),
-    release::Release: Changes -> (),
-    release_join_command::ReleaseJoinCommand: Changes -> (),
-    release_backup::ReleaseBackup: Spares -> (),
-    add_user::AddUser: Spares -> (),
-    revoke_user::RevokeUser: Spares -> (),
-    renew_user::RenewUser: Spares -> (),
-    report::Report: Changes -> (),
-    submit_job::SubmitJob: Changes -> u64,
-    cancel_job::CancelJob: Spares -> (),
-    renew_certificates::RenewCertificates: Changes -> (),
-    record_labels::RecordLabels: Changes -> (),
-    record_drift_check::RecordDriftCheck: Changes -> (),
-    reconcile_machine::ReconcileMachine: Changes -> u64,
-    record_cluster_version::RecordClusterVersion: Changes -> (),
-    upgrade_cluster::UpgradeCluster: Changes -> (),
-    control_maintenance::ControlMaintenance: Spares -> (),
-    maintain_nodes::MaintainNodes: Changes -> (),
-    advance_maintenance::AdvanceMaintenance: Changes -> (),
-    replace_certificate_key::ReplaceCertificateKey: Changes -> (),
-    release_lock::ReleaseLock: Spares -> (),
-    record_token_misuse::RecordTokenMisuse: Spares -> (),
-    sweep::Sweep: Spares -> (),
-    create_server_token::CreateServerToken: Spares -> (),
-    request_server::RequestServer: Spares -> request_server::ServerRequested,
-    approve_server::ApproveServer: Spares -> (),
-    issue_server_certificate::IssueServerCertificate: Spares -> crate::record::Certificate,
-    promote_server::PromoteServer: Spares -> (),
-    remove_server::RemoveServer: Spares -> (),
-    record_server::RecordServer: Spares -> (),
-    record_copy::RecordCopy: Spares -> (),
-    distribute_data_keys::DistributeDataKeys: Spares -> (),
-    start_epoch::StartEpoch: Spares -> (),
-    compare_state::CompareState: Spares -> (),
-    reseal_secrets::ResealSecrets: Spares -> u32,
-    end_epoch::EndEpoch: Spares -> (),
-    replace_data_key_copies::ReplaceDataKeyCopies: Spares -> (),
-    record_api_access::RecordApiAccess: Changes -> (),
-    observe_nodes::ObserveNodes: Changes -> (),
-    decide_csr::DecideCsr: Changes -> crate::csr::CsrDecision,
-    advance_tokens::AdvanceTokens: Changes -> (),
-    observe_etcd::ObserveEtcd: Changes -> (),
-    drop_etcd_learner::DropEtcdLearner: Changes -> (),
-    remove_etcd_member::RemoveEtcdMember: Changes -> (),
-    end_etcd_removal::EndEtcdRemoval: Changes -> (),
-    compare_tokens::CompareTokens: Changes -> (),
-    advance_certs_secret::AdvanceCertsSecret: Changes -> (),
-    set_credentials::SetCredentials: Changes -> (),
-    set_manifests::SetManifests: Adds -> (),
-    record_applied::RecordApplied: Changes -> (),
-    record_drain::RecordDrain: Changes -> (),
-    record_health::RecordHealth: Changes -> (),
-    record_settings::RecordSettings: Changes -> (),
-    record_survey::RecordSurvey: Changes -> (),
-    release_cluster_certificate::ReleaseClusterCertificate: Changes -> (),
-    delete_cluster::DeleteCluster: Spares -> (),
-    renew_ca_certificates::RenewCaCertificates: Changes -> (),
-    rotate_ca::RotateCa: Spares -> (),
-    finish_ca_rotation::FinishCaRotation: Spares -> (),
-    finish_server_upgrade::FinishServerUpgrade: Spares -> crate::version::Version,
-    remove_pending_nodes::RemovePendingNodes: Spares -> u32,
-    record_rollback::RecordRollback: Spares -> (),
-    begin_snapshot::BeginSnapshot: Changes -> (),
-    record_snapshot::RecordSnapshot: Changes -> (),
-    record_snapshot_copies::RecordSnapshotCopies: Spares -> (),
-    release_snapshot::ReleaseSnapshot: Spares -> (),
-    adopt_node::AdoptNode: Changes -> (),
-    issue_kubelet_certificate::IssueKubeletCertificate: Changes -> crate::NodeName,
-    record_clock::RecordClock: Spares -> (),
-    record_lost_entries::RecordLostEntries: Spares -> (),
+    CreateFleet: Spares -> (),
+    CreateCluster: Adds -> crate::ClusterId,
+    UpdateCluster: Adds -> u64,
+    CreateEnrolmentToken: Adds -> (),
+    RevokeToken: Spares -> (),
+    RenewEnrolmentToken: Changes -> u64,
+    Enrol: Adds -> Enrolled,
+    IssueCertificate: Changes -> crate::record::Certificate,
+    RenewIdentity: Changes -> u64,
+    ApproveNode: Changes -> (),
+    DenyNode: Spares -> (),
+    RetryNode: Changes -> (),
+    RemoveNode: Spares -> (),
+    LockNode: Spares -> (),
+    UnlockNode: Changes -> (),
+    RecordHello: Changes -> (),
+    RecordDisconnection: Spares -> (),
+    EvaluatePreflight: Changes -> (),
+    Instruct: Changes -> u32,
+    GrantLock: Changes -> (),
+    MintBootstrapToken: Changes -> (),
+    Release: Changes -> (),
+    ReleaseJoinCommand: Changes -> (),
+    ReleaseBackup: Spares -> (),
+    AddUser: Spares -> (),
+    RevokeUser: Spares -> (),
+    RenewUser: Spares -> (),
+    Report: Changes -> (),
+    SubmitJob: Changes -> u64,
+    CancelJob: Spares -> (),
+    RenewCertificates: Changes -> (),
+    RecordLabels: Changes -> (),
+    RecordDriftCheck: Changes -> (),
+    ReconcileMachine: Changes -> u64,
+    RecordClusterVersion: Changes -> (),
+    UpgradeCluster: Changes -> (),
+    ControlMaintenance: Spares -> (),
+    MaintainNodes: Changes -> (),
+    AdvanceMaintenance: Changes -> (),
+    ReplaceCertificateKey: Changes -> (),
+    ReleaseLock: Spares -> (),
+    RecordTokenMisuse: Spares -> (),
+    Sweep: Spares -> (),
+    CreateServerToken: Spares -> (),
+    RequestServer: Spares -> ServerRequested,
+    ApproveServer: Spares -> (),
+    IssueServerCertificate: Spares -> crate::record::Certificate,
+    PromoteServer: Spares -> (),
+    RemoveServer: Spares -> (),
+    RecordServer: Spares -> (),
+    RecordCopy: Spares -> (),
+    DistributeDataKeys: Spares -> (),
+    StartEpoch: Spares -> (),
+    CompareState: Spares -> (),
+    ResealSecrets: Spares -> u32,
+    EndEpoch: Spares -> (),
+    ReplaceDataKeyCopies: Spares -> (),
+    RecordApiAccess: Changes -> (),
+    ObserveNodes: Changes -> (),
+    DecideCsr: Changes -> crate::csr::CsrDecision,
+    AdvanceTokens: Changes -> (),
+    ObserveEtcd: Changes -> (),
+    DropEtcdLearner: Changes -> (),
+    RemoveEtcdMember: Changes -> (),
+    EndEtcdRemoval: Changes -> (),
+    CompareTokens: Changes -> (),
+    AdvanceCertsSecret: Changes -> (),
+    SetCredentials: Changes -> (),
+    SetManifests: Adds -> (),
+    RecordApplied: Changes -> (),
+    RecordDrain: Changes -> (),
+    RecordHealth: Changes -> (),
+    RecordSettings: Changes -> (),
+    RecordSurvey: Changes -> (),
+    ReleaseClusterCertificate: Changes -> (),
+    DeleteCluster: Spares -> (),
+    RenewCaCertificates: Changes -> (),
+    RotateCa: Spares -> (),
+    FinishCaRotation: Spares -> (),
+    FinishServerUpgrade: Spares -> crate::version::Version,
+    RemovePendingNodes: Spares -> u32,
+    RecordRollback: Spares -> (),
+    BeginSnapshot: Changes -> (),
+    RecordSnapshot: Changes -> (),
+    RecordSnapshotCopies: Spares -> (),
+    ReleaseSnapshot: Spares -> (),
+    AdoptNode: Changes -> (),
+    IssueKubeletCertificate: Changes -> crate::NodeName,
+    RecordClock: Spares -> (),
+    RecordLostEntries: Spares -> (),
 }
 
-pub use advance_certs_secret::CertificatesStep;
-pub use advance_tokens::TokenStep;
-pub use control_maintenance::MaintenanceAction;
-pub use enrol::Enrolled;
-pub(crate) use evaluate_preflight::SERVER_CHECK;
-pub use maintain_nodes::NodeAction;
-pub use observe_etcd::EtcdObserved;
-pub use record_applied::Applied;
-pub use report::JobOutcome;
-pub use request_server::ServerRequested;
-pub use reseal_secrets::Resealed;
+pub use crate::certificate_renewal::commands::RenewCertificates;
+pub use crate::clusters::commands::Applied;
+pub use crate::clusters::commands::DeleteCluster;
+pub use crate::clusters::commands::RecordApiAccess;
+pub use crate::clusters::commands::RecordApplied;
+pub use crate::clusters::commands::RecordHealth;
+pub use crate::clusters::commands::RenewCaCertificates;
+pub use crate::clusters::commands::SetCredentials;
+pub use crate::clusters::commands::SetManifests;
+pub use crate::clusters::commands::create_cluster::CreateCluster;
+pub use crate::clusters::commands::update_cluster::UpdateCluster;
+pub use crate::csr::commands::decide_csr::DecideCsr;
+pub use crate::drift::commands::ReconcileMachine;
+pub use crate::drift::commands::RecordDriftCheck;
+pub use crate::drift::commands::RecordSettings;
+pub use crate::enrolment::commands::CreateEnrolmentToken;
+pub use crate::enrolment::commands::DenyNode;
+pub use crate::enrolment::commands::IssueCertificate;
+pub use crate::enrolment::commands::RemovePendingNodes;
+pub use crate::enrolment::commands::RenewEnrolmentToken;
+pub use crate::enrolment::commands::RenewIdentity;
+pub use crate::enrolment::commands::RevokeToken;
+pub use crate::enrolment::commands::approve_node::ApproveNode;
+pub use crate::enrolment::commands::enrol::Enrol;
+pub use crate::enrolment::commands::enrol::Enrolled;
+pub use crate::etcd::commands::DropEtcdLearner;
+pub use crate::etcd::commands::EndEtcdRemoval;
+pub use crate::etcd::commands::RemoveEtcdMember;
+pub use crate::etcd::commands::observe_etcd::EtcdObserved;
+pub use crate::etcd::commands::observe_etcd::ObserveEtcd;
+pub use crate::etcd_backup::commands::BeginSnapshot;
+pub use crate::etcd_backup::commands::RecordSnapshot;
+pub use crate::etcd_backup::commands::RecordSnapshotCopies;
+pub use crate::etcd_backup::commands::ReleaseSnapshot;
+pub use crate::fleet::commands::CreateFleet;
+pub use crate::fleet::commands::DistributeDataKeys;
+pub use crate::fleet::commands::EndEpoch;
+pub use crate::fleet::commands::FinishCaRotation;
+pub use crate::fleet::commands::RecordClock;
+pub use crate::fleet::commands::RecordLostEntries;
+pub use crate::fleet::commands::RecordRollback;
+pub use crate::fleet::commands::ReleaseBackup;
+pub use crate::fleet::commands::ReplaceDataKeyCopies;
+pub use crate::fleet::commands::ResealSecrets;
+pub use crate::fleet::commands::Resealed;
+pub use crate::fleet::commands::RotateCa;
+pub use crate::fleet::commands::StartEpoch;
+pub use crate::jobs::commands::CancelJob;
+pub use crate::jobs::commands::GrantLock;
+pub use crate::jobs::commands::ReleaseLock;
+pub use crate::jobs::commands::SubmitJob;
+pub use crate::jobs::commands::report::JobOutcome;
+pub use crate::jobs::commands::report::Report;
+pub use crate::join::commands::AdoptNode;
+pub use crate::join::commands::AdvanceCertsSecret;
+pub use crate::join::commands::AdvanceTokens;
+pub use crate::join::commands::CertificatesStep;
+pub use crate::join::commands::CompareTokens;
+pub use crate::join::commands::EvaluatePreflight;
+pub use crate::join::commands::IssueKubeletCertificate;
+pub use crate::join::commands::MintBootstrapToken;
+pub use crate::join::commands::RecordTokenMisuse;
+pub use crate::join::commands::Release;
+pub use crate::join::commands::ReleaseJoinCommand;
+pub use crate::join::commands::ReplaceCertificateKey;
+pub(crate) use crate::join::commands::SERVER_CHECK;
+pub use crate::join::commands::TokenStep;
+pub use crate::join::commands::instruct::Instruct;
+pub use crate::maintenance::commands::ControlMaintenance;
+pub use crate::maintenance::commands::MaintenanceAction;
+pub use crate::maintenance::commands::RecordClusterVersion;
+pub use crate::maintenance::commands::RecordDrain;
+pub use crate::maintenance::commands::RecordSurvey;
+pub use crate::maintenance::commands::UpgradeCluster;
+pub use crate::maintenance::commands::advance_maintenance::AdvanceMaintenance;
+pub use crate::maintenance::commands::maintain_nodes::MaintainNodes;
+pub use crate::maintenance::commands::maintain_nodes::NodeAction;
+pub use crate::nodes::commands::LockNode;
+pub use crate::nodes::commands::ObserveNodes;
+pub use crate::nodes::commands::RecordDisconnection;
+pub use crate::nodes::commands::RecordLabels;
+pub use crate::nodes::commands::RemoveNode;
+pub use crate::nodes::commands::RetryNode;
+pub use crate::nodes::commands::UnlockNode;
+pub use crate::nodes::commands::record_hello::RecordHello;
+pub use crate::servers::commands::ApproveServer;
+pub use crate::servers::commands::CompareState;
+pub use crate::servers::commands::CreateServerToken;
+pub use crate::servers::commands::FinishServerUpgrade;
+pub use crate::servers::commands::IssueServerCertificate;
+pub use crate::servers::commands::PromoteServer;
+pub use crate::servers::commands::RecordCopy;
+pub use crate::servers::commands::RemoveServer;
+pub use crate::servers::commands::record_server::RecordServer;
+pub use crate::servers::commands::request_server::RequestServer;
+pub use crate::servers::commands::request_server::ServerRequested;
+pub use crate::users::commands::AddUser;
+pub use crate::users::commands::ReleaseClusterCertificate;
+pub use crate::users::commands::RenewUser;
+pub use crate::users::commands::RevokeUser;
+pub use sweep::Sweep;

@@ -5,7 +5,9 @@
 //! authenticated, and on the state's record of that token or node. The Kubernetes names come from
 //! pkg/apis/certificates/helpers.go.
 
+pub(crate) mod commands;
 mod judge;
+pub(crate) mod messages;
 mod strict;
 
 use std::collections::BTreeSet;

@@ -1,6 +1,9 @@
 //! Schedules drift checks and records their results. The settings that Muster manages are checked
 //! once a day, and whenever a machine reports a new version. See docs/concepts/drift-correction.md.
 
+pub(crate) mod commands;
+pub mod record;
+
 use muster_cluster::drift::{CA_LOST, ClusterSettings, MachineSettings};
 
 use crate::{

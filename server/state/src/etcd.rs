@@ -1,6 +1,10 @@
 //! Rules for etcd membership: which members may be removed, and which block a join. The functions
 //! are pure, so the replicated decision and the final check before the action use the same rule.
 
+pub(crate) mod commands;
+pub(crate) mod messages;
+pub mod record;
+
 use std::net::IpAddr;
 
 use crate::{

@@ -111,7 +111,7 @@ pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<Message> {
     if before == now {
         return None;
     }
-    let is_other_board = crate::duplicate_hardware::are_two_machines(before, now);
+    let is_other_board = crate::enrolment::duplicate_hardware::are_two_machines(before, now);
     let marks = |facts: &Facts| HardwareId::of(facts).collect::<BTreeSet<_>>();
     let (before, now) = (marks(before), marks(now));
     // A MAC address alone is not enough: it may be generated at each boot.

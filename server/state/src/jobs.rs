@@ -1,5 +1,10 @@
 //! Job queries and updates that span more than one node's record.
 
+pub(crate) mod commands;
+pub(crate) mod control_plane_lock;
+pub(crate) mod messages;
+pub mod record;
+
 use crate::{
     Change, ClusterId, JobId, NodeId, State, limits,
     record::{Cluster, Job, JobKind, Labelling, LockKind, Node, Relabel, Task},

@@ -34,20 +34,36 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, reason = "see clippy.toml")]
 #![deny(clippy::wildcard_enum_match_arm, reason = "every match must handle a new variant explicitly")]
 
-mod audit;
+pub mod audit;
 pub mod bytes;
-mod certificates;
+mod certificate_renewal;
+pub mod clusters;
 pub mod command;
-mod conditions;
-mod control_plane_lock;
 pub mod csr;
-mod device_keys;
-mod drift;
-mod duplicate_hardware;
+pub mod drift;
+pub mod enrolment;
 pub mod etcd;
-pub mod etcd_snapshots;
+pub mod etcd_backup;
 pub mod facts;
-pub mod failure;
+pub mod fleet;
+mod hash;
+pub mod id;
+mod index;
+pub mod jobs;
+pub mod join;
+pub mod limits;
+pub mod maintenance;
+pub mod message;
+pub mod nodes;
+pub mod phase;
+pub mod planted;
+mod reason;
+pub mod record;
+pub mod refusal;
+pub mod servers;
+mod size_limit;
+mod snapshot;
+mod state;
 #[cfg(any(test, feature = "testing"))]
 #[allow(
     missing_docs,
@@ -56,54 +72,27 @@ pub mod failure;
     clippy::unwrap_used,
     reason = "used only by tests"
 )]
-pub mod fixture;
-pub mod grants;
-mod hash;
-mod health;
-pub mod id;
-mod index;
-mod jobs;
-mod join_window;
-pub mod limits;
-pub mod maintenance;
-pub mod message;
-mod naming;
-mod node_phase;
-mod node_tokens;
-mod pause;
-pub mod phase;
-pub mod planted;
-mod queue;
-mod reason;
-pub mod record;
-pub mod refusal;
-mod removed_nodes;
-mod restored;
-mod secrets;
-mod servers;
-mod size_limit;
-mod snapshot;
-mod state;
-mod token_renewal;
+pub mod testing;
+pub mod users;
 pub mod version;
 
 pub use bytes::{Bytes, Digest, Sealed};
+pub use clusters::pause::{CLOCK_TOLERANCE_MS, PauseReason};
 pub use command::{Command, CommandEnvelope, Reply, Request, TypedCommand};
-pub use control_plane_lock::Blocker;
-pub use device_keys::DeviceKeyOutcome;
-pub use duplicate_hardware::{HardwareMatch, IdentifierKind, Likeness};
-pub use health::NodeProblem;
+pub use enrolment::device_keys::DeviceKeyOutcome;
+pub use enrolment::duplicate_hardware::{HardwareMatch, IdentifierKind, Likeness};
+pub use enrolment::naming::ClaimedName;
+pub use enrolment::node_tokens::{NodeToken, NodeTokens};
+pub use fleet::restore::{NewFleet, RestoreError};
+pub use fleet::secrets::SecretName;
 pub use id::{ClusterId, FleetId, JobId, NodeId, TokenId};
+pub use jobs::control_plane_lock::Blocker;
 pub use message::Message;
 pub use muster_cluster::NodeName;
-pub use naming::ClaimedName;
-pub use node_tokens::{NodeToken, NodeTokens};
-pub use pause::{CLOCK_TOLERANCE_MS, PauseReason};
+pub use nodes::health::NodeProblem;
 pub use phase::Phase;
 pub use reason::Reason;
 pub use refusal::Refusal;
-pub use restored::{NewFleet, RestoreError};
-pub use secrets::SecretName;
 pub use snapshot::SnapshotError;
 pub use state::{Applied, Change, Stamp, State};
 

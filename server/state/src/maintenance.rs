@@ -5,22 +5,25 @@
 //! which the leader cordons, drains and uncordons Nodes. A *survey* is one inspection of the
 //! cluster and its etcd.
 //!
-//! Start with [`record::maintenance`](crate::record::maintenance), then read `view`, `planner` and
+//! Start with [`record::maintenance`](crate::maintenance::record), then read `view`, `planner` and
 //! `observe`, which builds the planner's view of a cluster. The `AdvanceMaintenance` command
 //! applies the planner's moves, and `reports` records the results of jobs, rounds and surveys.
 //!
 //! The planner runs when that command is applied, so budgets are never checked against stale state.
 //! Changing its rules therefore requires a new state version.
 
+pub(crate) mod commands;
+pub(crate) mod messages;
 mod observe;
 mod planner;
+pub mod record;
 mod reports;
 mod view;
 
 use muster_cluster::{
     enums::Reboot,
+    maintenance::upgrade::Survey,
     release::{EtcdVerdict, VersionNumbers},
-    upgrade::Survey,
 };
 
 pub use planner::plan;
@@ -29,11 +32,9 @@ pub use view::{Etcd, Machine, Move, Needs, Plan, View, Wait};
 use crate::{
     State,
     message::{Message, msg},
-    record::{
-        Cluster, Job, JobKind, Node,
-        maintenance::{ClusterUpgrade, Step, Turn},
-    },
+    record::{Cluster, Job, JobKind, Node},
 };
+use record::{ClusterUpgrade, Step, Turn};
 
 /// The kinds of jobs that an agent must support to take part in maintenance.
 pub const MAINTENANCE_JOB_KINDS: [JobKind; 5] = [
@@ -108,7 +109,7 @@ impl Node {
         if !self.has_joined() {
             return Some(msg::not_joined_yet());
         }
-        MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::control_plane_lock::why_unable(self, *kind))
+        MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::jobs::control_plane_lock::why_unable(self, *kind))
     }
 
     /// Checks whether the node runs `version` or later. The preflight report shows only what is

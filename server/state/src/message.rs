@@ -16,8 +16,19 @@ use crate::{
     ClusterId, Digest, FleetId, JobId, NodeId, NodeName, PauseReason, Phase, TokenId,
     command::NodeAction,
     limits,
-    record::{JobKind, LinkCondition, LockKind, Origin, Role, UserRole, maintenance::Purpose},
+    maintenance::record::Purpose,
+    record::{JobKind, LinkCondition, LockKind, Origin, Role, UserRole},
     version::Version,
+};
+use crate::{
+    audit, certificate_renewal, clusters, csr,
+    enrolment::{
+        self,
+        messages::{identity, tokens},
+    },
+    etcd, etcd_backup,
+    fleet::{self, messages::data_keys},
+    jobs, join, maintenance, nodes, servers, users,
 };
 
 /// The maximum number of items in a [`Message::list`]. Further items are only counted.
@@ -59,54 +70,50 @@ macro_rules! messages {
 
 pub(crate) use messages;
 
-mod audit;
-mod backup;
-mod certificates;
-mod clusters;
 mod common;
-mod csr;
-mod data_keys;
-mod enrolment;
-mod etcd;
-mod etcd_snapshots;
-mod identity;
-mod jobs;
-mod join;
-mod maintenance;
-mod nodes;
-mod servers;
-mod tokens;
-mod users;
 
 /// The constructors of all messages. A code that is declared twice is ambiguous here, and so fails
 /// to compile.
 pub(crate) mod msg {
-    pub(crate) use super::{
-        audit::*, backup::*, certificates::*, clusters::*, common::*, csr::*, data_keys::*, enrolment::*, etcd::*,
-        etcd_snapshots::*, identity::*, jobs::*, join::*, maintenance::*, nodes::*, servers::*, tokens::*, users::*,
+    pub(crate) use super::common::*;
+    pub(crate) use crate::{
+        audit::messages::*,
+        certificate_renewal::messages::*,
+        clusters::messages::*,
+        csr::messages::*,
+        enrolment::messages::{identity::*, tokens::*, *},
+        etcd::messages::*,
+        etcd_backup::messages::*,
+        fleet::messages::{data_keys::*, *},
+        jobs::messages::*,
+        join::messages::*,
+        maintenance::messages::*,
+        nodes::messages::*,
+        servers::messages::*,
+        users::messages::*,
     };
 }
 
 fn render(code: &str, arguments: &[Message]) -> Option<String> {
     [
-        audit::render,
-        backup::render,
-        certificates::render,
-        clusters::render,
+        audit::messages::render,
+        fleet::messages::render,
+        certificate_renewal::messages::render,
+        clusters::messages::render,
         common::render,
-        csr::render,
+        csr::messages::render,
         data_keys::render,
-        enrolment::render,
-        etcd::render,
-        etcd_snapshots::render,
+        enrolment::messages::render,
+        etcd::messages::render,
+        etcd_backup::messages::render,
         identity::render,
-        jobs::render,
-        join::render,
-        maintenance::render,
-        nodes::render,
-        servers::render,
+        jobs::messages::render,
+        join::messages::render,
+        maintenance::messages::render,
+        nodes::messages::render,
+        servers::messages::render,
         tokens::render,
-        users::render,
+        users::messages::render,
     ]
     .iter()
     .find_map(|render| render(code, arguments))

@@ -1,5 +1,9 @@
 //! Queries about Muster's own servers.
 
+pub(crate) mod commands;
+pub(crate) mod messages;
+pub mod record;
+
 use std::collections::BTreeSet;
 
 use crate::{

@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
+use crate::nodes::derive_phase;
 use crate::{
     ClusterId, Command, CommandEnvelope, NodeId, NodeName, Phase, Reason, Refusal, Reply, TokenId, TypedCommand,
     audit::Action,
     bytes::Digest,
     command::Request,
+    enrolment::queue::QueueEvents,
     index::Index,
     limits,
     message::Message,
-    node_phase,
     planted::{Bug, is_planted},
-    queue::QueueEvents,
     record::{
         ApprovalStatus, AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, EnrolmentToken, Event,
         Fleet, Node, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStatus, ServerToken, User,
@@ -188,7 +188,7 @@ impl State {
         self.check_version(&command)?;
         self.check_size_limit(&command, context)?;
         let (bytes, action) = (crate::size_limit::bytes_of(&command), Action::for_command(self, request, &command));
-        let made = crate::grants::created_by_command(request, &command);
+        let made = crate::users::grants::created_by_command(request, &command);
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
             if let Some((user, made)) = made {
@@ -337,7 +337,7 @@ impl State {
             }
         }
         node.message = message;
-        let text = entered.then(|| node_phase::event_text(node));
+        let text = entered.then(|| derive_phase::event_text(node));
         // Clone the record's own ID, so that changes and events do not keep the command's
         // allocation alive.
         let id = &node.id.clone();

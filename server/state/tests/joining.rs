@@ -8,7 +8,7 @@ use muster_state::{
         AdvanceTokens, EvaluatePreflight, GrantLock, Instruct, JobOutcome, LockNode, MintBootstrapToken, ReleaseLock,
         RemoveNode, Report, RetryNode, RevokeToken, TokenStep,
     },
-    failure::Rule,
+    join::failure::Rule,
     limits,
     record::{BootstrapTokenState, ClusterLock, EtcdMember, JobKind, JobState, LockKind, Purpose},
 };

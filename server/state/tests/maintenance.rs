@@ -6,9 +6,11 @@ mod histories;
 mod reboots;
 
 use muster_cluster::{
-    drain::{Drain, Drained, PodsLeft},
+    maintenance::{
+        drain::{Drain, Drained, PodsLeft},
+        upgrade::{EtcdStatus, Survey, Target},
+    },
     release::Release,
-    upgrade::{EtcdStatus, Survey, Target},
 };
 use muster_state::{
     NodeId, Phase, Reason, Refusal,
@@ -17,11 +19,11 @@ use muster_state::{
         RecordDisconnection, RecordDrain, RecordHealth, RecordHello, RecordSurvey, Report, RetryNode, UpdateCluster,
         UpgradeCluster,
     },
-    maintenance::Wait,
-    record::{
-        Attachment, Cluster, ClusterSpec, Job, JobInput, JobKind, LockKind, StreamEnd,
-        maintenance::{Stage, Step},
+    maintenance::{
+        Wait,
+        record::{Stage, Step},
     },
+    record::{Attachment, Cluster, ClusterSpec, Job, JobInput, JobKind, LockKind, StreamEnd},
 };
 use serde_json::json;
 

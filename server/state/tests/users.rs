@@ -3,8 +3,8 @@
 use muster_state::{
     Command, CommandEnvelope, Reason, Refusal, Request,
     command::{AddUser, RemoveServer, RenewUser, RevokeUser, Sweep},
-    grants::Grant,
     record::UserRole::{self, Admin, Approver, Viewer},
+    users::grants::Grant,
 };
 
 use crate::world::{World, digest, record_server, server_token};

@@ -10,7 +10,8 @@ use std::io::Cursor;
 
 use muster_agent::cli::{SettingsSources, firmware};
 use muster_agent::facts::{self, KernelArguments, Sources};
-use muster_cli::{cluster_file, inventory, muster_token::MusterToken};
+use muster_cli::cluster::file;
+use muster_cli::{inventory, muster_token::MusterToken};
 use muster_cluster::{ClusterSpec, Pool};
 use muster_consensus::codec;
 use muster_kubeadm::{certificate_key::CertificateKey, cluster_spec, discovery, kubeadm_file, token::BootstrapToken};
@@ -108,12 +109,12 @@ fn cluster(text: &str) -> bool {
     let read = if kubeadm_file::is_kubeadm_file(text) {
         accepted(kubeadm_file::read(text)).map(|read| read.spec)
     } else {
-        accepted(ClusterSpec::from_json(text)).or_else(|| cluster_file::read(text, "file").ok())
+        accepted(ClusterSpec::from_json(text)).or_else(|| file::read(text, "file").ok())
     };
     let Some(mut spec) = read.filter(|spec| cluster_spec::faults(spec).is_empty()) else { return false };
     spec.complete();
     ClusterSpec::from_json(&spec.to_json().to_string()).expect("what is stored can be read again");
-    cluster_file::write(&spec).is_ok()
+    file::write(&spec).is_ok()
 }
 
 fn machines(text: &str) -> bool {

@@ -4,7 +4,7 @@
 use anyhow::{Context as _, Result, ensure};
 use muster_secrets::pki::LeafParams;
 use muster_secrets::seal::{KeySource, ProcessEnvironment};
-use muster_server::{clock::now_ms, identity::Identity, operations::keyring};
+use muster_server::{clock::now_ms, context::keyring, identity::Identity};
 use muster_tests::raw::{self, Outcome};
 use muster_tests::{Fleet, MEDIUM_TIMEOUT, ServerSettings, eventually, secrets::state_of};
 

@@ -149,7 +149,7 @@ impl Recorder for MetricRows {
 #[test]
 fn metrics_reference_is_current() -> Result<()> {
     let rows = MetricRows::default();
-    metrics::with_local_recorder(&rows, muster_server::web::metrics::describe);
+    metrics::with_local_recorder(&rows, muster_server::telemetry::metrics::describe);
     let rows: String = rows.0.into_inner()?.into_values().collect();
     check_generated("reference/metrics.md", &format!("| Metric | Type | Description |\n| --- | --- | --- |\n{rows}"))
 }

@@ -117,7 +117,7 @@ fn finding(line: &str, requirements: &Requirements) -> Option<Finding> {
         _ => return None,
     };
     let advice = ADVICE.iter().find(|(start, _)| check.starts_with(start));
-    let pattern_hint = crate::kubeadm::advice::hint_for_message(text).filter(|_| check == "SystemVerification");
+    let pattern_hint = crate::kubeadm::hints::hint_for_message(text).filter(|_| check == "SystemVerification");
     let advice = pattern_hint.or(advice.map(|(_, advice)| *advice));
     let fallback = format!("fix this, or add {check} to ignorePreflightErrors in the cluster file");
     let message = format!("{text}; {}", advice.unwrap_or(&fallback));

@@ -6,7 +6,7 @@ use crate::kubeadm::preserved_files;
 use crate::preflight::{Finding, Preflight, Requirements};
 
 /// kubeadm's default for `etcd.local.dataDir`.
-pub(in crate::kubeadm) const ETCD_DIR: &str = "/var/lib/etcd";
+pub(crate) const ETCD_DIR: &str = "/var/lib/etcd";
 
 /// Environment files that add kubelet flags. These flags come last on the command line, so they
 /// override kubeadm's.

@@ -16,7 +16,7 @@ const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 
 /// Returns the well-known runtime sockets that accept connections, preferring one that serves the
 /// CRI. Docker's containerd has CRI disabled and may run alongside the Kubernetes runtime.
-pub(in crate::kubeadm) async fn listening_sockets(host: &dyn Host) -> Vec<&'static str> {
+pub(crate) async fn listening_sockets(host: &dyn Host) -> Vec<&'static str> {
     let mut found = Vec::new();
     for (_, _, socket) in RUNTIMES {
         if host.answers(socket).await {

@@ -56,7 +56,7 @@ pub(crate) fn options() -> String {
 }
 
 /// Hides the `kind` argument of `muster get` and defaults it to nodes, for `muster node list`.
-pub(super) fn default_to_nodes(kind: Arg) -> Arg {
+pub(crate) fn default_to_nodes(kind: Arg) -> Arg {
     kind.long("kind").hide(true).required(false).default_value("nodes")
 }
 

@@ -10,7 +10,7 @@ use muster_cluster::{Selector, naming::NamePattern};
 const DURATION_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
 
 /// Parses a duration in kubectl and kubeadm syntax: `30s`, `5m`, `1h30m`, `7d`, `500ms`.
-pub(super) fn duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     match humantime::parse_duration(text) {
         Ok(Duration::ZERO) | Err(_) => Err("expected a duration such as 30s, 5m, 1h30m or 7d".to_owned()),
         Ok(duration) if duration > DURATION_MAX => Err("the duration exceeds 10 years".to_owned()),
@@ -30,7 +30,7 @@ pub enum Since {
 impl Since {
     /// Parses a duration, date or time. A value without an offset is in UTC, like all times that
     /// Muster prints.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let in_utc = || Some(text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp());
         match text.parse().ok().or_else(in_utc) {
             Some(at) => Ok(Self::At(at)),
@@ -51,12 +51,12 @@ impl Since {
 }
 
 /// Parses a pool's `names:` pattern. `id` yields an empty pattern.
-pub(super) fn names(text: &str) -> Result<String, String> {
+pub(crate) fn names(text: &str) -> Result<String, String> {
     if text == "id" { Ok(String::new()) } else { NamePattern::parse(text).map(|_| text.to_owned()) }
 }
 
 /// Parses a server ID, written as `3` or `server/3`.
-pub(super) fn server(text: &str) -> Result<u64, String> {
+pub(crate) fn server(text: &str) -> Result<u64, String> {
     let id = text.strip_prefix("server/").unwrap_or(text).parse().ok().filter(|id| *id != 0);
     id.ok_or_else(|| "expected a numeric server id, as shown by `muster server list`".to_owned())
 }
@@ -71,7 +71,7 @@ pub enum Subject {
 }
 
 impl Subject {
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let (kind, id) = text.split_once('/').ok_or("expected node/ID or cluster/NAME")?;
         Self::from_kind_and_id(kind, id)
     }
@@ -109,7 +109,7 @@ pub enum Condition {
 }
 
 impl Condition {
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let wrong = || {
             "expected condition=TYPE, phase=Ready (node), or ready, control-planes=3,workers=40 or version=v1.34.3 \
              (cluster)"
@@ -157,7 +157,7 @@ enum LabelTerm {
 }
 
 impl LabelQuery {
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         text.split(',').map(LabelTerm::parse).collect::<Result<_, _>>().map(Self)
     }
 
@@ -190,6 +190,6 @@ impl LabelTerm {
 }
 
 /// Validates one `KEY=VALUE` term of a machine selector.
-pub(super) fn selector_term(text: &str) -> Result<String, String> {
+pub(crate) fn selector_term(text: &str) -> Result<String, String> {
     Selector::from_terms(&[text]).map(|_| text.to_owned())
 }

@@ -11,7 +11,7 @@ use crate::exit::{Exit, Failure};
 const CLUSTER_CA_HINT: &str = "the clusters' CA keys are unchanged: rotate them manually as the Kubernetes documentation describes, or \
      rebuild the clusters";
 
-pub(super) async fn run(command: &CaCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         CaCommand::Status => {
             let now = session.call(async |mut client| client.get_ca_status(GetCaStatusRequest {}).await).await?;

@@ -35,7 +35,7 @@ const ZSH: &str = r#"    local -a names=($(muster completion zsh --names "${word
 "#;
 const FISH: &str = "complete -c muster -a '(muster completion fish --names (commandline -cp | string collect) 2>/dev/null </dev/null)'\n";
 
-pub(super) fn run(args: &CompletionArgs, environment: &Environment, console: &mut Console) -> Result<Exit, Failure> {
+pub(crate) fn run(args: &CompletionArgs, environment: &Environment, console: &mut Console) -> Result<Exit, Failure> {
     let Some(line) = &args.names else { return console.data(&script(args.shell)).map(|()| Exit::Done) };
     let Some(wanted) = NameCompletion::at_end_of(line) else { return Ok(Exit::Done) };
     // Use a thread, because reading a file or resolving a hostname can block.
@@ -107,7 +107,7 @@ impl NameCompletion {
     }
 
     /// Returns the names that start with the typed prefix. Unnamed machines are listed by ID.
-    pub(super) async fn names(&self, session: &Session) -> Result<BTreeSet<String>, Failure> {
+    pub(crate) async fn names(&self, session: &Session) -> Result<BTreeSet<String>, Failure> {
         let mut names = BTreeSet::new();
         if let Some(kind) = self.clusters {
             let clusters = get::clusters(session, String::new()).await?;

@@ -8,7 +8,7 @@ use crate::client::Session;
 use crate::console::{Console, format_timestamp};
 use crate::exit::{Exit, Failure};
 
-pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+pub(crate) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     let request = CreateDashboardLinkRequest {};
     let link = session.call_any(async |mut client| client.create_dashboard_link(request).await).await?;
     console.print_result("DashboardLink", &link, &link.url, &link.url)?;

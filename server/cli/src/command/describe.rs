@@ -13,7 +13,7 @@ const KINDS: [&str; 6] = ["node", "nodes", "cluster", "clusters", "server", "ser
 /// Maximum number of ambiguous matches to list. Thousands of machines can report the same hostname.
 const CANDIDATES_MAX: usize = 20;
 
-pub(super) async fn run(
+pub(crate) async fn run(
     args: &DescribeArgs,
     session: &Session,
     cluster: Option<&str>,
@@ -103,7 +103,7 @@ fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
 }
 
 /// Prints the details of a node. Also used by `muster node describe`.
-pub(super) async fn describe_node(node: &Node, session: &Session, console: &mut Console) -> Result<(), Failure> {
+pub(crate) async fn describe_node(node: &Node, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListEventsRequest { node: node.id.clone(), ..ListEventsRequest::default() };
     let screen =
         render_description(show::node_fields(node, console.now()), request, &node.next, session, console).await?;
@@ -111,7 +111,7 @@ pub(super) async fn describe_node(node: &Node, session: &Session, console: &mut 
 }
 
 /// Prints the details of a cluster. Also used by `muster cluster describe`.
-pub(super) async fn describe_cluster(
+pub(crate) async fn describe_cluster(
     cluster: &Cluster,
     session: &Session,
     console: &mut Console,

@@ -27,11 +27,11 @@ pub(crate) struct EnrolmentEndpoint {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct BootFiles {
     /// `http://HOST:PORT` of each server.
-    pub(super) urls: Vec<String>,
+    pub(crate) urls: Vec<String>,
     /// The release's name, used in the URLs of files whose digest is known.
-    pub(super) release: String,
+    pub(crate) release: String,
     /// SHA-256 of each file, by name.
-    pub(super) digests: BTreeMap<String, String>,
+    pub(crate) digests: BTreeMap<String, String>,
 }
 
 impl EnrolmentEndpoint {
@@ -62,23 +62,23 @@ impl EnrolmentEndpoint {
     }
 
     /// Returns the `host:port` of each server, for the kernel command line.
-    pub(super) fn authorities(&self) -> Vec<&str> {
+    pub(crate) fn authorities(&self) -> Vec<&str> {
         self.urls.iter().map(|url| url.trim_start_matches("https://").trim_end_matches('/')).collect()
     }
 
     /// Returns the agent's download locations.
-    pub(super) fn boot(&self) -> &BootFiles {
+    pub(crate) fn boot(&self) -> &BootFiles {
         &self.boot
     }
 
     /// Returns the unquoted arguments of `muster-agent run`.
-    pub(super) fn arguments(&self) -> Vec<String> {
+    pub(crate) fn arguments(&self) -> Vec<String> {
         let servers = self.urls.iter().flat_map(|url| ["--server".to_owned(), url.clone()]);
         servers.chain(["--ca-hash".to_owned(), self.pin.to_string()]).collect()
     }
 
     /// Returns the pin of the fleet's root CA.
-    pub(super) fn pin(&self) -> Pin {
+    pub(crate) fn pin(&self) -> Pin {
         self.pin
     }
 
@@ -90,7 +90,7 @@ impl EnrolmentEndpoint {
     }
 
     /// Returns the command that joins a host to the fleet as a server.
-    pub(super) fn server_join_command(&self, token: &MusterToken) -> Zeroizing<String> {
+    pub(crate) fn server_join_command(&self, token: &MusterToken) -> Zeroizing<String> {
         let urls: Vec<String> = self.urls.iter().map(|url| quoted(url)).collect();
         let (token, urls, pin) = (token.expose(), urls.join(" "), self.pin);
         Zeroizing::new(format!("echo {token} | muster server join {urls} --ca {pin} --token-file -"))
@@ -123,7 +123,7 @@ impl BootFiles {
 ///
 /// # Errors
 /// Fails if standard output cannot be written.
-pub(super) fn print_token(
+pub(crate) fn print_token(
     kind: &'static str,
     token: &MusterToken,
     command: &str,
@@ -156,7 +156,7 @@ pub(super) fn print_token(
 ///
 /// # Errors
 /// Returns [`Exit::Usage`] for that format.
-pub(super) fn reject_name_format(console: &Console) -> Result<(), Failure> {
+pub(crate) fn reject_name_format(console: &Console) -> Result<(), Failure> {
     match console.format {
         Format::Name => Err(Failure::new(Exit::Usage, "-o name would lose the token, which is shown only once")),
         Format::Json | Format::Yaml | Format::Table | Format::Wide => Ok(()),

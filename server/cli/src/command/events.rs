@@ -12,7 +12,7 @@ use crate::{
     exit::{Exit, Failure},
 };
 
-pub(super) async fn run(
+pub(crate) async fn run(
     args: &EventsArgs,
     session: &Session,
     cluster: Option<&str>,
@@ -37,7 +37,7 @@ pub(super) async fn run(
 }
 
 /// Prints events as they arrive. After a disconnect, resumes from the last event received.
-pub(super) async fn watch(
+pub(crate) async fn watch(
     request: ListEventsRequest,
     session: &Session,
     console: &mut Console,

@@ -8,15 +8,15 @@ use crate::exit::{Exit, Failure};
 use crate::show::Fields;
 
 /// A node or server that is pending approval.
-pub(super) struct Applicant<'a> {
+pub(crate) struct Applicant<'a> {
     /// Either `node` or `server`.
-    pub(super) kind: &'static str,
+    pub(crate) kind: &'static str,
     /// The key fingerprint that the fleet has on record.
-    pub(super) fingerprint: &'a str,
+    pub(crate) fingerprint: &'a str,
     /// Further details to show in the prompt.
-    pub(super) fields: Fields,
+    pub(crate) fields: Fields,
     /// The command that rejects the applicant.
-    pub(super) refuse: String,
+    pub(crate) refuse: String,
 }
 
 /// Compares the `typed` fingerprint with the applicant's. Without one, prompts the user to compare
@@ -25,7 +25,7 @@ pub(super) struct Applicant<'a> {
 /// # Errors
 /// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.
 /// Also fails if the user does not confirm.
-pub(super) fn confirm_fingerprint(
+pub(crate) fn confirm_fingerprint(
     applicant: &Applicant<'_>,
     typed: Option<&str>,
     yes: bool,

@@ -9,17 +9,18 @@ use muster_proto::admin::v1::{
     WatchRequest,
 };
 
-pub(super) use listing::{WatchPrinter, show};
+pub(crate) use listing::{WatchPrinter, show};
 
-use super::cluster::add_machines_hint;
-use super::{events, phase, server};
+use super::{events, phase};
 use crate::args::{GetArgs, Kind, ListServersArgs};
 use crate::client::{RetryPolicy, Session, Update, Watch, retry_until_reachable};
+use crate::cluster::add_machines_hint;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
+use crate::server;
 use crate::show::{PoolItem, label};
 
-pub(super) async fn run(
+pub(crate) async fn run(
     args: &GetArgs,
     session: &Session,
     cluster: Option<&str>,
@@ -156,7 +157,7 @@ async fn watch<T: listing::Item>(
 }
 
 /// Fetches the named cluster, or all clusters if `cluster` is empty.
-pub(super) async fn clusters(session: &Session, cluster: String) -> Result<Vec<Cluster>, Failure> {
+pub(crate) async fn clusters(session: &Session, cluster: String) -> Result<Vec<Cluster>, Failure> {
     let request = ListClustersRequest { cluster };
     Ok(session.call(async |mut client| client.list_clusters(request.clone()).await).await?.items)
 }

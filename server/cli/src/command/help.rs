@@ -7,7 +7,7 @@ use crate::args::{HelpArgs, ManualArgs, help};
 use crate::console::{Console, Table};
 use crate::exit::{Exit, Failure};
 
-pub(super) fn run(args: &HelpArgs, console: &mut Console) -> Result<Exit, Failure> {
+pub(crate) fn run(args: &HelpArgs, console: &mut Console) -> Result<Exit, Failure> {
     if args.topic == ["exit-codes"] {
         return console.data(&exit_codes()).map(|()| Exit::Done);
     }

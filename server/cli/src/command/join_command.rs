@@ -11,7 +11,7 @@ use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-pub(super) async fn run(
+pub(crate) async fn run(
     args: &JoinCommandArgs,
     session: &Session,
     cluster: Option<&str>,

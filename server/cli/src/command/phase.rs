@@ -6,7 +6,7 @@ use muster_proto::enrolment::v1::Phase;
 use crate::exit::{Exit, Failure};
 
 /// Parses a phase name, ignoring case.
-pub(super) fn parse(text: &str) -> Result<Phase, Failure> {
+pub(crate) fn parse(text: &str) -> Result<Phase, Failure> {
     let all = || (1..).map_while(|number| Phase::try_from(number).ok());
     all().find(|phase| phase.as_str_name().eq_ignore_ascii_case(text)).ok_or_else(|| {
         let known: Vec<&str> = all().map(|phase| phase.as_str_name()).collect();

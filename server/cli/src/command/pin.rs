@@ -22,7 +22,7 @@ struct PinItem {
     pin: String,
 }
 
-pub(super) fn run(args: &PinArgs, console: &mut Console) -> Result<Exit, Failure> {
+pub(crate) fn run(args: &PinArgs, console: &mut Console) -> Result<Exit, Failure> {
     let content = read_file(&args.file, BYTES_MAX, console)?;
     let pins = pins_of_file(&content)
         .map_err(|error| Failure::new(Exit::Invalid, format!("{}: {error}", args.file.display())))?;
@@ -40,7 +40,7 @@ pub(super) fn run(args: &PinArgs, console: &mut Console) -> Result<Exit, Failure
 ///
 /// # Errors
 /// Fails if the input cannot be read or exceeds `bytes_max`.
-pub(super) fn read_file(path: &Path, bytes_max: u64, console: &mut Console) -> Result<Vec<u8>, Failure> {
+pub(crate) fn read_file(path: &Path, bytes_max: u64, console: &mut Console) -> Result<Vec<u8>, Failure> {
     use std::io::Read as _;
     if path == Path::new("-") {
         return console.read_input(bytes_max);

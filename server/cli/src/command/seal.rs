@@ -7,7 +7,7 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, Document, Table};
 use crate::exit::{Exit, Failure};
 
-pub(super) async fn run(command: SealCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: SealCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         SealCommand::Status => {
             let seal = session.call(async |mut client| client.get_seal(GetSealRequest {}).await).await?;

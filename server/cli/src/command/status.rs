@@ -18,7 +18,7 @@ struct StatusOutput<'a> {
     verdict: &'a Verdict,
 }
 
-pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+pub(crate) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     let status = match Box::pin(fetch_status(session)).await {
         Ok(status) => status,
         // A server that hangs results in `Failed`.
@@ -79,7 +79,7 @@ pub(super) fn client_version(console: &mut Console) -> Result<Exit, Failure> {
 }
 
 /// Prints the client and server versions. The client version is printed even if no server responds.
-pub(super) async fn versions(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+pub(crate) async fn versions(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await {
         Ok(status) => show_version(Some(&status.version), console),
         Err(failure) => {

@@ -31,7 +31,7 @@ struct CertificateSummary {
     not_after: String,
 }
 
-pub(super) async fn run(
+pub(crate) async fn run(
     command: UserCommand,
     context: &Context,
     session: &Session,

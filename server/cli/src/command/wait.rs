@@ -13,13 +13,14 @@ use crate::args::{Condition, Globals, Subject, WaitArgs};
 use crate::client::{RetryPolicy, Session, Update, Watch, one_node};
 use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
+use crate::maintenance::upgrade;
 use crate::show;
 use crate::verdict::disconnected_reason;
 
 /// The default timeout. Network-booting a fleet takes minutes.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-pub(super) async fn run(
+pub(crate) async fn run(
     args: &WaitArgs,
     session: &Session,
     globals: &Globals,
@@ -45,7 +46,7 @@ pub(super) async fn run(
                 Box::pin(cluster(name, ClusterGoal::Healthy(parse_type(kind)?), session, &seen, console)).await
             }
             (Subject::Cluster(name), Condition::Version(version)) => {
-                Box::pin(super::cluster::upgrade::wait(name, version, session, &seen, console)).await
+                Box::pin(upgrade::wait(name, version, session, &seen, console)).await
             }
             (Subject::Node(_), Condition::Ready { .. } | Condition::Version(_)) => {
                 Err(usage_error("this condition applies to clusters; for a node, use --for phase=Ready"))

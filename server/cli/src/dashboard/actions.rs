@@ -52,7 +52,7 @@ impl Action {
 
     /// Parses a maintenance operation submitted by a form. `id` is a machine ID or a cluster ID,
     /// depending on the operation.
-    pub(super) fn maintenance(operation: &str, id: String) -> Option<Self> {
+    pub(crate) fn maintenance(operation: &str, id: String) -> Option<Self> {
         let request_id = request_id();
         match (Maintain::from_str_name(operation), operation) {
             (Some(action @ (Maintain::Drain | Maintain::Reboot | Maintain::Uncordon)), _) => {

@@ -27,7 +27,7 @@ pub(super) fn format_duration_ms(ms: u64) -> String {
     span(ms / 1000)
 }
 
-pub(super) fn now_ms() -> u64 {
+pub(crate) fn now_ms() -> u64 {
     now().as_millisecond().try_into().unwrap_or(0)
 }
 
@@ -56,7 +56,7 @@ impl StatusCategory {
 
     /// Returns a node's category, based on its phase unless it is disconnected, unhealthy or in
     /// maintenance.
-    pub(super) fn of_node(node: &Node) -> Self {
+    pub(crate) fn of_node(node: &Node) -> Self {
         match show::step(node) {
             _ if node.disconnected.is_some() || node.health_problem() != HealthProblem::Healthy => Self::Bad,
             Step::Failed => Self::Bad,
@@ -251,7 +251,7 @@ pub(super) struct Search {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) phase: String,
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub(super) cluster: String,
+    pub(crate) cluster: String,
     /// Exact rack name. Matching machines are listed individually.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) rack: Option<String>,

@@ -37,7 +37,7 @@ impl Notices {
 
     /// Returns the result with this ID. Only the first call gets its secret; later calls get an
     /// empty one.
-    pub(super) fn show(&self, id: &str) -> Option<Notice> {
+    pub(crate) fn show(&self, id: &str) -> Option<Notice> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|(_, at, notice)| {
             at.elapsed() < if notice.outcome.secret.is_some() { SECRET_TTL } else { NOTICE_TTL }

@@ -36,7 +36,7 @@ pub(super) const STATES: [(MachineState, &str); 5] = [
 pub(super) struct Tile {
     pub(super) id: String,
     /// The display name, escaped for terminal output.
-    pub(super) name: String,
+    pub(crate) name: String,
     pub(super) state: MachineState,
 }
 

@@ -2,8 +2,6 @@
 //! ran in parallel and which delayed the rest. During maintenance and for a day afterwards, it
 //! shows the maintenance instead of earlier joins.
 
-mod maintenance;
-
 use std::collections::BTreeMap;
 
 use muster_proto::admin::v1::{Cluster, Node, PhaseTime};
@@ -11,6 +9,7 @@ use muster_proto::enrolment::v1::Phase;
 
 use super::cache::Records;
 use super::machines::{display_name, now_ms};
+use crate::maintenance::timeline;
 use crate::show;
 
 /// If machines started further apart than this, each row is aligned to its own start time.
@@ -30,14 +29,14 @@ pub(super) struct TimelineChart {
 }
 
 /// The phases that a machine has gone through, as a row of bars.
-pub(super) struct Timeline {
-    pub(super) name: String,
-    pub(super) bars: Vec<Bar>,
+pub(crate) struct Timeline {
+    pub(crate) name: String,
+    pub(crate) bars: Vec<Bar>,
 }
 
 /// The activity that a bar represents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(crate) enum Part {
     /// A phase of a join.
     Phase(Phase),
     /// An upgrade stage or a maintenance step: its name, and the phase whose colour it uses.
@@ -45,7 +44,7 @@ pub(super) enum Part {
 }
 
 impl Part {
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Phase(phase) => phase.as_str_name(),
             Self::Work(name, _) => name,
@@ -60,10 +59,10 @@ impl Part {
 }
 
 /// A part with its start and end times, in Unix milliseconds.
-pub(super) struct Bar {
-    pub(super) part: Part,
-    pub(super) from: u64,
-    pub(super) to: u64,
+pub(crate) struct Bar {
+    pub(crate) part: Part,
+    pub(crate) from: u64,
+    pub(crate) to: u64,
 }
 
 /// A machine and its bars.
@@ -86,8 +85,8 @@ impl TimelineChart {
         let has_started = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);
         let is_selected = |it: &&Cluster| cluster.is_empty() || show::cluster_name(it) == cluster;
         let upgrades: Vec<Timeline> =
-            records.clusters.values().filter(is_selected).filter_map(maintenance::of_cluster).collect();
-        let turns = records.nodes.values().filter(has_started).flat_map(maintenance::of_node);
+            records.clusters.values().filter(is_selected).filter_map(timeline::of_cluster).collect();
+        let turns = records.nodes.values().filter(has_started).flat_map(timeline::of_node);
         let stages = upgrades.iter().flat_map(|row| &row.bars).map(|bar| bar.from);
         let since = turns.map(|bar| bar.from).chain(stages).min().unwrap_or_default();
         let timelines = records.nodes.values().filter(has_started).map(|node| (node, bars_since(node, since)));
@@ -103,7 +102,7 @@ impl TimelineChart {
 
     /// Builds the chart for one machine.
     pub(super) fn for_node(node: &Node) -> Option<Self> {
-        let since = maintenance::of_node(node).first().map_or(0, |bar| bar.from);
+        let since = timeline::of_node(node).first().map_or(0, |bar| bar.from);
         Self::new(vec![Timeline { name: display_name(node), bars: bars_since(node, since) }], 1, RowAlignment::OwnStart)
     }
 
@@ -119,7 +118,7 @@ impl TimelineChart {
     }
 
     /// Converts `time` to a position in `row`, between 0 and `span`.
-    pub(super) fn at(&self, row: &Timeline, time: u64) -> u64 {
+    pub(crate) fn at(&self, row: &Timeline, time: u64) -> u64 {
         let origin = self.first.or(row.bars.first().map(|bar| bar.from));
         time.saturating_sub(origin.unwrap_or(time))
     }
@@ -162,7 +161,7 @@ impl TimelineChart {
 }
 
 /// Converts the phases to bars, omitting Ready because it has no end.
-fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
+pub(crate) fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
     let now = now_ms();
     let phases = timeline.iter().filter(|time| time.phase() != Phase::Ready);
     let bar = |time: &PhaseTime| Bar {
@@ -177,7 +176,7 @@ fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
 fn bars_since(node: &Node, since: u64) -> Vec<Bar> {
     let phases = bars(&node.timeline).into_iter().filter(|bar| bar.to >= since);
     let mut all: Vec<Bar> = phases.map(|bar| Bar { from: bar.from.max(since), ..bar }).collect();
-    all.extend(maintenance::of_node(node));
+    all.extend(timeline::of_node(node));
     all.sort_by_key(|bar| bar.from);
     all
 }

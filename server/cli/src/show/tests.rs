@@ -11,6 +11,7 @@ use muster_proto::enrolment::v1::Phase;
 use super::*;
 use crate::console::testing::noon;
 use crate::exit::Exit;
+use muster_proto::admin::v1;
 
 fn at(seconds_ago: i64) -> Option<At> {
     Some(At { seconds: noon().as_second() - seconds_ago, nanos: 0 })
@@ -124,14 +125,14 @@ fn token_table_shows_time_left_without_secrets() {
         expires: at(-7200),
         uses_left: 1,
         uses: 1,
-        state: token::State::Live.into(),
+        state: crate::token::output::State::Live.into(),
         kind: "enrolment".into(),
         ..Token::default()
     };
     let spent = Token {
         id: "ffff0000".into(),
         expires: at(1),
-        state: token::State::Expired.into(),
+        state: crate::token::output::State::Expired.into(),
         kind: "bootstrap".into(),
         ..Token::default()
     };
@@ -141,7 +142,8 @@ fn token_table_shows_time_left_without_secrets() {
          abcd1234   enrolment   Live      <none>       prod      w        n1       1/1      120m\n\
          ffff0000   bootstrap   Expired   <none>       <none>    <none>   <none>   <none>   expired\n"
     );
-    let missing = Token { in_cluster: "missing".into(), state: token::State::Present.into(), ..Token::default() };
+    let missing =
+        Token { in_cluster: "missing".into(), state: crate::token::output::State::Present.into(), ..Token::default() };
     assert!(token_table(&[missing], false, now()).render(true).contains("\u{1b}[31mmissing\u{1b}[0m"));
 }
 
@@ -170,7 +172,7 @@ fn event_table_shows_node_name_or_id() {
     let event = |name: &str| Event {
         sequence: 7,
         at: at(90),
-        r#type: event::Type::Normal.into(),
+        r#type: v1::event::Type::Normal.into(),
         reason: event::Reason::LockGranted.into(),
         message: "cp2 may join etcd".into(),
         node_id: "7f3c".into(),

@@ -3,7 +3,8 @@
 use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as Manifests};
 
-use super::{FleetView, Kind, Problem, Severity, advice, maintenance};
+use super::{FleetView, Kind, Problem, Severity, advice};
+use crate::maintenance;
 use crate::show::{self, cluster_name};
 
 /// Seconds for which failed manifests are only a notice. A retry may succeed, for example once a
@@ -16,8 +17,8 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
         problems.extend(manifests(known, cluster));
         problems.extend(certificates(known, cluster));
         problems.extend(stale_pki(cluster));
-        problems.extend(maintenance::safety_pauses(cluster));
-        problems.extend(maintenance::problem(known, cluster));
+        problems.extend(maintenance::verdict::safety_pauses(cluster));
+        problems.extend(maintenance::verdict::problem(known, cluster));
     }
     problems
 }

@@ -8,7 +8,8 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase;
 
-use super::{FleetView, Kind, Problem, Severity, advice, maintenance};
+use super::{FleetView, Kind, Problem, Severity, advice};
+use crate::maintenance;
 use crate::show::{self, cluster_name};
 
 /// Seconds for which an `Unknown` condition is only a notice. A new leader has observed the cluster
@@ -197,7 +198,7 @@ impl Subject<'_> {
     fn is_restarting(&self, node: &Node) -> bool {
         let mut renewals = self.cluster.control_plane_certificates.iter();
         renewals.any(|plane| plane.node == node.id && plane.renewal() == Renewal::Running)
-            || maintenance::is_rebooting(self.known, node)
+            || maintenance::verdict::is_rebooting(self.known, node)
             || (node.connected && show::step(node) == Step::Working)
             || is_joining(self.known, node)
     }

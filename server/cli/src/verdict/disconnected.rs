@@ -4,6 +4,7 @@ use muster_proto::admin::v1::{Node, disconnected::Cause as How};
 
 use super::machines::argument;
 use super::{FleetView, Kind, LISTED_NAMES_MAX, Problem, Severity, control_planes, duration_suffix, truncated_list};
+use crate::maintenance;
 use crate::show::label;
 
 /// Seconds after which a disconnected machine needs attention. A reboot takes less time.
@@ -38,7 +39,7 @@ impl Disconnected<'_> {
 /// Returns the problems for the disconnected machines of one pool.
 pub(super) fn of_pool(known: &FleetView<'_>, pool: &[&Node]) -> Vec<Problem> {
     let missed = pool.iter().filter_map(|node| {
-        let disconnected = node.disconnected.as_ref().filter(|_| !super::maintenance::is_rebooting(known, node))?;
+        let disconnected = node.disconnected.as_ref().filter(|_| !maintenance::verdict::is_rebooting(known, node))?;
         Some(Disconnected { node, how: disconnected.how(), seconds: known.since(disconnected.since.as_ref()) })
     });
     let mut missed: Vec<Disconnected<'_>> = missed.collect();

@@ -11,6 +11,7 @@ use muster_proto::enrolment::v1::Phase;
 use super::{
     FleetView, Kind, LISTED_NAMES_MAX, MachineState, Problem, Severity, disconnected, duration_suffix, truncated_list,
 };
+use crate::maintenance;
 use crate::show;
 
 /// Seconds that a joining machine may stay in one phase before it needs attention.
@@ -82,7 +83,7 @@ fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind
         (Phase::PendingApproval, _) => Some(Kind::Approval),
         (Phase::Locked, _) => Some(Kind::Locked),
         (Phase::Failed, _) => Some(Kind::Failed),
-        _ if super::maintenance::is_rebooting(known, node) => None,
+        _ if maintenance::verdict::is_rebooting(known, node) => None,
         (Phase::WaitingForNodeReady, _) if is_node_deleted(node) && !node.rejoins_automatically => {
             Some(Kind::NodeMissing)
         }

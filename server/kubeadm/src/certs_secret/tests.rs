@@ -1,9 +1,9 @@
-use super::super::vectors;
 use super::*;
+use crate::testing;
 use proptest::prelude::*;
 
 fn key() -> CertificateKey {
-    CertificateKey::parse(vectors::text("cluster-rsa/certificate-key").trim()).unwrap()
+    CertificateKey::parse(testing::text("cluster-rsa/certificate-key").trim()).unwrap()
 }
 
 fn pki() -> Files {
@@ -11,20 +11,20 @@ fn pki() -> Files {
     files
         .map(|file| {
             let path = format!("cluster-rsa/pki/{}", file.path.unwrap());
-            (file.data_key.to_owned(), Zeroizing::new(vectors::bytes(&path)))
+            (file.data_key.to_owned(), Zeroizing::new(testing::bytes(&path)))
         })
         .collect()
 }
 
 #[test]
 fn secret_uploaded_by_kubeadm_is_decrypted() {
-    let secret = vectors::json("cluster-rsa/secret-kubeadm-certs.json");
+    let secret = testing::json("cluster-rsa/secret-kubeadm-certs.json");
     assert_eq!(open(EtcdTopology::Stacked, &secret, &key()).unwrap(), pki());
 }
 
 #[test]
 fn generated_secret_matches_kubeadm_layout_and_round_trips() {
-    let theirs = vectors::json("cluster-rsa/secret-kubeadm-certs.json");
+    let theirs = testing::json("cluster-rsa/secret-kubeadm-certs.json");
     let owner = &theirs["metadata"]["ownerReferences"][0];
     let owner =
         Owner { name: owner["name"].as_str().unwrap().to_owned(), uid: owner["uid"].as_str().unwrap().to_owned() };
@@ -67,7 +67,7 @@ fn external_etcd_uses_its_own_entry_names() {
 #[test]
 fn wrong_key_missing_entry_and_garbage_give_distinct_errors() {
     let open = |secret: &Value, key: &CertificateKey| open(EtcdTopology::Stacked, secret, key).unwrap_err();
-    let mut secret = vectors::json("cluster-rsa/secret-kubeadm-certs.json");
+    let mut secret = testing::json("cluster-rsa/secret-kubeadm-certs.json");
     let other = CertificateKey::generate().unwrap();
     assert_eq!(open(&secret, &other), CertsSecretError::WrongKey("ca.crt".into()));
     for garbage in ["***", "AAAA", "AAAAAAAAAAAAAAAAAAAAAAAA"] {

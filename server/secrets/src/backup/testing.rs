@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use muster_state::fixture::mk_state;
+use muster_state::testing::mk_state;
 use muster_trust::Pin;
 use rcgen::{KeyPair, PublicKeyData as _};
 

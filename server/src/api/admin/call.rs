@@ -1,6 +1,5 @@
 //! Helpers shared by all admin RPCs: caller identity, role checks and idempotency keys.
 
-use muster_proto::admin::v1 as wire;
 use muster_state::{Digest, Request as StateRequest, record::UserRole};
 use prost::Message;
 use sha2::{Digest as _, Sha256};
@@ -9,7 +8,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     api::{caller, status},
-    operations::{NotAVoter, OperationError, Server},
+    context::{NotAVoter, OperationError, Server},
 };
 
 /// The maximum length of a request id, in bytes. A UUID has 36 and a trace id has 32.
@@ -74,7 +73,7 @@ read_mutation!(
 );
 
 /// Returns the caller's role, or the least privileged role if the caller is unknown.
-pub(super) fn role<T>(server: &Server, request: &Request<T>) -> UserRole {
+pub(crate) fn role<T>(server: &Server, request: &Request<T>) -> UserRole {
     let role = caller::user_peer(request).ok().and_then(|peer| {
         let key = Digest(*peer.spki_fingerprint.as_bytes());
         server.store.read(|state| state.role_of_user(peer.spiffe.id(), &key))
@@ -84,19 +83,19 @@ pub(super) fn role<T>(server: &Server, request: &Request<T>) -> UserRole {
 
 /// Checks whether the caller lacks the administrator role, and so may not approve or unlock a
 /// control-plane node.
-pub(super) fn workers_only<T>(server: &Server, request: &Request<T>) -> bool {
+pub(crate) fn workers_only<T>(server: &Server, request: &Request<T>) -> bool {
     role(server, request) < UserRole::Admin
 }
 
 /// Authenticates the caller of a read-only RPC and returns the request body.
-pub(super) fn read_request<T>(request: Request<T>) -> Result<T, Status> {
+pub(crate) fn read_request<T>(request: Request<T>) -> Result<T, Status> {
     caller::user(&request)?;
     Ok(request.into_inner())
 }
 
 /// Returns the idempotency key and body of a mutating RPC. A server that is still being promoted
 /// rejects the call, because the leader would reject its commands.
-pub(super) fn read_mutation<T: MutatingRequest>(
+pub(crate) fn read_mutation<T: MutatingRequest>(
     server: &Server,
     request: Request<T>,
 ) -> Result<(StateRequest, T), Status> {
@@ -130,7 +129,7 @@ fn idempotency_key<T: MutatingRequest>(caller: String, body: &T) -> Result<State
 
 /// Counts an audited call that every role may make against the caller's rate limit. Administrators
 /// have no limit.
-pub(super) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Result<(), Status> {
+pub(crate) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Result<(), Status> {
     if !workers_only(server, request) {
         return Ok(());
     }
@@ -144,9 +143,10 @@ pub(super) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Res
 #[cfg(test)]
 mod tests {
     use super::*;
+    use muster_proto::admin::v1;
 
-    fn mk_body(request_id: &str, reason: &str) -> wire::NodeRequest {
-        wire::NodeRequest { request_id: request_id.into(), node: "n".into(), reason: reason.into(), force: false }
+    fn mk_body(request_id: &str, reason: &str) -> v1::NodeRequest {
+        v1::NodeRequest { request_id: request_id.into(), node: "n".into(), reason: reason.into(), force: false }
     }
 
     #[test]

@@ -11,14 +11,14 @@ use super::{
 };
 use crate::{
     api::{status::operation_status, wire},
-    operations::{OperationError, Server},
+    context::{OperationError, Server},
 };
 
 /// The number of events scanned per read. Reads block the state machine, so a page is sized to take
 /// well under 1 ms.
 const PAGE_SIZE: usize = 256;
 
-pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
+pub(crate) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
     let (filter, mut after) = Filter::parse(server, read_request(request)?)?;
     let mut items = Vec::new();
     // Without `since`, only the events in the state are returned. With it, older events are also
@@ -47,7 +47,7 @@ pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -
 
 /// The event filter of a list or watch request.
 #[derive(Debug, Default)]
-pub(super) struct Filter {
+pub(crate) struct Filter {
     cluster: Option<ClusterId>,
     node: Option<NodeSelector>,
     server: Option<u64>,
@@ -56,7 +56,7 @@ pub(super) struct Filter {
 
 impl Filter {
     /// Parses a request into a filter and the sequence number to resume after.
-    pub(super) fn parse(server: &Server, list_request: ListEventsRequest) -> Result<(Self, u64), Status> {
+    pub(crate) fn parse(server: &Server, list_request: ListEventsRequest) -> Result<(Self, u64), Status> {
         let after = list_request.after;
         let filter = server.store.read(|state| Self::of(state, list_request)).map_err(operation_status)?;
         Ok((filter, after))
@@ -99,7 +99,7 @@ pub(super) struct Page {
 
 impl Page {
     /// Reads the page of events that follows sequence number `after`.
-    pub(super) fn of(state: &State, filter: &Filter, after: u64) -> Self {
+    pub(crate) fn of(state: &State, filter: &Filter, after: u64) -> Self {
         let first = state.events.partition_point(|event| event.sequence <= after);
         let page_events = || state.events.range(first..).take(PAGE_SIZE);
         let events = page_events().filter(|event| filter.matches(event)).map(|event| wire::event::render(state, event));

@@ -5,7 +5,7 @@ use muster_state::{
     record::{Cluster, Node},
 };
 
-use crate::operations::OperationError;
+use crate::context::OperationError;
 
 /// The maximum number of candidates listed in an ambiguity error.
 const LISTED_CANDIDATES_MAX: usize = 8;
@@ -14,7 +14,7 @@ const LISTED_CANDIDATES_MAX: usize = 8;
 const PREFIX_MIN: usize = 8;
 
 /// Finds a cluster by name, id or unique id prefix. Returns `None` if nothing matches.
-pub(super) fn find_cluster<'a>(
+pub(crate) fn find_cluster<'a>(
     state: &'a State,
     field: &str,
     text: &str,
@@ -30,7 +30,7 @@ pub(super) fn find_cluster<'a>(
 }
 
 /// Resolves `text` to a cluster. An empty string selects the only cluster, if there is exactly one.
-pub(super) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a Cluster, OperationError> {
+pub(crate) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a Cluster, OperationError> {
     if text.is_empty() {
         let mut clusters = state.clusters.values();
         return match (clusters.next(), clusters.next()) {
@@ -49,7 +49,7 @@ pub(super) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&
 ///
 /// A full id is accepted even if the cluster does not exist, because the request may be a retry
 /// whose reply is still in the state store.
-pub(super) fn cluster_id(state: &State, field: &str, text: &str) -> Result<ClusterId, OperationError> {
+pub(crate) fn cluster_id(state: &State, field: &str, text: &str) -> Result<ClusterId, OperationError> {
     if text.is_empty() {
         return Err(OperationError::invalid(field, "is required: a cluster's name or id"));
     }
@@ -83,7 +83,7 @@ pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Resul
 }
 
 /// Resolves `text` to exactly one node.
-pub(super) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a Node, OperationError> {
+pub(crate) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a Node, OperationError> {
     if text.is_empty() {
         return Err(OperationError::invalid(field, "is required: a node's name, id or unique id prefix"));
     }
@@ -95,7 +95,7 @@ pub(super) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a 
 ///
 /// A full id is accepted even if the node does not exist, because the request may be a retry whose
 /// reply is still in the state store.
-pub(super) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, OperationError> {
+pub(crate) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, OperationError> {
     match node(state, field, text) {
         Ok(node) => Ok(node.id.clone()),
         Err(OperationError::NotFound(_)) if uuid::Uuid::try_parse(text).is_ok() => Ok(text.into()),
@@ -105,7 +105,7 @@ pub(super) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, 
 
 /// A node selector in a filter, resolved when the filter is parsed.
 #[derive(Debug)]
-pub(super) enum NodeSelector {
+pub(crate) enum NodeSelector {
     /// The ids of the matching nodes.
     Known(Vec<NodeId>),
     /// Text that matched no node. The node may appear later, or may have been removed while its
@@ -118,7 +118,7 @@ impl NodeSelector {
     ///
     /// Text that is not a name or id is matched against self-reported hostnames and serial numbers.
     /// These are unverified, so use the result only for reads.
-    pub(super) fn parse(state: &State, field: &str, text: &str) -> Result<Option<Self>, OperationError> {
+    pub(crate) fn parse(state: &State, field: &str, text: &str) -> Result<Option<Self>, OperationError> {
         let mut found = find_nodes(state, field, text)?;
         if found.is_empty() {
             found.extend(state.nodes.values().filter(|node| reports_hostname_or_serial(node, text)));
@@ -129,7 +129,7 @@ impl NodeSelector {
     }
 
     /// Checks whether the selector matches the node with this id and name.
-    pub(super) fn matches(&self, id: &NodeId, name: Option<&NodeName>) -> bool {
+    pub(crate) fn matches(&self, id: &NodeId, name: Option<&NodeName>) -> bool {
         match self {
             Self::Known(ids) => ids.contains(id),
             Self::Unknown(text) => {
@@ -140,7 +140,7 @@ impl NodeSelector {
     }
 
     /// Checks whether the selector matches `node` by id, name, hostname or serial number.
-    pub(super) fn matches_node(&self, node: &Node) -> bool {
+    pub(crate) fn matches_node(&self, node: &Node) -> bool {
         let is_claimed = matches!(self, Self::Unknown(text) if reports_hostname_or_serial(node, text));
         is_claimed || self.matches(&node.id, node.placement().map(|placement| &placement.name))
     }

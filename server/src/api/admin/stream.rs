@@ -18,20 +18,20 @@ const QUEUE_CAPACITY: usize = 64;
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A boxed response stream, as tonic requires.
-pub(super) type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+pub(crate) type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// The sending half of a response stream.
-pub(super) struct StreamSender<T> {
+pub(crate) struct StreamSender<T> {
     out: mpsc::Sender<Result<T, Status>>,
 }
 
 /// The error returned when the stream to the client has ended.
 #[derive(Debug)]
-pub(super) struct StreamClosed;
+pub(crate) struct StreamClosed;
 
 impl<T: Send + 'static> StreamSender<T> {
     /// Sends one item, waiting for room in the queue.
-    pub(super) async fn send(&self, item: T) -> Result<(), StreamClosed> {
+    pub(crate) async fn send(&self, item: T) -> Result<(), StreamClosed> {
         self.out.send(Ok(item)).await.map_err(|_| StreamClosed)
     }
 
@@ -49,7 +49,7 @@ impl<T: Send + 'static> StreamSender<T> {
     }
 
     /// Ends the stream with an error status.
-    pub(super) async fn fail(&self, status: Status) -> StreamClosed {
+    pub(crate) async fn fail(&self, status: Status) -> StreamClosed {
         let _ = self.out.send(Err(status)).await;
         StreamClosed
     }
@@ -57,7 +57,7 @@ impl<T: Send + 'static> StreamSender<T> {
 
 /// Starts a response stream whose items are produced by `feed`. The `feed` future is dropped as
 /// soon as the client disconnects or the server stops.
-pub(super) fn start<T, F>(
+pub(crate) fn start<T, F>(
     stopping: &CancellationToken,
     feed: impl FnOnce(StreamSender<T>) -> F,
 ) -> Response<ResponseStream<T>>

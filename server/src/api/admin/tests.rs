@@ -9,4 +9,4 @@ mod roles;
 mod secrets;
 mod servers;
 mod watch;
-mod watching;
+mod watch_events;

@@ -27,9 +27,10 @@ use super::{
     call::{read_request, role},
     stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
+use crate::servers::raft_group;
 use crate::{
     api::status::operation_status,
-    operations::{OperationError, Server, group},
+    context::{OperationError, Server},
     store::Revision,
 };
 use scope::{Group, Scope};
@@ -53,7 +54,7 @@ const SCAN_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// take a few MiB.
 const REMOVED_MAX: usize = 50_000;
 
-pub(super) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResult<ResponseStream<WatchResponse>> {
+pub(crate) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResult<ResponseStream<WatchResponse>> {
     let (role, watch_request) = (role(server, &request), read_request(request)?);
     let revision = Revision::parse(&watch_request.revision);
     if revision.is_none() && !watch_request.revision.is_empty() {
@@ -76,7 +77,7 @@ async fn feed(
         sleep(ROUND_INTERVAL_MIN).await;
     }
     let shows_servers = scope.kinds.contains(&Kind::Server) || scope.kinds.contains(&Kind::Status);
-    let group_status = async || match timeout(QUORUM_TIMEOUT, group::best_effort_status(&server)).await {
+    let group_status = async || match timeout(QUORUM_TIMEOUT, raft_group::best_effort_status(&server)).await {
         Ok((seen, confirmed)) => (seen, confirmed.is_err()),
         Err(_) => (server.store.status(), true),
     };

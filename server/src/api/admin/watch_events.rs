@@ -10,9 +10,9 @@ use super::{
     events::{Filter, Page},
     stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
-use crate::operations::Server;
+use crate::context::Server;
 
-pub(super) fn start(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<ResponseStream<Event>> {
+pub(crate) fn start(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<ResponseStream<Event>> {
     let (filter, after) = Filter::parse(server, read_request(request)?)?;
     let feeding = server.clone();
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, filter, after, reader)))

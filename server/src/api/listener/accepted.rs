@@ -35,7 +35,7 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
 
 impl Accepted {
     /// Returns the certificate chain that the client presented, leaf first.
-    pub(in crate::api) fn certificates(&self) -> &[CertificateDer<'static>] {
+    pub(crate) fn certificates(&self) -> &[CertificateDer<'static>] {
         self.stream.get_ref().1.peer_certificates().unwrap_or_default()
     }
 }
@@ -67,7 +67,7 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
     }
 
     /// Wraps an in-process connection whose caller has already been authenticated.
-    pub(in crate::api) fn in_process(stream: S, caller: Peer) -> Self {
+    pub(crate) fn in_process(stream: S, caller: Peer) -> Self {
         Self::new(stream, Connection::new(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), Some(caller)))
     }
 

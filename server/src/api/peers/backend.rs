@@ -4,8 +4,9 @@ use std::io;
 
 use muster_state::{Bytes, record::AuditRecord};
 
+use crate::{audit::log, etcd_backup};
 use crate::{
-    operations::{Server, audit_log, snapshots},
+    context::Server,
     peers::{
         backend::{Backend, ServerInfo, SignError, SnapshotRequest},
         leader::{Progress, has_known_leader},
@@ -43,11 +44,11 @@ impl Backend for Server {
     }
 
     async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>> {
-        audit_log::after(self, after).await
+        log::after(self, after).await
     }
 
     async fn snapshot(&self, from: u64, request: SnapshotRequest) -> Result<Bytes, SignError> {
         let SnapshotRequest::Read { id, offset } = request;
-        snapshots::read_for(self, from, id, offset).await
+        etcd_backup::read_for(self, from, id, offset).await
     }
 }

@@ -8,7 +8,7 @@ use super::{PlanInput, PlannedAction};
 /// The maximum number of drift checks per cluster in one plan.
 const MACHINES_MAX: usize = 64;
 
-pub(super) fn plan(PlanInput { state, now_ms, sweeps, .. }: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
+pub(crate) fn plan(PlanInput { state, now_ms, sweeps, .. }: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
     if !sweeps || !cluster.initialised {
         return Vec::new();
     }

@@ -7,11 +7,11 @@ use muster_state::{
     Bytes, ClusterId, Command, Digest, NodeId, NodeTokens, Phase, Sealed, State, TokenId,
     command::{CreateCluster, CreateEnrolmentToken, Enrol, JobOutcome, MintBootstrapToken, RecordHello, Report},
     facts::{Facts, Preflight},
-    fixture::done,
     record::{
         Admission, CaCertificate, ClusterSpec, CsrApproval, EtcdMember, JobKind, JobState, Kubernetes, LockKind,
         NamedNode, Node, Observation, Origin, Pool, Purpose, Role, SealedSecret,
     },
+    testing::done,
 };
 
 use super::{PlanInput, PlannedAction, plan};

@@ -16,15 +16,15 @@ use tokio::{io::AsyncReadExt as _, time::timeout};
 use tokio_rustls::TlsConnector;
 
 use super::client::{self, Client, EtcdError, RESPONSE_BYTES_MAX};
+use crate::clusters::client_identity;
 use crate::{
+    context::Server,
     kubernetes::{
-        access::RENEW_AFTER,
-        access::is_simulated,
+        access::{RENEW_AFTER, is_simulated},
         error::LinkError,
         route::{ConnectError, Destination, Dialer, Evidence, Target, open_tunnel},
         transport,
     },
-    operations::{Server, link_identity},
 };
 
 /// The etcd client port that kubeadm configures.
@@ -35,7 +35,7 @@ const SEEDS_MAX: usize = 16;
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The result of one observation.
-pub(in crate::kubernetes) enum Observed {
+pub(crate) enum Observed {
     /// At least one member responded.
     Report(EtcdReport),
     /// No member responded. Contains the errors, each with its node name if known.
@@ -46,14 +46,14 @@ pub(in crate::kubernetes) enum Observed {
 }
 
 /// Observes the etcd of one cluster, and keeps its connections between observations.
-pub(in crate::kubernetes) struct Observer<'a> {
+pub(crate) struct Observer<'a> {
     server: &'a Server,
     id: &'a ClusterId,
     client: Option<(Client, Instant)>,
 }
 
 impl<'a> Observer<'a> {
-    pub(in crate::kubernetes) fn new(server: &'a Server, id: &'a ClusterId) -> Self {
+    pub(crate) fn new(server: &'a Server, id: &'a ClusterId) -> Self {
         Self { server, id, client: None }
     }
 
@@ -61,7 +61,7 @@ impl<'a> Observer<'a> {
     ///
     /// # Errors
     /// Returns an error if etcd is unreachable or has no quorum.
-    pub(in crate::kubernetes) async fn members_with_quorum(&mut self) -> Result<Vec<MemberReport>, LinkError> {
+    pub(crate) async fn members_with_quorum(&mut self) -> Result<Vec<MemberReport>, LinkError> {
         let is_external = |state: &State| state.clusters.get(self.id).is_some_and(|it| it.spec.has_external_etcd());
         if self.server.store.read(is_external) {
             return Ok(Vec::new());
@@ -77,7 +77,7 @@ impl<'a> Observer<'a> {
         let found = self.server.store.read(|state| {
             let cluster = state.clusters.get(self.id).filter(|cluster| !cluster.spec.has_external_etcd())?;
             let simulated = is_simulated(state, cluster).then(|| self.server.simulator.etcd_report(state, cluster));
-            Some((simulated, seeds(state, cluster), link_identity::has_etcd_key(cluster)))
+            Some((simulated, seeds(state, cluster), client_identity::has_etcd_key(cluster)))
         });
         let (seeds, has_key) = match found {
             Some((Some(simulated), ..)) => return Observed::Report(simulated),
@@ -160,9 +160,9 @@ impl<'a> Observer<'a> {
             Some(client) => client,
             None => {
                 let cluster = self.server.store.read(|state| state.cluster(self.id).cloned())?;
-                let identity = link_identity::issue_for_etcd(self.server, &cluster)?;
+                let identity = client_identity::issue_for_etcd(self.server, &cluster)?;
                 let tls = transport::tls(
-                    link_identity::etcd_ca(&cluster).unwrap_or_default(),
+                    client_identity::etcd_ca(&cluster).unwrap_or_default(),
                     identity,
                     &[muster_trust::ALPN_H2],
                 );
@@ -179,7 +179,7 @@ impl<'a> Observer<'a> {
 
 impl Observed {
     /// Describes why the observation has no member list confirmed by a quorum.
-    pub(in crate::kubernetes) fn problem(&self) -> String {
+    pub(crate) fn problem(&self) -> String {
         match self {
             Self::Report(_) => "quorum unavailable".to_owned(),
             Self::Failed(errors) => {

@@ -1,20 +1,21 @@
 use muster_state::{
-    State, fixture,
+    State,
     record::{Cluster, Job, JobKind, JobState},
 };
 
 use super::*;
+use muster_state::testing;
 
 /// Returns a state with the joined control planes `cp1` to `cp3`, and a copy of their cluster.
 pub(super) fn mk_cluster() -> (State, Cluster) {
-    let mut state = fixture::mk_state();
+    let mut state = testing::mk_state();
     for name in ["cp1", "cp2", "cp3"] {
-        let id = fixture::control_plane(&mut state, name, name);
+        let id = testing::control_plane(&mut state, name, name);
         let node = state.nodes.get_mut(&id).unwrap();
         node.steps = vec![Job { state: JobState::Done, ..Job::steps(&id, &[JobKind::Init], 0).remove(0) }];
         (node.simulated, node.identity.generation) = (false, 1);
     }
-    let cluster = state.clusters[&fixture::CLUSTER.into()].clone();
+    let cluster = state.clusters[&testing::CLUSTER.into()].clone();
     (state, cluster)
 }
 

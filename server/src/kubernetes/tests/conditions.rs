@@ -1,7 +1,7 @@
 //! Tests the health probes against the fake API server.
 
 use muster_cluster::condition::ClusterCondition::{self, ApiServersReady, EndpointReady, SchedulerReady};
-use muster_state::{Reason, command::RecordApiAccess, fixture::CLUSTER, record::LinkCondition};
+use muster_state::{Reason, command::RecordApiAccess, record::LinkCondition, testing::CLUSTER};
 use strum::VariantArray as _;
 
 use super::{

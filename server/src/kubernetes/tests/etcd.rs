@@ -1,6 +1,6 @@
 //! Tests etcd observation and member removal end to end against a real etcd.
 
-use muster_state::fixture::CLUSTER;
+use muster_state::testing::CLUSTER;
 use muster_state::{
     ClusterId, NodeId, Phase,
     command::{DropEtcdLearner, GrantLock, RemoveEtcdMember},

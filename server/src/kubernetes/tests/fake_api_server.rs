@@ -21,7 +21,7 @@ use hyper_util::{
     server::conn::auto::Builder,
     service::TowerToHyperService,
 };
-use muster_kubeadm::{discovery::CLUSTER_INFO_BINDING, link_rbac::GROUP};
+use muster_kubeadm::{controller_rbac::GROUP, discovery::CLUSTER_INFO_BINDING};
 use muster_secrets::pki::{ClusterPki, PkiFile, file};
 use rcgen::{DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair, SanType};
 use rustls::{RootCertStore, ServerConfig, server::WebPkiClientVerifier};
@@ -214,7 +214,7 @@ fn groups(certificates: Option<&[CertificateDer<'static>]>) -> Option<Vec<String
     Some(leaf.subject().iter_organization().filter_map(|name| name.as_str().ok()).map(str::to_owned).collect())
 }
 
-pub(in crate::kubernetes) fn tls(pki: &ClusterPki) -> ServerConfig {
+pub(crate) fn tls(pki: &ClusterPki) -> ServerConfig {
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
     let ca = CertificateDer::from_pem_slice(text(file::CA_CRT).as_bytes()).unwrap();
     let issuer = Issuer::from_ca_cert_der(&ca, KeyPair::from_pem(text(file::CA_KEY)).unwrap()).unwrap();

@@ -11,12 +11,12 @@ use super::{
 };
 use crate::{
     clock::now_ms,
+    clusters::client_identity::LinkCredential,
     kubernetes::{
         access::Access,
         route::{Destination, Target},
         transport::Transport,
     },
-    operations::link_identity::LinkCredential,
 };
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn first_trusted_reachable_address_is_used() {
     let (pki, other) = (mk_pki(), mk_pki());
     let (fake_api, untrusted) = (FakeApiServer::start(&pki).await, FakeApiServer::start(&other).await);
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
-    let terms = ClientTerms { user: "muster:server:1", group: muster_kubeadm::link_rbac::GROUP };
+    let terms = ClientTerms { user: "muster:server:1", group: muster_kubeadm::controller_rbac::GROUP };
     let identity = issue_for_link(text(file::CA_CRT), text(file::CA_KEY).as_bytes(), terms, now_ms()).unwrap();
     let target = |port| Destination::at(Target { host: "127.0.0.1".into(), port });
     let targets = vec![target(1), target(untrusted.port), target(fake_api.port)];

@@ -9,7 +9,7 @@ use std::{
 use muster_cluster::condition::ClusterCondition;
 use muster_kubeadm::certificate_key::CertificateKey;
 use muster_secrets::pki::{ClusterPki, KeyAlgorithm, kubeconfig::Kubeconfig};
-use muster_state::fixture::{CLUSTER, key_of, mk_approval, mk_enrol, mk_hello, mk_spec};
+use muster_state::testing::{CLUSTER, key_of, mk_approval, mk_enrol, mk_hello, mk_spec};
 use muster_state::{
     ClusterId, NodeId, NodeTokens, State, TokenId,
     command::{
@@ -26,13 +26,13 @@ use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use crate::clusters::pki;
 use crate::{
     clock::now_ms,
+    clusters::set_credentials,
+    context::{Server, sealed_secret::Secret, testing::TestServer, urls::UrlSettings},
+    join::mint_token,
     kubernetes,
-    operations::{
-        Server, cluster_pki, mint_token, sealed_secret::Secret, set_credentials, test_server::TestServer,
-        urls::UrlSettings,
-    },
 };
 
 /// The timeout for expected events, long enough for a heavily loaded machine.
@@ -293,7 +293,7 @@ pub(super) fn mk_imported(
 
 fn mk_create(server: &Server, id: ClusterId, pki: &ClusterPki, endpoint: &str) -> CreateCluster {
     let keys = server.keys().unwrap();
-    let stored = cluster_pki::store(&keys.sealer, &id, pki).unwrap();
+    let stored = pki::store(&keys.sealer, &id, pki).unwrap();
     let key = CertificateKey::generate().unwrap();
     let mut spec = mk_spec();
     let own = &mut spec.kubernetes;

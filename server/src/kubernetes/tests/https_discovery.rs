@@ -5,7 +5,7 @@ use std::{net::SocketAddr, sync::Arc};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_secrets::pki::{LeafParams, certificates_to_pem};
-use muster_state::fixture::CLUSTER;
+use muster_state::testing::CLUSTER;
 use muster_state::{
     ClusterId, NodeName,
     command::{RevokeToken, UpdateCluster},
@@ -33,13 +33,15 @@ use super::{
 use crate::{
     api::listener::{Limits, accept},
     clock::now_ms,
-    discovery,
-    operations::{
+    context::{
         OperationError, Server,
-        discovery_file::DiscoveryFiles,
-        join_command::{Approval, Discovery, JoinCommandParams, PrintedJoinCommand, run},
         keyring::Keyring,
         urls::{DiscoveryLocation, UrlSettings},
+    },
+    discovery,
+    join::{
+        discovery_file::DiscoveryFiles,
+        join_command::{Approval, Discovery, JoinCommandParams, PrintedJoinCommand, run},
     },
 };
 

@@ -9,7 +9,7 @@ use muster_secrets::pki::{
     kubeconfig::{Kubeconfig, KubeconfigCredentials},
 };
 use muster_secrets::seal::SecretBytes;
-use muster_state::fixture::CLUSTER;
+use muster_state::testing::CLUSTER;
 use muster_state::{
     ClusterId,
     record::{BootstrapTokenState, LinkCondition},
@@ -21,7 +21,7 @@ use super::{
     kubeconfig_handlers::{ADMINS, CONFIG_MAPS, TOKEN, USERS, kubeadm_config},
     start,
 };
-use crate::{clock::now_ms, kubernetes::survey, operations::set_credentials};
+use crate::{clock::now_ms, clusters::set_credentials, kubernetes::survey};
 
 fn text(pki: &ClusterPki, name: &str) -> String {
     pki.files.get(name).map(PkiFile::expose).unwrap().to_owned()

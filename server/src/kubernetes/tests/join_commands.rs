@@ -1,6 +1,6 @@
 //! Tests printed join commands. A command for a specific node name needs no manual approval.
 
-use muster_state::fixture::CLUSTER;
+use muster_state::testing::CLUSTER;
 use muster_state::{
     ClusterId, NodeName,
     command::UpdateCluster,
@@ -16,10 +16,8 @@ use super::{
 };
 use crate::{
     clock::now_ms,
-    operations::{
-        OperationError,
-        join_command::{Approval, Discovery, JoinCommandParams, PrintedJoinCommand, run},
-    },
+    context::OperationError,
+    join::join_command::{Approval, Discovery, JoinCommandParams, PrintedJoinCommand, run},
 };
 
 pub(super) async fn print(world: &World, name: Option<&str>) -> Result<PrintedJoinCommand, OperationError> {

@@ -7,7 +7,7 @@ use muster_kubeadm::{
     discovery::CLUSTER_INFO_BINDING,
 };
 use muster_secrets::pki::file;
-use muster_state::fixture::CLUSTER;
+use muster_state::testing::CLUSTER;
 use muster_state::{
     command::{GrantLock, UpdateCluster},
     record::{ClusterInfo, JobKind, LinkCondition, LockKind},
@@ -18,7 +18,8 @@ use super::{
     fixture::{World, until},
     start,
 };
-use crate::operations::{certificates_object, sealed_secret::Secret};
+use crate::context::sealed_secret::Secret;
+use crate::join::certs_secret;
 
 const CERTIFICATES: &str = "kubeadm-certs";
 
@@ -50,7 +51,7 @@ async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
     assert_eq!(files.len(), EtcdTopology::Stacked.shared_files().len(), "complete");
     let pem = world.cluster().certificates.iter().find(|ca| ca.name == file::CA_CRT).unwrap().pem.clone();
     assert_eq!(files["ca.crt"].as_slice(), pem.as_bytes());
-    let owner = format!("bootstrap-token-{}", certificates_object::owner_id(&CLUSTER.into()));
+    let owner = format!("bootstrap-token-{}", certs_secret::owner_id(&CLUSTER.into()));
     let proxy = fake_api.get(SECRETS, &owner).unwrap();
     assert_eq!(secret["metadata"]["ownerReferences"][0]["uid"], proxy["metadata"]["uid"]);
 

@@ -1,11 +1,11 @@
 //! Tests drain rounds and settings reconciliation against the fake API server.
 
-use muster_cluster::drain::{CORDONED_BY, Drain, DrainedNode};
+use muster_cluster::maintenance::drain::{CORDONED_BY, Drain, DrainedNode};
 use muster_kubeadm::rbac::KUBEADM_APPROVAL_BINDINGS;
 use muster_state::{
     command::{RecordHello, UpdateCluster},
     facts::{Facts, Preflight},
-    fixture::mk_hello,
+    testing::mk_hello,
 };
 use serde_json::{Value, json};
 
@@ -16,9 +16,9 @@ use super::{
     resources::{PODS, now},
     start,
 };
-use crate::kubernetes::{
-    access::{Identity, connect},
-    drain::round,
+use crate::{
+    kubernetes::access::{Identity, connect},
+    maintenance::kubernetes::drain::round,
 };
 
 fn mk_pod(name: &str, node: &str, owner: &str) -> Value {

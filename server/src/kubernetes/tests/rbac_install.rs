@@ -1,6 +1,6 @@
 //! Tests that the leader installs and repairs its own RBAC.
 
-use muster_kubeadm::{link_rbac::GROUP, rbac::KUBEADM_APPROVAL_BINDINGS};
+use muster_kubeadm::{controller_rbac::GROUP, rbac::KUBEADM_APPROVAL_BINDINGS};
 use muster_state::{
     command::UpdateCluster,
     record::{BootstrapTokenState, LinkCondition},

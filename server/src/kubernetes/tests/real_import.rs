@@ -2,11 +2,10 @@
 
 use muster_kubeadm::{
     cluster_configuration::ClusterConfiguration,
-    link_rbac,
     rbac::{self, CsrApproval},
 };
 use muster_secrets::pki::kubeconfig::{Kubeconfig, KubeconfigCredentials};
-use muster_state::fixture::CLUSTER;
+use muster_state::testing::CLUSTER;
 use muster_state::{
     ClusterId, Request,
     record::{BootstrapTokenState, LinkCondition, ManifestsOutcome},
@@ -18,9 +17,10 @@ use super::{
     real::{Lab, lab_at},
 };
 use crate::{
+    clusters::{manifests, set_credentials},
     kubernetes::{bind_users, survey},
-    operations::{manifests, set_credentials},
 };
+use muster_kubeadm::controller_rbac;
 
 const PORT: u16 = 17_463;
 
@@ -42,7 +42,7 @@ fn limited(lab: &Lab) -> String {
         "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": "muster", "namespace": "kube-system" },
     }));
     let account = "serviceaccount:kube-system:muster".parse().unwrap();
-    for object in link_rbac::objects_for("prod", true, &account).unwrap() {
+    for object in controller_rbac::objects_for("prod", true, &account).unwrap() {
         lab.apply(&object);
     }
     let args = ["-n", "kube-system", "create", "token", "muster", "-o", "json"];

@@ -11,7 +11,7 @@ use std::{
 use k8s_openapi::api::core::v1::Node;
 use kube::{Api, Client, api::WatchParams};
 use muster_secrets::pki::{ClusterPki, PkiFile, file};
-use muster_state::{ClusterId, fixture::CLUSTER, record::LinkCondition};
+use muster_state::{ClusterId, record::LinkCondition, testing::CLUSTER};
 use serde_json::json;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -27,7 +27,7 @@ use super::{
 use crate::{
     config::LogFormat,
     kubernetes::{
-        bounded::{OBJECT_BYTES_MAX, RESPONSE_BYTES_MAX},
+        body_limit::{OBJECT_BYTES_MAX, RESPONSE_BYTES_MAX},
         error::LinkError,
         route::{Destination, Target},
         transport::Transport,

@@ -1,6 +1,6 @@
 //! Tests that discovery tokens are recorded as present only after they are signed.
 
-use muster_state::fixture::CLUSTER;
+use muster_state::testing::CLUSTER;
 use muster_state::{
     ClusterId, TokenId,
     command::UpdateCluster,

@@ -1,7 +1,7 @@
 //! Tests token drift detection, which reads no Secrets: missing tokens are reported or replaced,
 //! and leftover Secrets are deleted.
 
-use muster_state::fixture::CLUSTER;
+use muster_state::testing::CLUSTER;
 use muster_state::{
     TokenId,
     record::{BootstrapTokenState, LinkCondition, Purpose, Role, TokenDifference},
@@ -13,7 +13,7 @@ use super::{
     fixture::{World, until},
     start,
 };
-use crate::operations::mint_token;
+use crate::join::mint_token;
 
 /// Forces a reconnect, which triggers a token comparison.
 async fn reconnect(fake_api: &FakeApiServer, world: &World) {

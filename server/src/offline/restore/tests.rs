@@ -6,7 +6,7 @@ use std::time::Duration;
 use muster_consensus::NoPeers;
 
 use super::*;
-use crate::operations::restore_fleet::tests::mk_contents;
+use crate::fleet::restore::tests::mk_contents;
 
 struct Host {
     temp_dir: tempfile::TempDir,

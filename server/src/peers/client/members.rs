@@ -13,7 +13,7 @@ use crate::peers::dial;
 use crate::peers::leader::Progress;
 use crate::peers::rpc::{MemberRequest, PeerRequest};
 use crate::peers::start_check::{Announcement, StartAnswer, StartId};
-use crate::web::metrics::PeerCall;
+use crate::telemetry::metrics::PeerCall;
 
 /// Timeout for confirming a start. A running process responds in milliseconds, and another server's
 /// startup waits for this.

@@ -11,7 +11,7 @@ use muster_consensus::{
 
 use super::{Client, Lane, lane};
 use crate::peers::rpc::{self, PeerRequest, RaftRequest};
-use crate::web::metrics::PeerCall;
+use crate::telemetry::metrics::PeerCall;
 
 #[async_trait::async_trait]
 impl<M: Machine> Transport<M> for Client {

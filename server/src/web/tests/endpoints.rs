@@ -8,7 +8,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::super::{Check, Health, HealthReporter, metrics, serve};
+use super::super::{Check, Health, HealthReporter, serve};
+use crate::telemetry::metrics;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

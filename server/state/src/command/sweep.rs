@@ -2,10 +2,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{
-    enrol::{is_return_due, readmit_returning_machines},
-    record_disconnection::detach,
-};
 use crate::{
     NodeId, Reason, Refusal, State, TokenId, limits,
     message::msg,
@@ -14,6 +10,10 @@ use crate::{
         ServerStatus, ServerToken, StreamEnd,
     },
     state::{Change, Context},
+};
+use crate::{
+    enrolment::commands::enrol::{is_return_due, readmit_returning_machines},
+    nodes::commands::detach,
 };
 
 /// Removes expired records, and re-admits pending machines whose former node has been disconnected
@@ -42,7 +42,7 @@ impl Sweep {
     }
 
     #[expect(clippy::unnecessary_wraps, reason = "all commands share one signature")]
-    pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let now_ms = context.now_ms;
         if !Self::is_due(state, now_ms) {
             return Ok(());
@@ -81,7 +81,7 @@ impl Sweep {
 }
 
 /// Deletes the tokens that match `goes`, and notifies watchers of each.
-pub(super) fn forget_tokens<T>(
+pub(crate) fn forget_tokens<T>(
     tokens: &mut BTreeMap<TokenId, T>,
     changes: &mut Vec<Change>,
     goes: impl Fn(&T) -> bool,

@@ -1,20 +1,17 @@
 //! Builds the planner's view of a cluster from the records.
 
 use muster_cluster::{
-    drain::REBOOT_REQUIRED,
     enums::Reboot,
+    maintenance::{drain::REBOOT_REQUIRED, upgrade::Survey},
     release::{EtcdVerdict, VersionNumbers},
-    upgrade::Survey,
 };
 
+use super::record::{ClusterUpgrade, Purpose, Step, Turn};
 use super::{Etcd, Machine, Needs, View, poll_interval_ms};
 use crate::{
     State,
-    control_plane_lock::why_down,
-    record::{
-        Cluster, JobKind, JobState, Node, Pool,
-        maintenance::{ClusterUpgrade, Purpose, Step, Turn},
-    },
+    jobs::control_plane_lock::why_down,
+    record::{Cluster, JobKind, JobState, Node, Pool},
 };
 
 /// How long the list of unavailable Nodes from a drain round is considered current.

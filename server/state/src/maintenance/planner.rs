@@ -7,11 +7,9 @@
 //! - No worker is taken down while its pool's budget of unavailable nodes is used up.
 //! - No kubelet is upgraded before all API servers.
 
+use super::record::{Purpose, Stage, Step};
 use super::{Etcd, Machine, Move, Needs, Plan, View, Wait};
-use crate::record::{
-    JobKind,
-    maintenance::{Purpose, Stage, Step},
-};
+use crate::record::JobKind;
 
 /// The planner's counters for one pool.
 #[derive(Clone, Copy, Default)]

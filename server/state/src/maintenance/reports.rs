@@ -2,17 +2,17 @@
 
 use muster_cluster::{
     claim,
-    drain::{Drain, Drained, PodsLeft},
-    upgrade::Survey,
+    maintenance::{
+        drain::{Drain, Drained, PodsLeft},
+        upgrade::Survey,
+    },
 };
 
+use super::record::{Purpose, Step};
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,
     message::{Message, msg},
-    record::{
-        Job, JobInput, JobKind, JobState, Node,
-        maintenance::{Purpose, Step},
-    },
+    record::{Job, JobInput, JobKind, JobState, Node},
 };
 
 /// The maximum number of items kept in each list of a survey.

@@ -1,10 +1,8 @@
 //! The planner's input and output types. Machines are identified by their index in
 //! [`View::machines`], and pools by their index in [`View::budgets`].
 
-use crate::record::{
-    JobKind,
-    maintenance::{MaintenanceRequest, Purpose, Stage, Step},
-};
+use super::record::{MaintenanceRequest, Purpose, Stage, Step};
+use crate::record::JobKind;
 
 /// The planner's input: a summary of one cluster.
 #[derive(Clone, Debug, Default)]

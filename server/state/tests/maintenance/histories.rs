@@ -4,11 +4,11 @@
 //! Set `MAINTENANCE_HISTORIES=100000` to change the number of histories.
 
 use muster_state::{
-    maintenance::{Etcd, Machine, Move, Needs, Plan, View, Wait, plan},
-    record::{
-        JobKind,
-        maintenance::{MaintenanceRequest, Purpose, Stage, Step},
+    maintenance::{
+        Etcd, Machine, Move, Needs, Plan, View, Wait, plan,
+        record::{MaintenanceRequest, Purpose, Stage, Step},
     },
+    record::JobKind,
 };
 
 /// Number of steps with faults, and maximum number of fault-free steps to finish afterwards.

@@ -1,9 +1,9 @@
 //! Tests for the reboot job and for detecting that a reboot is required.
 
-use muster_cluster::drain::REBOOT_REQUIRED;
+use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
 
 use super::*;
-use crate::kubeadm::reboot::{NeedsRestartingCache, finding};
+use crate::maintenance::reboot::{NeedsRestartingCache, finding};
 
 /// Runs a reboot job for boot ID `b1` and stops the agent after `stop_after` seconds. Returns the
 /// outcome and the number of reboot commands issued.

@@ -16,7 +16,7 @@ use crate::show::{self, PoolItem};
 const NEXT_SHOWN: usize = 8;
 
 /// A resource that `muster get` can list.
-pub(in crate::command) trait Item: Serialize + Clone {
+pub(crate) trait Item: Serialize + Clone {
     /// The `kind` in JSON and YAML output. Empty for a type with its own `kind` field, which is
     /// always printed inside a list.
     const KIND: &'static str;
@@ -260,7 +260,7 @@ struct Items<'a, T> {
 
 /// Prints a list of resources. If `single` is set, JSON and YAML output contains the item itself
 /// instead of a list.
-pub(in crate::command) fn show<T: Item>(items: &[T], single: bool, console: &mut Console) -> Result<(), Failure> {
+pub(crate) fn show<T: Item>(items: &[T], single: bool, console: &mut Console) -> Result<(), Failure> {
     match (console.format, items) {
         (Format::Json | Format::Yaml, [only]) if single && !T::KIND.is_empty() => {
             console.document(&Document::new(T::KIND, only))
@@ -302,7 +302,7 @@ fn print_next_steps<T: Item>(items: &[T], console: &mut Console) {
 
 /// Prints resources as they change, as rows under a single header or as one document each.
 #[derive(Debug, Default)]
-pub(in crate::command) struct WatchPrinter {
+pub(crate) struct WatchPrinter {
     /// The last printed text of each resource, so that a reopened stream repeats nothing.
     printed: BTreeMap<String, String>,
     header: bool,
@@ -310,7 +310,7 @@ pub(in crate::command) struct WatchPrinter {
 
 impl WatchPrinter {
     /// Prints the items that changed since they were last printed.
-    pub(in crate::command) fn changes<T: Item>(&mut self, items: &[T], console: &mut Console) -> Result<(), Failure> {
+    pub(crate) fn changes<T: Item>(&mut self, items: &[T], console: &mut Console) -> Result<(), Failure> {
         let mut changed = Vec::new();
         for item in items {
             let text = text_of(item, console.format)?;
@@ -323,12 +323,12 @@ impl WatchPrinter {
     }
 
     /// Drops the cached text of a removed resource.
-    pub(in crate::command) fn forget(&mut self, name: &str) {
+    pub(crate) fn forget(&mut self, name: &str) {
         self.printed.remove(name);
     }
 
     /// Prints items without tracking them for changes.
-    pub(in crate::command) fn print<T: Item>(&mut self, items: &[T], console: &mut Console) -> Result<(), Failure> {
+    pub(crate) fn print<T: Item>(&mut self, items: &[T], console: &mut Console) -> Result<(), Failure> {
         match console.format {
             Format::Json | Format::Yaml => {
                 items.iter().try_for_each(|item| text_of(item, console.format).and_then(|text| console.data(&text)))

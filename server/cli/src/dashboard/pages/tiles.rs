@@ -32,7 +32,7 @@ const MARGIN: (usize, usize) = (6, 18);
 
 /// The tile sets that were recently sent to pages. Cheap to clone.
 #[derive(Clone, Default)]
-pub(in crate::dashboard) struct SentTileSets {
+pub(crate) struct SentTileSets {
     hasher: RandomState,
     pictures: Arc<Mutex<VecDeque<SentTileSet>>>,
 }

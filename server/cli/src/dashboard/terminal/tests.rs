@@ -1,6 +1,6 @@
 //! Tests of screen content and key handling, without a real terminal or fleet.
 
-mod many;
+mod large_fleet;
 
 use std::time::Duration;
 

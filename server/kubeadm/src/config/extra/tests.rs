@@ -1,5 +1,5 @@
 use super::*;
-use crate::vectors;
+use crate::testing;
 use proptest::prelude::*;
 use serde_json::json;
 
@@ -197,7 +197,7 @@ fn api_server_bind_port_is_read_and_validated() {
 
 /// Returns the document of the given kind from a multi-document test vector.
 fn document(name: &str, kind: &str) -> Value {
-    let text = vectors::text(name);
+    let text = testing::text(name);
     let trees = text.split("\n---\n").map(|part| serde_saphyr::from_str::<Value>(part).unwrap());
     trees.into_iter().find(|tree| tree["kind"] == kind).unwrap()
 }

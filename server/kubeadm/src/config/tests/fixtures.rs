@@ -8,9 +8,9 @@ use super::super::*;
 use crate::certificate_key::CertificateKey;
 use crate::group::{BootstrapGroup, Role};
 use crate::pin::pins_of_pem;
+use crate::testing;
 use crate::token::BootstrapToken;
 use crate::token_secret::Usages;
-use crate::vectors;
 use crate::version::{ConfigApi, KubernetesVersion};
 
 pub(super) fn version(text: &str) -> KubernetesVersion {
@@ -131,7 +131,7 @@ pub(super) fn join_control_plane_for(version_text: &str, api: ConfigApi) -> Join
         discovery: Discovery::Token {
             token: BootstrapToken::parse("abcdef.0123456789abcdef").unwrap(),
             endpoint: "[2001:db8::1]:6443".parse().unwrap(),
-            pins: pins_of_pem(&vectors::bytes("ca/openssl/bundle-root-intermediate.crt")).unwrap(),
+            pins: pins_of_pem(&testing::bytes("ca/openssl/bundle-root-intermediate.crt")).unwrap(),
             unsafe_skip: false,
         },
         control_plane: Some(JoinControlPlane {

@@ -11,7 +11,7 @@ use std::process::Command;
 use super::super::schema::{Field, KUBELET, PROXY_CONFIGURATION, Shape};
 use super::super::{Discovery, JoinInputs, Rendered, init as init_file, join as join_file};
 use super::fixtures::{init_for, join_control_plane_for, join_worker_for};
-use crate::vectors;
+use crate::testing;
 use crate::version::ConfigApi;
 
 /// The Kubernetes minor version that the kubelet and kube-proxy schemas are taken from.
@@ -177,7 +177,7 @@ fn real_kubeadm_recognises_all_kubelet_and_proxy_fields() {
     let mut inputs = init_for(&kubeadm.version, ConfigApi::V1Beta4);
     (inputs.extra.kubelet, inputs.extra.proxy) = (Value::Null, Value::Null);
     let rendered = init_file::render_for(ConfigApi::V1Beta4, &inputs).unwrap();
-    let defaults = vectors::text("config/init-defaults-kubelet.yaml") + "\nconfigSyncPeriod: 0s\n";
+    let defaults = testing::text("config/init-defaults-kubelet.yaml") + "\nconfigSyncPeriod: 0s\n";
     let document = |head: &str, fields: &[Field]| {
         let names = fields
             .iter()

@@ -1,5 +1,5 @@
-use muster_state::fixture::{NOW_MS, control_plane, mk_state, pending};
 use muster_state::limits::EVENTS_MAX;
+use muster_state::testing::{NOW_MS, control_plane, mk_state, pending};
 
 use super::*;
 

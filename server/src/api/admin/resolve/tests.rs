@@ -1,4 +1,4 @@
-use muster_state::fixture::{CLUSTER, control_plane, mk_state, pending};
+use muster_state::testing::{CLUSTER, control_plane, mk_state, pending};
 
 use super::*;
 

@@ -6,7 +6,7 @@ use muster_secrets::seal::Sealer;
 use muster_state::SecretName;
 
 use super::harness::{AdminHarness, apply, next, reason_code, spec};
-use crate::{api::admin::AdminService as _, operations::sealed_secret::Secret};
+use crate::{api::admin::AdminService as _, context::sealed_secret::Secret};
 
 fn mk_request(id: &str, key: &BackupKey) -> TakeBackupRequest {
     TakeBackupRequest { request_id: id.into(), recipient: key.recipient().unwrap().to_string(), with_snapshots: true }

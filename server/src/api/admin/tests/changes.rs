@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{
     ListClustersRequest, ListLocksRequest, ListNodesRequest, ListTokensRequest, Node, PkiFile, RenewTokenRequest,
     RevokeTokenRequest, admin_service_server::AdminService as _,
 };
-use muster_state::fixture::key_of;
+use muster_state::testing::key_of;
 use tonic::{Code, Request};
 
 use super::harness::{AdminHarness, apply, approval, node_request, reason_code, spec};

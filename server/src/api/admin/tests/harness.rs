@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{
     admin_service_server::AdminService as _,
 };
 use muster_secrets::pki::LeafParams;
-use muster_state::fixture::{mk_enrol, mk_hello, mk_spec};
+use muster_state::testing::{mk_enrol, mk_hello, mk_spec};
 use muster_state::{
     Digest, NodeId,
     command::AddUser,
@@ -25,9 +25,9 @@ use crate::{
         listener::Connection,
     },
     clock::now_ms,
-    operations::{
+    context::{
         Server,
-        test_server::TestServer,
+        testing::TestServer,
         urls::{UrlSettings, Urls},
     },
     store::StateStore,

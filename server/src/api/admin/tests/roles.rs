@@ -7,7 +7,7 @@ use muster_state::record::UserRole;
 use tonic::{Code, Request};
 
 use super::harness::{AdminHarness, apply, node_request, reason_code, spec};
-use crate::operations::audit_rate::BURST;
+use crate::context::audit_rate_limit::BURST;
 
 /// Builds another request from the same caller as `first`.
 fn from_same_caller<T>(first: &Request<()>, body: T) -> Request<T> {

@@ -1,9 +1,10 @@
 //! Checks that no API response contains a secret, even in sealed or hashed form.
 
 use muster_proto::admin::v1 as wire_v1;
-use muster_state::fixture::{CANARIES, NOW_MS, canaries_in, control_plane, mk_state, pending, worker};
+use muster_state::testing::{CANARIES, NOW_MS, canaries_in, control_plane, mk_state, pending, worker};
 
-use crate::api::{admin::overview, wire};
+use crate::api::wire;
+use crate::{clusters, enrolment::wire::token, fleet, jobs::wire::lock, nodes};
 
 /// Concatenates every encoding in which a message can leave the server: protobuf, JSON and debug
 /// output.
@@ -35,24 +36,24 @@ fn rendered_views_contain_no_secrets() {
     state.nodes.get_mut(&first).unwrap().bootstrap_token = state.bootstrap_tokens.keys().next().cloned();
     let mut output = Vec::new();
     for cluster in state.clusters.values() {
-        output.extend(all_encodings(&wire::cluster::render(&state, cluster, NOW_MS)));
-        for kind in wire::lock::KINDS {
-            output.extend(all_encodings(&wire::lock::render(&state, cluster, kind)));
+        output.extend(all_encodings(&clusters::wire::render(&state, cluster, NOW_MS)));
+        for kind in lock::KINDS {
+            output.extend(all_encodings(&lock::render(&state, cluster, kind)));
         }
     }
     for node in state.nodes.values() {
-        output.extend(all_encodings(&wire::node::render(&state, node)));
+        output.extend(all_encodings(&nodes::wire::render(&state, node)));
     }
     for token in state.enrolment_tokens.values() {
-        output.extend(all_encodings(&wire::token::enrolment(&state, token, NOW_MS)));
+        output.extend(all_encodings(&token::enrolment(&state, token, NOW_MS)));
     }
     for token in state.bootstrap_tokens.values() {
-        output.extend(all_encodings(&wire::token::bootstrap(&state, token, NOW_MS)));
+        output.extend(all_encodings(&token::bootstrap(&state, token, NOW_MS)));
     }
     for event in &state.events {
         output.extend(all_encodings(&wire::event::render(&state, event)));
     }
-    output.extend(all_encodings(&overview::from_state(&state, NOW_MS, "")));
+    output.extend(all_encodings(&fleet::api::from_state(&state, NOW_MS, "")));
     assert!(output.len() > 10_000, "too little output to check: {}", output.len());
     assert_eq!(canaries_in(&output), Vec::<&str>::new());
 }

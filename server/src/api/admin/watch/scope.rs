@@ -7,10 +7,13 @@ use muster_proto::admin::v1::{Kind, ListNodesRequest, Server as ServerView, Watc
 use muster_state::{Change, ClusterId, State, record::UserRole};
 use sha2::{Digest as _, Sha256};
 
-use super::super::{nodes, overview, resolve, tokens, users};
+use super::super::resolve;
+use crate::enrolment::api::tokens;
+use crate::{clusters, fleet, nodes, servers, users};
 use crate::{
-    api::wire::{self, lock, server::ServerSelection},
-    operations::{OperationError, Server},
+    context::{OperationError, Server},
+    jobs::wire::lock,
+    servers::wire::ServerSelection,
     store::Status,
 };
 
@@ -23,7 +26,7 @@ pub(super) struct Scope {
     pub(super) kinds: BTreeSet<Kind>,
     /// The id and name of the cluster to which the watch is restricted.
     cluster: Option<(ClusterId, String)>,
-    nodes: nodes::Filter,
+    nodes: nodes::api::Filter,
     role: UserRole,
 }
 
@@ -39,7 +42,7 @@ impl Scope {
             let cluster = cluster.transpose()?.map(|cluster| (cluster.id.clone(), cluster.spec.name.clone()));
             let nodes = request.nodes.unwrap_or_default();
             let nodes = if cluster.is_some() { ListNodesRequest { cluster: request.cluster, ..nodes } } else { nodes };
-            let nodes = nodes::Filter::of(state, nodes, role < UserRole::Admin)?;
+            let nodes = nodes::api::Filter::of(state, nodes, role < UserRole::Admin)?;
             Ok(Self { server: server.clone(), kinds, cluster, nodes, role })
         })
     }
@@ -71,7 +74,7 @@ impl Scope {
             let clusters = state.clusters.keys().filter(|id| self.includes_cluster(id));
             match kind {
                 Kind::Node => {
-                    let nodes = state.nodes.values().filter(|node| all || wire::node::depends_on_others(node));
+                    let nodes = state.nodes.values().filter(|node| all || nodes::wire::depends_on_others(node));
                     to_strings(nodes.map(|node| &node.id))
                 }
                 Kind::Cluster => to_strings(clusters),
@@ -93,19 +96,19 @@ impl Scope {
             Kind::Node => self.nodes.view(server, &id.into()).map(Item::Node),
             Kind::Cluster => {
                 let (id, now_ms) = (ClusterId::from(id), store.now_ms());
-                store.read(|state| Some(Item::Cluster(wire::cluster::render(state, state.clusters.get(&id)?, now_ms))))
+                store.read(|state| Some(Item::Cluster(clusters::wire::render(state, state.clusters.get(&id)?, now_ms))))
             }
             Kind::Token => tokens::find(server, &id.into()).map(Item::Token),
             Kind::Lock => store.read(|state| lock(state, id)),
             Kind::Server => {
                 let id: u64 = id.parse().ok()?;
-                let present = store.read(|state| wire::server::items(state, seen, ServerSelection::Present));
+                let present = store.read(|state| servers::wire::items(state, seen, ServerSelection::Present));
                 present.into_iter().find(|server| server.id == id).map(Item::Server)
             }
-            Kind::User => store.read(|state| Some(Item::User(users::render_user(id, state.users.get(id)?)))),
+            Kind::User => store.read(|state| Some(Item::User(users::api::render_user(id, state.users.get(id)?)))),
             Kind::Status => {
                 let cluster = self.cluster.as_ref().map_or("", |(_, name)| name);
-                overview::render(server, (seen, *stale), cluster, self.role).ok().map(Item::Status)
+                fleet::api::render(server, (seen, *stale), cluster, self.role).ok().map(Item::Status)
             }
             Kind::Unspecified => None,
         }

@@ -8,7 +8,7 @@ use muster_state::{facts::Finding, record::Origin};
 use serde_json::json;
 
 use super::*;
-use crate::operations::{instruction, payload::NodeSettings};
+use crate::join::{instruction, payload::NodeSettings};
 
 fn requirements(world: &mut World, name: &str) -> Requirements {
     let id = world.node(name).id.clone();

@@ -43,8 +43,8 @@ fn network() -> String {
 }
 
 /// A local etcd cluster that runs until it is dropped.
-pub(in crate::kubernetes) struct Etcd {
-    pub(in crate::kubernetes) pki: ClusterPki,
+pub(crate) struct Etcd {
+    pub(crate) pki: ClusterPki,
     network: String,
     program: PathBuf,
     temp_dir: TempDir,
@@ -53,7 +53,7 @@ pub(in crate::kubernetes) struct Etcd {
 
 impl Etcd {
     /// Starts a cluster of `members` voters.
-    pub(in crate::kubernetes) async fn start(pki: ClusterPki, members: u8) -> Self {
+    pub(crate) async fn start(pki: ClusterPki, members: u8) -> Self {
         let program = program();
         let mut etcd =
             Self { pki, network: network(), program, temp_dir: tempfile::tempdir().unwrap(), members: Vec::new() };
@@ -73,27 +73,27 @@ impl Etcd {
     }
 
     /// Returns the number of members that etcd reports.
-    pub(in crate::kubernetes) async fn count(&self) -> usize {
+    pub(crate) async fn count(&self) -> usize {
         self.client(&[1]).list_members().await.unwrap().len()
     }
 
     /// Returns the IP address for the member with the given number, whether or not it exists.
-    pub(in crate::kubernetes) fn address(&self, number: u8) -> String {
+    pub(crate) fn address(&self, number: u8) -> String {
         let (net, last) = self.network.rsplit_once('.').unwrap();
         format!("{net}.{}", last.parse::<u8>().unwrap() * 16 + number)
     }
 
-    pub(in crate::kubernetes) fn peer_url(&self, number: u8) -> String {
+    pub(crate) fn peer_url(&self, number: u8) -> String {
         format!("https://{}:2380", self.address(number))
     }
 
-    pub(in crate::kubernetes) fn target(&self, number: u8) -> Target {
+    pub(crate) fn target(&self, number: u8) -> Target {
         Target { host: self.address(number), port: 2379 }
     }
 
     /// Starts a member's etcd process with the given `--initial-cluster-state` and
     /// `--initial-cluster`.
-    pub(in crate::kubernetes) fn run(&mut self, number: u8, state: &str, cluster: &str) {
+    pub(crate) fn run(&mut self, number: u8, state: &str, cluster: &str) {
         let (crt, key) = self.certify(number);
         let client_url = format!("https://{}:2379", self.address(number));
         let ca = self.file("ca.crt", self.text(file::ETCD_CA_CRT));
@@ -116,14 +116,14 @@ impl Etcd {
     }
 
     /// Kills a member's process, simulating a power loss.
-    pub(in crate::kubernetes) fn kill(&mut self, number: u8) {
+    pub(crate) fn kill(&mut self, number: u8) {
         for (_, child) in self.members.extract_if(.., |(at, _)| *at == number).collect::<Vec<_>>().iter_mut() {
             let _ = child.kill().and_then(|()| child.wait());
         }
     }
 
     /// Suspends (`SIGSTOP`) or resumes (`SIGCONT`) a member's process.
-    pub(in crate::kubernetes) fn freeze(&self, number: u8, frozen: bool) {
+    pub(crate) fn freeze(&self, number: u8, frozen: bool) {
         let (_, child) = self.members.iter().find(|(at, _)| *at == number).unwrap();
         let signal = if frozen { "-STOP" } else { "-CONT" };
         assert!(Command::new("kill").args([signal, &child.id().to_string()]).status().unwrap().success());
@@ -146,7 +146,7 @@ impl Etcd {
     }
 
     /// Adds a member without starting it, as kubeadm does, and returns its ID.
-    pub(in crate::kubernetes) async fn add(&self, number: u8, learner: bool) -> String {
+    pub(crate) async fn add(&self, number: u8, learner: bool) -> String {
         let dialer = dialer(self.text(file::ETCD_CA_CRT), self.identity());
         let channel = client::connect(&dialer, &Destination::at(self.target(1))).await.unwrap();
         let started = Instant::now();

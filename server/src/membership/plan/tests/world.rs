@@ -16,8 +16,9 @@ use muster_state::{
 use sha2::{Digest as _, Sha256};
 
 use super::super::{Step, View, plan};
+use crate::fleet::create;
 use crate::{
-    operations::{create_fleet, remove_server::VOTER_UNREACHABLE_AFTER_MS},
+    servers::remove::VOTER_UNREACHABLE_AFTER_MS,
     store::{
         Status,
         testing::{mk_member, mk_status},
@@ -48,7 +49,7 @@ impl World {
     pub(super) fn unregistered() -> Self {
         let mut state = State::default();
         let key = SealKey::from_bytes(&[7; 32]).unwrap();
-        state.apply_command(NOW_MS, create_fleet::build(&key, 1, NOW_MS).unwrap()).unwrap();
+        state.apply_command(NOW_MS, create::build(&key, 1, NOW_MS).unwrap()).unwrap();
         let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
         let (caught_up, certified, silent) = Default::default();
         Self { state, status, caught_up, certified, has_keys: true, silent }

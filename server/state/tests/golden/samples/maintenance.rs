@@ -1,13 +1,13 @@
 //! Samples for Kubernetes upgrades, drains and reboots.
 
-use muster_cluster::{
+use muster_cluster::maintenance::{
     drain::{Drain, Drained, DrainedNode, PodsLeft},
     upgrade::{EtcdStatus, NamedFile, Survey},
 };
 use muster_state::{
     CommandEnvelope, Reply,
     command::{AdvanceMaintenance, MaintenanceAction, NodeAction, RecordDrain, RecordSurvey},
-    record::maintenance::{MaintenanceRequest, Purpose, Step, Turn},
+    maintenance::record::{MaintenanceRequest, Purpose, Step, Turn},
 };
 
 use super::plain;

@@ -20,8 +20,9 @@ use tonic::Status;
 
 use super::Shared;
 use super::machine::Machine;
-use crate::api::{status, wire};
-use crate::operations::instruction;
+use crate::api::status;
+use crate::join::instruction;
+use crate::join::{self, wire::report};
 
 const CONFIG: &str = "/run/muster/join.yaml";
 
@@ -100,7 +101,7 @@ impl Agent {
         }
         let current = instruction::for_node(&model.lock().world.state, &id).unwrap();
         let mut received: Instruction =
-            muster_agent::wire::instruction(wire::instruction::render(&current, revision)).unwrap();
+            muster_agent::wire::instruction(join::wire::render(&current, revision)).unwrap();
         // Only the steps of a join are modelled.
         received.steps.retain(|step| step.kind.is_step());
         self.process().executor.require(received.requirements.as_deref().cloned());
@@ -185,7 +186,7 @@ impl Agent {
     /// Applies a report. The server acknowledges it even if the state machine rejects it.
     fn send(&self, report: Report) -> Input {
         let acknowledged = Input::Acknowledged(report.sequence);
-        let command = wire::report::parse(self.machine.node(), muster_agent::wire::report(report)).unwrap();
+        let command = report::parse(self.machine.node(), muster_agent::wire::report(report)).unwrap();
         let world = &mut self.machine.model.lock().world;
         drop(world.state.apply_command(world.now_ms, command));
         acknowledged

@@ -1,0 +1,178 @@
+//! The `renew-certificates` job. See docs/clusters/certificates.md for the design.
+//!
+//! [`backup`] rolls back an incomplete renewal, and [`restart`] restarts the affected components.
+
+pub(crate) mod backup;
+pub(crate) mod certificates;
+pub(crate) mod restart;
+
+use std::time::Duration;
+
+use muster_cluster::certificates::RenewalSettings;
+use serde_json::json;
+
+use crate::executor::{Job, JobReporter};
+use crate::host::Host;
+use crate::kubeadm::call::{self, CallOutcome};
+use crate::kubeadm::{Cause, Kubeadm, Scrubber, kubelet_certificate, preflight};
+use crate::preflight::JoinProgress;
+use crate::report::{Failure, JobResult, Observations};
+use certificates::{API_SERVER, CA, LEAVES, Leaf};
+
+/// The kubeadm configuration file for the renewal. It contains no secrets. `/run` is a tmpfs.
+const CONFIG: &str = "/run/muster/renew.yaml";
+/// The timeout for renewing one certificate. Generating a 4096-bit RSA key takes seconds.
+const LIMIT: Duration = Duration::from_secs(60);
+/// The first minor version of kubeadm that reads `v1beta4`.
+const V1BETA4_SINCE: u32 = 31;
+
+fn failed(cause: Cause, message: impl Into<String>) -> JobResult {
+    JobResult::Failed(Failure::untouched(cause, message.into()))
+}
+
+fn not_written(error: &std::io::Error) -> JobResult {
+    failed(Cause::FilesNotWritten, format!("cannot write to /etc/kubernetes or /run/muster: {error}"))
+}
+
+impl Kubeadm {
+    /// Renews every certificate whose CA key is on this machine. Idempotent.
+    pub(super) async fn renew_certificates(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        let outcome = self.renew(job, reporter).await;
+        self.sweep(&[CONFIG.to_owned()]);
+        if outcome != Err(JobResult::Stopped) {
+            // The server evaluates the job by this report before it starts the next control-plane
+            // node.
+            reporter.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
+        }
+        outcome.map_or_else(
+            |outcome| outcome,
+            |summary| JobResult::Succeeded(Observations { summary, ..Observations::default() }),
+        )
+    }
+
+    async fn renew(&self, job: &Job, reporter: &JobReporter) -> Result<String, JobResult> {
+        let host = self.host.as_ref();
+        self.check_no_kubeadm()?;
+        backup::roll_back(host).map_err(|error| not_written(&error))?;
+        let settings = serde_json::from_str(&job.argument)
+            .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent no settings for the new certificates"))?;
+        let before = restart::HealthBeforeRenewal::observe(self).await;
+        let leaves = self.renew_leaves(settings, job, reporter).await?;
+        if kubelet_certificate::expired(host).is_some() && certificates::can_sign(host, CA) {
+            self.renew_kubelet(job, reporter).await?;
+        }
+        let restarted = restart::restart_affected(self, &leaves, before, job, reporter).await?;
+        let restarted = if restarted.is_empty() { "nothing".to_owned() } else { restarted.join(", ") };
+        Ok(format!("{} certificates renewed; restarted: {restarted}", leaves.len()))
+    }
+
+    /// Renews the leaf certificates, rolling back all of them on failure. Restarts nothing.
+    pub(super) async fn renew_leaves(
+        &self,
+        settings: RenewalSettings,
+        job: &Job,
+        reporter: &JobReporter,
+    ) -> Result<Vec<Leaf>, JobResult> {
+        let host = self.host.as_ref();
+        let version = preflight::first_line(host, "kubeadm", &["version", "-o", "short"]).await;
+        let config = configuration(host, &version, &job.node_name, settings)
+            .ok_or_else(|| failed(Cause::KubeadmMissing, "kubeadm is not on this machine, or does not run"))?;
+        host.write_atomic(CONFIG, 0o600, config.as_bytes()).map_err(|error| not_written(&error))?;
+        let is_renewable = |leaf: &Leaf| leaf.read(host).is_some() && certificates::can_sign(host, leaf.ca);
+        let leaves: Vec<Leaf> = LEAVES.into_iter().filter(is_renewable).collect();
+        let files = backup::save(host, &leaves).map_err(|error| not_written(&error))?;
+        if let Err(outcome) = self.renew_files(&leaves, &files, job, reporter).await {
+            backup::roll_back(host).map_err(|error| not_written(&error))?;
+            return Err(outcome);
+        }
+        Ok(leaves)
+    }
+
+    /// Runs `kubeadm certs renew` once per certificate, because `renew all` fails or is silent if a
+    /// CA is missing.
+    async fn renew_files(
+        &self,
+        leaves: &[Leaf],
+        before: &backup::Files,
+        job: &Job,
+        reporter: &JobReporter,
+    ) -> Result<(), JobResult> {
+        let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
+        for leaf in leaves {
+            let arguments = ["certs", "renew", &leaf.kubeadm_name(), "--config", CONFIG].map(str::to_owned).to_vec();
+            match call::kubeadm(host, arguments, LIMIT, &job.stop, &scrubber, reporter).await {
+                CallOutcome::Done => {}
+                CallOutcome::Stopped => return Err(JobResult::Stopped),
+                CallOutcome::Failed(found) => {
+                    return Err(failed(found.cause, format!("{}: {}", leaf.file, found.message)));
+                }
+            }
+            let path = leaf.path();
+            let (old, new) = (before.get(&path), zeroize::Zeroizing::new(host.read(&path).unwrap_or_default()));
+            if old == new.as_slice() || leaf.read(host).is_none() {
+                return Err(failed(Cause::Unknown, format!("kubeadm reported success but did not renew {path}")));
+            }
+            if let Some(whole) = leaf.key_path().is_none().then(|| certificates::with_restored_cas(old, &new)).flatten()
+            {
+                host.write_atomic(&path, 0o600, whole.as_bytes()).map_err(|error| not_written(&error))?;
+            }
+        }
+        backup::commit(host).map_err(|error| not_written(&error))
+    }
+
+    /// Issues a new kubelet certificate and restarts the kubelet. With an expired certificate,
+    /// neither the kubelet nor its static Pods start.
+    async fn renew_kubelet(&self, job: &Job, reporter: &JobReporter) -> Result<(), JobResult> {
+        let host = self.host.as_ref();
+        self.certify_kubelet_with_config(CONFIG, job, &Scrubber::new(&job.payload.scrub), reporter).await;
+        if job.stop.is_cancelled() {
+            return Err(JobResult::Stopped);
+        }
+        if kubelet_certificate::expired(host).is_some() {
+            return Err(failed(Cause::KubeletUnhealthy, "kubeadm did not issue a new kubelet certificate"));
+        }
+        // Without systemd, the kubelet exits by itself within 5 minutes and is restarted.
+        reporter.line("$ systemctl restart kubelet".to_owned());
+        preflight::first_line(host, "systemctl", &["restart", "kubelet"]).await;
+        Ok(())
+    }
+}
+
+/// Renders the renewal configuration for kubeadm `version`. Returns `None` if the version is
+/// invalid.
+///
+/// Without a file, kubeadm queries the cluster, and falls back to RSA keys valid for 1 year if it
+/// is unreachable.
+fn configuration(host: &dyn Host, version: &str, node_name: &str, settings: RenewalSettings) -> Option<String> {
+    let minor = muster_cluster::release::minor(version)?;
+    let api = if minor >= V1BETA4_SINCE { "kubeadm.k8s.io/v1beta4" } else { "kubeadm.k8s.io/v1beta3" };
+    let present = API_SERVER.read(host);
+    let present_key = present.as_ref().and_then(|present| present.key_algorithm.clone());
+    // Placeholder address and socket, so that kubeadm does not look for a route or a runtime.
+    let init = json!({
+        "apiVersion": api,
+        "kind": "InitConfiguration",
+        "localAPIEndpoint": { "advertiseAddress": "192.0.2.1" },
+        "nodeRegistration": { "name": node_name, "criSocket": "unix:///run/unused.sock" },
+    });
+    let mut cluster = json!({ "apiVersion": api, "kind": "ClusterConfiguration", "kubernetesVersion": version });
+    if minor >= V1BETA4_SINCE {
+        // Older kubeadm copies the CA's `notBefore`, so the dates do not show the certificate's
+        // lifetime.
+        let ca_begins_ms = certificates::ca(host, CA).map(|ca| ca.begins_ms);
+        let present_life_ms = present.filter(|it| Some(it.begins_ms) != ca_begins_ms).map(|it| it.life_ms());
+        if let Some(key) = settings.key_algorithm.map(|key| key.word().to_owned()).or(present_key) {
+            cluster["encryptionAlgorithm"] = key.into();
+        }
+        if let Some(life_ms) = settings.life_ms.or(present_life_ms) {
+            cluster["certificateValidityPeriod"] = format!("{}s", life_ms / 1000).into();
+        }
+    } else if present_key.is_some_and(|key| key.starts_with("ECDSA")) {
+        cluster["featureGates"] = json!({ "PublicKeysECDSA": true });
+    }
+    // kubeadm parses a file that begins with a brace as a single JSON document.
+    Some(format!("# Written by muster-agent.\n{init}\n---\n{cluster}\n"))
+}
+
+#[cfg(test)]
+mod tests;

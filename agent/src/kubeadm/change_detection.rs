@@ -1,0 +1,77 @@
+//! Detects changes to a joined machine without spawning processes.
+
+use serde_json::Value;
+
+use super::{Kubeadm, manifests};
+use crate::host::{Host, change_hash};
+use crate::maintenance::reboot;
+
+/// The binaries whose versions appear in the preflight report.
+const PROGRAMS: [&str; 6] = ["kubeadm", "kubelet", "kubectl", "containerd", "crio", "cri-dockerd"];
+
+/// The directories of kubeconfigs, static Pods and certificates. Every file in them is monitored.
+const MONITORED_DIRS: [&str; 4] =
+    ["/etc/kubernetes", "/etc/kubernetes/manifests", "/etc/kubernetes/pki", "/etc/kubernetes/pki/etcd"];
+
+/// The kubelet configuration file that kubeadm writes.
+pub(crate) const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
+
+/// The directory in which `kubeadm upgrade` backs up replaced files, and the name prefixes of its
+/// backups (kubeadm phases/upgrade). kubeadm never deletes them.
+const BACKUPS: (&str, [&str; 2]) = ("/etc/kubernetes/tmp", ["kubeadm-backup-manifests", "kubeadm-kubelet-config"]);
+
+/// Returns the backup directories left by `kubeadm upgrade`.
+pub(super) fn backups(host: &dyn Host) -> Vec<String> {
+    let (dir, beginnings) = BACKUPS;
+    let names = host.directories(dir).into_iter().filter(|name| beginnings.iter().any(|it| name.starts_with(it)));
+    names.map(|name| format!("{dir}/{name}")).collect()
+}
+
+/// Returns the time of the last `kubeadm upgrade` in Unix milliseconds, or 0 if there was none.
+/// Uses the kubelet configuration backup that every upgrade writes.
+pub(super) fn upgraded_ms(host: &dyn Host) -> u64 {
+    backups(host).iter().map(|dir| host.written_ms(&format!("{dir}/config.yaml"))).max().unwrap_or_default()
+}
+
+/// Returns the image tag of the API server's static Pod, or an empty string if there is none.
+pub(super) fn api_server_version(host: &dyn Host) -> String {
+    let text = host.read("/etc/kubernetes/manifests/kube-apiserver.yaml").unwrap_or_default();
+    let pod: Value = serde_saphyr::from_str(&String::from_utf8_lossy(&text)).unwrap_or_default();
+    let containers = pod["spec"]["containers"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let image = containers.iter().find(|it| it["name"] == "kube-apiserver").and_then(|it| it["image"].as_str());
+    // HOST:PORT/NAME:TAG@DIGEST
+    let name = image.and_then(|image| image.split('@').next()?.rsplit('/').next());
+    name.and_then(|name| name.split_once(':')).map(|(_, tag)| tag.to_owned()).unwrap_or_default()
+}
+
+/// Returns `--cluster-signing-duration` of the controller manager's static Pod, or an empty string.
+pub(super) fn signing_duration(host: &dyn Host) -> String {
+    let manifest = host.read("/etc/kubernetes/manifests/kube-controller-manager.yaml").unwrap_or_default();
+    let manifest = String::from_utf8_lossy(&manifest);
+    manifests::flag_values(&manifest, "cluster-signing-duration").last().unwrap_or_default().to_owned()
+}
+
+impl Kubeadm {
+    /// Returns a fingerprint that changes when a monitored binary or kubeadm file is modified, or
+    /// when a package update may require a reboot.
+    pub fn stamp(&self) -> u64 {
+        let host = self.host.as_ref();
+        let in_directory =
+            |dir| host.files(dir).unwrap_or_default().into_iter().map(move |name| format!("{dir}/{name}"));
+        let mut paths: Vec<String> = MONITORED_DIRS.into_iter().flat_map(in_directory).collect();
+        paths.sort_unstable();
+        let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();
+        let programs = PROGRAMS.map(|program| host.program_stamp(program));
+        change_hash(&(programs, host.stamp(KUBELET_CONFIG), files, reboot::stamp(host)))
+    }
+
+    /// Checks whether a kubeadm process is running. If so, its changes may still be rolled back.
+    pub fn is_kubeadm_running(&self) -> bool {
+        self.host.is_running("kubeadm")
+    }
+
+    /// Returns whether a kubeadm or package manager that this agent started is still running.
+    pub fn has_critical_child(&self) -> bool {
+        self.host.has_critical_child()
+    }
+}

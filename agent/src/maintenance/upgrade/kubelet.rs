@@ -1,0 +1,194 @@
+//! The `upgrade-kubelet` job, and the checks that the new kubelet will start.
+
+use std::time::Duration;
+
+use muster_cluster::release::minor;
+use tokio::time::Instant;
+
+use super::binaries::{KUBEADM, KUBECTL, KUBELET};
+use super::checkpoint::{self, KUBELET_FLAGS};
+use super::{OUTAGE_TIMEOUT, READY_TIMEOUT, Upgrade, done, failed, map_failure_message, render, write_failure};
+use crate::api::{self, Request};
+use crate::host::EntryKind;
+use crate::kubeadm::Cause;
+use crate::kubeadm::change_detection::KUBELET_CONFIG;
+use crate::kubeadm::control_plane::{PODS, Pod};
+use crate::report::{JobResult, NodeObservation, Observations};
+
+/// A copy of the previous kubelet binary, for rollback.
+const OLD_KUBELET: &str = "/var/lib/muster-upgrade/old/kubelet";
+/// The name of the checkpoint that lists the static Pods stopped with the kubelet. Rollback is
+/// possible once it exists.
+const PODS_TERMINATED: &str = "pods";
+/// The environment files from which kubeadm's systemd unit reads kubelet flags.
+const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
+/// A removed kubelet flag that kubeadm itself deletes from its flags file.
+const REMOVED_BY_KUBEADM: &str = "--pod-infra-container-image";
+/// The first minor version whose kubelet refuses cgroup v1 by default.
+const REFUSES_CGROUP_V1: u32 = 35;
+/// The timeout for an already running new kubelet to report its version.
+const REPORT_LIMIT: Duration = Duration::from_secs(20);
+
+/// Returns the flag names in an environment file.
+fn flags(text: &str) -> impl Iterator<Item = &str> {
+    let words = text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with('#'))
+        .flat_map(|line| line.split([' ', '"', '\'', '=']));
+    words.filter(|word| word.len() > 2 && word.starts_with("--"))
+}
+
+impl Upgrade<'_> {
+    /// Checks that the target version's kubelet supports this machine's flags and cgroup version.
+    pub(super) async fn check_kubelet(&self) -> Result<(), JobResult> {
+        let (next, version) = (self.target_binary(KUBELET).await, &self.target.version);
+        for file in FLAG_FILES {
+            let text = checkpoint::read(self.host, file);
+            for flag in flags(&text).filter(|flag| (file, *flag) != (KUBELET_FLAGS, REMOVED_BY_KUBEADM)) {
+                // The kubelet parses its flags before printing help. The help text omits hidden
+                // flags.
+                match self.run(next, &["--help", &format!("{flag}=true")]).await {
+                    Err(JobResult::Failed(failure)) if failure.message.contains("unknown flag") => {
+                        let message =
+                            format!("the kubelet of {version} does not support {flag}: remove it from {file}");
+                        return Err(failed(Cause::InvalidConfiguration, message));
+                    }
+                    Err(JobResult::Stopped) => return Err(JobResult::Stopped),
+                    _ => {}
+                }
+            }
+        }
+        let is_v1 = !self.host.exists("/sys/fs/cgroup/cgroup.controllers");
+        let is_allowed = render::parse(&checkpoint::read(self.host, KUBELET_CONFIG))["failCgroupV1"] == false;
+        if minor(version) >= Some(REFUSES_CGROUP_V1) && is_v1 && !is_allowed {
+            let message = format!(
+                "the kubelet of {version} refuses cgroup v1: boot with systemd.unified_cgroup_hierarchy=1, or set \
+                 failCgroupV1: false for the cluster's kubelets"
+            );
+            return Err(failed(Cause::SystemVerification, message));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn upgrade_kubelet(&self) -> Result<Observations, JobResult> {
+        // An earlier run was interrupted before it could roll back. The API may be down until it
+        // does.
+        if self.read_checkpoint(PODS_TERMINATED).is_some() && self.await_process().await.is_err() {
+            self.roll_back_kubelet().await?;
+        }
+        self.check_machine()?;
+        let mut staged = self.stage_binaries(&[KUBEADM, KUBECTL, KUBELET]).await?;
+        let is_installed = staged.pop_if(|program| *program == KUBELET).is_none();
+        self.check_kubelet().await?;
+        self.install(&staged).await?;
+        if !is_installed || self.await_node(false, REPORT_LIMIT).await.is_err() {
+            self.write_kubelet_settings().await?;
+            self.replace_kubelet(is_installed).await?;
+        }
+        self.phase("wait");
+        if let Err(ended) = self.await_start().await {
+            let ended = self.with_log_excerpts(ended).await;
+            if ended == JobResult::Stopped || self.read_checkpoint(PODS_TERMINATED).is_none() {
+                return Err(ended);
+            }
+            let state =
+                if self.roll_back_kubelet().await.is_ok() { "is running again" } else { "does not start either" };
+            return Err(map_failure_message(ended, |why| format!("the previous kubelet {state}; {why}")));
+        }
+        // Install packages last: a package manager may block for minutes, and may restart the
+        // kubelet.
+        let package = self.read_checkpoint(PODS_TERMINATED).map(|_| KUBELET);
+        self.install_packages(package.as_slice()).await?;
+        self.await_process().await?;
+        if self.target.control_plane {
+            self.await_healthy().await?;
+        }
+        let node = match self.await_node(true, READY_TIMEOUT).await {
+            Ok(node) => node,
+            Err(ended) => return Err(self.with_log_excerpts(ended).await),
+        };
+        Ok(Observations { node: Some(Box::new(node)), ..done(format!("the kubelet runs {}", self.target.version)) })
+    }
+
+    /// Restarts the kubelet, first replacing its binary with the staged one unless `is_installed`.
+    async fn replace_kubelet(&self, is_installed: bool) -> Result<(), JobResult> {
+        let pods = self.pods_to_restart().await?;
+        if !pods.is_empty() {
+            self.await_other_members().await?;
+        }
+        if is_installed {
+            return self.restart(&pods, async { Ok(()) }).await;
+        }
+        if let Some(path) = self.host.program_path(KUBELET.name).filter(|_| !self.host.exists(OLD_KUBELET)) {
+            self.host.copy(&path, OLD_KUBELET, EntryKind::File).map_err(write_failure(OLD_KUBELET))?;
+        }
+        self.write_checkpoint(PODS_TERMINATED, &pods.iter().map(|pod| pod.name.to_owned()).collect::<Vec<_>>())?;
+        self.restart(&pods, self.replace(KUBELET, KUBELET.staged)).await
+    }
+
+    /// Runs only the kubelet phases of `kubeadm upgrade node`.
+    async fn write_kubelet_settings(&self) -> Result<(), JobResult> {
+        let mut skipped = self.phases("node").await;
+        skipped.retain(|phase| ["preflight", "control-plane", "addon"].contains(&phase.as_str()));
+        self.kubeadm_upgrade(&["node"], &skipped).await
+    }
+
+    /// Returns the static Pods that the new kubelet would restart. A kubelet identifies a static
+    /// Pod by a hash that changes with each minor version, so it would start duplicates next to the
+    /// running ones.
+    async fn pods_to_restart(&self) -> Result<Vec<Pod>, JobResult> {
+        let pods: Vec<Pod> = PODS.into_iter().filter(|pod| self.host.exists(&pod.manifest())).collect();
+        if pods.is_empty() {
+            return Ok(pods);
+        }
+        let node = self.request_existing(&Request::get_node(&self.job.node_name)).await?;
+        let running = api::text(&node["status"]["nodeInfo"]["kubeletVersion"]);
+        Ok(if minor(&running) == minor(&self.target.version) { Vec::new() } else { pods })
+    }
+
+    async fn await_process(&self) -> Result<(), JobResult> {
+        let started_at = Instant::now();
+        while self.kubeadm.is_kubelet_down().await {
+            self.pause(started_at, OUTAGE_TIMEOUT, Cause::KubeletUnhealthy, "the kubelet is not running").await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the kubelet is running and its Node reports the target version.
+    async fn await_start(&self) -> Result<(), JobResult> {
+        self.await_process().await?;
+        self.await_node(false, READY_TIMEOUT).await.map(drop)
+    }
+
+    /// Waits until this Node reports the target version and, if `ready` is set, is Ready.
+    async fn await_node(&self, ready: bool, limit: Duration) -> Result<NodeObservation, JobResult> {
+        let started_at = Instant::now();
+        loop {
+            let problem = match api::observe_node(self.host, &self.job.node_name).await {
+                Err(failure) => failure.message,
+                Ok(node) if !node.found => node.message,
+                Ok(node) if !self.is_target(&node.kubelet_version) => {
+                    format!("the Node reports kubelet version {}", node.kubelet_version)
+                }
+                Ok(node) if node.ready || !ready => return Ok(node),
+                Ok(node) => format!("the Node is not Ready: {}", node.message),
+            };
+            self.pause(started_at, limit, Cause::NotReady, &problem).await?;
+        }
+    }
+
+    /// Rolls back to the previous kubelet binary and configuration. Needs no API server.
+    async fn roll_back_kubelet(&self) -> Result<(), JobResult> {
+        let ended = self.read_checkpoint(PODS_TERMINATED).unwrap_or_default();
+        let pods: Vec<Pod> = PODS.into_iter().filter(|pod| ended.iter().any(|name| name == pod.name)).collect();
+        if !pods.is_empty() {
+            self.await_other_members().await?;
+        }
+        let change = async {
+            checkpoint::restore_old_settings(self.host).map_err(write_failure("the kubelet's settings"))?;
+            self.replace(KUBELET, OLD_KUBELET).await
+        };
+        self.restart(&pods, change).await?;
+        self.await_process().await
+    }
+}

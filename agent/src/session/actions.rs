@@ -1,0 +1,137 @@
+//! Executes the state machine's actions, strictly in order.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use tracing::Instrument;
+
+use crate::error::Error;
+use crate::etcd_backup::upload::Upload;
+use crate::executor::{Job, JobEvent, JobReporter};
+use crate::instruction::{JobKind, Key, Payload};
+use crate::kubeadm::Cause;
+use crate::phase::{Action, Input, Mode};
+use crate::report::{Failure, JobResult, Report};
+use crate::session::Session;
+use crate::session::link::ServerStream;
+use crate::wire;
+
+/// The delay before an interrupted job is probed again.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+
+impl Session {
+    /// Feeds one input to the decider and executes all actions that follow.
+    pub(super) fn step(&mut self, input: Input) -> Result<(), Error> {
+        let mut next = Some(input);
+        while let Some(input) = next.take() {
+            let (phase, actions) = std::mem::take(&mut self.phase).on(input);
+            self.phase = phase;
+            for action in actions {
+                match action {
+                    Action::Save => self.journal.save(self.phase.journal())?,
+                    Action::Probe { key, kind, again } => self.probe(key, kind, again),
+                    // Always the last action of its step.
+                    Action::Open(key) => next = Some(self.decrypt_payload(&key)),
+                    Action::Run { key, kind, mode } => self.spawn_job(key, kind, mode),
+                    Action::Send(report) => self.send_report(report),
+                    Action::Cancel(key) => {
+                        if let Some(stop) = self.stops.remove(&key) {
+                            stop.cancel();
+                        }
+                    }
+                    Action::Sweep(paths) => self.agent.executor.sweep(&paths),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn send_report(&mut self, report: Report) {
+        if self.link.as_ref().is_some_and(|link| !link.send_report(report)) {
+            // The send queue is full. Unacknowledged reports are resent on the next stream.
+            tracing::warn!("the server is not reading reports; trying the next server");
+            self.link.as_mut().into_iter().for_each(ServerStream::close);
+        }
+    }
+
+    pub(super) fn node_name(&self) -> String {
+        self.phase.instruction().map(|instruction| instruction.node_name.clone()).unwrap_or_default()
+    }
+
+    fn probe(&self, key: Key, kind: JobKind, again: bool) {
+        tracing::info!(step = %key, "checking the state of an interrupted job");
+        let (executor, job_events, node_name) =
+            (self.agent.executor.clone(), self.job_events.0.clone(), self.node_name());
+        let state_dir = self.agent.settings.state_dir.clone();
+        let task = async move {
+            if again {
+                sleep(PROBE_INTERVAL).await;
+            }
+            let evidence = executor.evidence(&key, kind, &node_name, &state_dir).await;
+            drop(job_events.send(JobEvent::Probed(evidence)).await);
+        };
+        self.tasks.spawn(task.in_current_span());
+    }
+
+    fn decrypt_payload(&mut self, key: &Key) -> Input {
+        let sealed = self
+            .phase
+            .instruction()
+            .and_then(|instruction| instruction.step(key))
+            .and_then(|step| step.payload.clone());
+        let opened = match &sealed {
+            None => Ok(Payload::default()),
+            Some(sealed) => wire::payload(sealed, &self.sealing, &self.identity.fleet, &self.identity.node_id, key),
+        };
+        match opened {
+            Ok(payload) => {
+                let input =
+                    Input::Opened { config_path: payload.config_path.clone(), transient: payload.transient_paths() };
+                self.opened = Some((key.clone(), payload));
+                input
+            }
+            Err(error) => {
+                let failure = Failure::untouched(Cause::PayloadUnreadable, error.to_string());
+                Input::Ended(key.clone(), JobResult::Failed(failure), 0)
+            }
+        }
+    }
+
+    fn upload(&self) -> Option<Upload> {
+        Some(Upload { channel: self.link.as_ref()?.channel.clone() })
+    }
+
+    fn spawn_job(&mut self, key: Key, kind: JobKind, mode: Mode) {
+        let payload = self.opened.take_if(|(opened, _)| *opened == key).map(|(_, payload)| payload).unwrap_or_default();
+        let step = self.phase.instruction().and_then(|instruction| instruction.step(&key));
+        let parameters = step.map(|step| (step.limit, step.argument.clone()));
+        let (limit, argument) = parameters.unwrap_or_default();
+        let stop = CancellationToken::new();
+        self.stops.insert(key.clone(), stop.clone());
+        tracing::info!(step = %key, ?kind, ?mode, "step started");
+        let job = Job {
+            key: key.clone(),
+            kind,
+            mode,
+            node_name: self.node_name(),
+            kubernetes_version: self.phase.instruction().map(|it| it.kubernetes_version.clone()).unwrap_or_default(),
+            payload,
+            argument,
+            config_path: self.phase.journal().config_path.clone(),
+            limit,
+            state_dir: self.agent.settings.state_dir.clone(),
+            stop,
+        };
+        let (executor, reporter) = (self.agent.executor.clone(), JobReporter::new(key, self.job_events.0.clone()));
+        let reporter = reporter.with_upload((kind == JobKind::TakeSnapshot).then(|| self.upload()).flatten());
+        let signer = job.payload.needs_kubelet_certificate.then(|| self.upload()).flatten();
+        let reporter = reporter.with_signer(signer.map(|signer| Arc::new(signer) as _));
+        let work = async move {
+            let outcome = executor.execute(job, &reporter).await;
+            reporter.ended(outcome).await;
+        };
+        self.tasks.spawn(work.in_current_span());
+    }
+}

@@ -1,0 +1,119 @@
+//! `muster audit`: lists and exports the audit log, and verifies exports.
+
+pub(crate) mod args;
+
+use std::io::BufReader;
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use muster_proto::Timestamp;
+use muster_proto::admin::v1::{AuditLine, ExportAuditRequest};
+use muster_secrets::audit::{AuditError, AuditRecord, Verified, verify as verify_export};
+use serde::Serialize;
+
+use crate::args::{AuditCommand, Globals, ListAuditArgs, VerifyAuditArgs};
+use crate::client::Session;
+use crate::console::{Console, Document, Table, format_timestamp, plain};
+use crate::context;
+use crate::environment::Environment;
+use crate::exit::{Exit, Failure};
+
+/// Number of bytes that an export buffers before writing to standard output.
+const BLOCK_BYTES: usize = 64 * 1024;
+
+#[derive(Serialize)]
+struct AuditList {
+    items: Vec<AuditRecord>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct VerifiedLog<'a> {
+    file: &'a Path,
+    fleet: &'a str,
+    records: u64,
+    signed: String,
+    server: &'a str,
+}
+
+pub(super) async fn run(command: &AuditCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+    match command {
+        AuditCommand::List(args) => list(args, session, console).await?,
+        AuditCommand::Export | AuditCommand::Verify(_) => export(session, console).await?,
+    }
+    Ok(Exit::Done)
+}
+
+async fn read(
+    request: ExportAuditRequest,
+    session: &Session,
+    mut each: impl FnMut(String) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let lines = session.call(async |mut client| client.export_audit(request).await).await?;
+    let mut each = |AuditLine { line }| each(line).map(ControlFlow::<()>::Continue);
+    session.read(lines, &mut each).await.map(drop)
+}
+
+async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let since = args.since.time(console.now());
+    let mut items: Vec<AuditRecord> = Vec::new();
+    // The final signature line does not parse as a record and is skipped.
+    read(ExportAuditRequest { since: Some(since) }, session, |line| {
+        items.extend(serde_json::from_str::<AuditRecord>(&line));
+        Ok(())
+    })
+    .await?;
+    if !console.is_human_readable() {
+        return console.document(&Document::new("AuditRecordList", &AuditList { items }));
+    }
+    let mut table = Table::new(["AT", "BY", "ACTION", "WHAT"]);
+    for AuditRecord { at_ms, by, action, what, .. } in items {
+        table.row([format_timestamp(Some(&timestamp(at_ms))), by.to_string(), action, what.to_string()]);
+    }
+    console.table(&table)
+}
+
+async fn export(session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let mut block = String::new();
+    read(ExportAuditRequest { since: None }, session, |line| {
+        block.push_str(&line);
+        block.push('\n');
+        if block.len() < BLOCK_BYTES { Ok(()) } else { console.data(&std::mem::take(&mut block)) }
+    })
+    .await?;
+    console.data(&block)
+}
+
+/// Verifies an exported audit log against the fleet's pin, without contacting a server.
+pub(super) fn verify(
+    args: &VerifyAuditArgs,
+    globals: &Globals,
+    environment: &Environment,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let pin = context::trusted_pin(args.ca.as_deref(), globals, environment)?;
+    let failed = |error: AuditError| {
+        Failure::new(Exit::Invalid, format!("{}: {}", args.file.display(), plain(&error.to_string())))
+    };
+    let verified = if args.file == Path::new("-") {
+        verify_export(std::io::stdin().lock(), pin)
+    } else {
+        std::fs::File::open(&args.file)
+            .map_err(AuditError::Io)
+            .and_then(|file| verify_export(BufReader::new(file), pin))
+    };
+    let Verified { head, server } = verified.map_err(failed)?;
+    let (records, signed) = (head.last, format_timestamp(Some(&timestamp(head.signed_ms))));
+    let (fleet, server) = (plain(&head.fleet), plain(&server));
+    let message = format!(
+        "{}: intact; {records} records of fleet {fleet}, signed by server {server} at {signed}",
+        args.file.display()
+    );
+    let output = VerifiedLog { file: &args.file, fleet: &fleet, records, signed, server: &server };
+    console.print_result("AuditExport", &output, &message, &message)?;
+    Ok(Exit::Done)
+}
+
+fn timestamp(at_ms: u64) -> Timestamp {
+    Timestamp { seconds: i64::try_from(at_ms / 1000).unwrap_or(i64::MAX), nanos: 0 }
+}

@@ -1,0 +1,38 @@
+//! Arguments of `muster audit`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use crate::args::values;
+
+/// Subcommands of `muster audit`.
+#[derive(Debug, Subcommand)]
+pub enum AuditCommand {
+    /// List audit records of user actions and issued secrets
+    #[command(visible_alias = "ls")]
+    List(ListAuditArgs),
+    /// Export the whole log as JSON Lines; a server signs the last line
+    Export,
+    /// Check an export offline for edited, removed, reordered or truncated lines
+    Verify(VerifyAuditArgs),
+}
+
+/// Arguments of `muster audit list`.
+#[derive(Debug, Args)]
+pub struct ListAuditArgs {
+    /// Start time: a duration such as 90d, or a UTC time (2026-12-01, 2026-12-01T08:00)
+    #[arg(long, value_parser = values::Since::parse, value_name = "WHEN", default_value = "7d")]
+    pub since: values::Since,
+}
+
+/// Arguments of `muster audit verify`.
+#[derive(Debug, Args)]
+pub struct VerifyAuditArgs {
+    /// Exported audit log; - for standard input
+    #[arg(value_name = "FILE")]
+    pub file: PathBuf,
+    /// Pin of the fleet's root CA, sha256:… [default: the context's pin]
+    #[arg(long, value_name = "PIN")]
+    pub ca: Option<String>,
+}

@@ -1,0 +1,237 @@
+//! `muster backup`: writes the whole fleet to a signed age file that only the user's key can
+//! decrypt. The server encrypts the backup, and the CLI never writes plaintext to disk.
+
+use std::fs::File;
+use std::io::Write as _;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use muster_proto::admin::v1::{BackupPart, TakeBackupRequest, backup_part::Part};
+use muster_secrets::backup::{
+    Archive, BackupError, BackupFile, BackupKey, Contents, ExpectedSigner, Recipient, reencrypt,
+};
+use muster_trust::Pin;
+use serde::Serialize;
+use tempfile::NamedTempFile;
+
+use crate::args::{BackupArgs, BackupKeyArgs, Globals, RestoreArgs, StoppedBackupArgs, VerifyBackupArgs};
+use crate::client::{Session, request_id};
+use crate::console::{Console, Document, format_timestamp, plain};
+use crate::environment::Environment;
+use crate::exit::{Exit, Failure};
+use crate::{context, new_file};
+
+pub(crate) mod args;
+pub(crate) mod key;
+
+/// The noun used in the "file exists" error.
+const FILE_NOUN: &str = "backup";
+
+/// Rejects an existing output path before prompting or calling a server.
+pub(super) fn validate_args(args: &BackupArgs) -> Result<(), Failure> {
+    match &args.file {
+        Some(path) => new_file::ensure_absent(path, FILE_NOUN),
+        None => Err(Failure::new(Exit::Usage, "no output file specified")),
+    }
+}
+
+/// A backup, as printed in JSON and YAML.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct BackupSummary {
+    file: String,
+    fleet: String,
+    made: String,
+    /// Index of the last Raft log entry in the backup.
+    index: u64,
+    version: String,
+    bytes: u64,
+    /// Pin of the root CA that signed the backup.
+    pin: String,
+}
+
+impl BackupSummary {
+    fn new(path: &Path, backup: &BackupFile) -> Self {
+        let head = backup.head();
+        let made =
+            muster_proto::Timestamp { seconds: i64::try_from(head.created_ms / 1000).unwrap_or(i64::MAX), nanos: 0 };
+        Self {
+            file: path.display().to_string(),
+            fleet: plain(&head.fleet),
+            made: format_timestamp(Some(&made)),
+            index: head.index,
+            version: plain(&head.version),
+            bytes: path.metadata().map_or(0, |metadata| metadata.len()),
+            pin: backup.signer().to_string(),
+        }
+    }
+
+    fn show(&self, what: &str, console: &mut Console) -> Result<(), Failure> {
+        if !console.is_human_readable() {
+            return console.document(&Document::new("Backup", self));
+        }
+        let Self { file, fleet, made, index, version, bytes, .. } = self;
+        console.data(&format!(
+            "{file}: {what}; fleet {fleet} at {made} (log entry {index}, version {version}), {bytes} bytes"
+        ))
+    }
+}
+
+pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+    validate_args(args)?;
+    let Some(path) = &args.file else { return Ok(Exit::Done) };
+    let (mut making, recipient) = PendingBackup::begin(path, &args.key, console)?;
+    let (recipient, mut missing) = (recipient.to_string(), Vec::new());
+    let request = TakeBackupRequest { request_id: request_id(), recipient, with_snapshots: !args.no_snapshots };
+    let spinner = console.spinner("taking the backup");
+    let parts = session.call(async |mut client| client.take_backup(request.clone()).await).await;
+    let parts = parts.map_err(|failure| match failure.exit {
+        Exit::Unreachable => failure.with_next(
+            "muster status; if quorum is permanently lost, stop a surviving server and run on its host: muster \
+             storage backup",
+        ),
+        _ => failure,
+    })?;
+    let mut each = |part: BackupPart| {
+        match part.part {
+            Some(Part::Chunk(chunk)) => {
+                making.file.write_all(&chunk).map_err(|error| backup_failed(path, &error.into()))?
+            }
+            Some(Part::SnapshotMissing(cluster)) => missing.push(plain(&cluster)),
+            // An unknown part from a newer server. The file is verified before it is kept.
+            None => {}
+        }
+        Ok(ControlFlow::<()>::Continue(()))
+    };
+    let _over = session.read(parts, &mut each).await?;
+    spinner.finish_and_clear();
+    for cluster in missing {
+        console.warn(&format!("warning: the backup has no etcd snapshot of {cluster}: no reachable server has one"));
+    }
+    making.keep(console)
+}
+
+/// Backs up a stopped server. `seal` encrypts the server's data to the given recipient.
+///
+/// # Errors
+/// Fails if `seal` fails, or if the output file already exists or cannot be written.
+pub(crate) fn back_up_stopped_server(
+    args: &StoppedBackupArgs,
+    console: &mut Console,
+    seal: impl FnOnce(Recipient) -> Result<(Archive, Vec<PathBuf>), Failure>,
+) -> Result<Exit, Failure> {
+    let path = &args.file;
+    new_file::ensure_absent(path, FILE_NOUN)?;
+    let (mut making, recipient) = PendingBackup::begin(path, &args.key, console)?;
+    let (archive, snapshots) = seal(recipient)?;
+    archive
+        .write_to(&mut making.file, snapshots.iter().map(File::open))
+        .map_err(|error| backup_failed(path, &error))?;
+    console.warn("the backup contains only this server's state; writes that were not replicated to it are missing");
+    making.keep(console)
+}
+
+/// A backup being written. The file has a temporary name until it is complete.
+struct PendingBackup<'a> {
+    path: &'a Path,
+    /// The backup as the server encrypted it.
+    file: NamedTempFile,
+    /// The identity that decrypts `file`: the user's, or a temporary one.
+    key: BackupKey,
+    /// The user's passphrase, if `key` is temporary. A passphrase is never sent to a server.
+    passphrase: Option<BackupKey>,
+    /// The key file created for this backup, if any.
+    new_key: key::NewKeyFile,
+}
+
+impl<'a> PendingBackup<'a> {
+    /// Creates the temporary file, and returns the recipient that the server encrypts to.
+    fn begin(path: &'a Path, key: &BackupKeyArgs, console: &mut Console) -> Result<(Self, Recipient), Failure> {
+        let file = new_file::create_temp(path).map_err(|error| backup_failed(path, &error.into()))?;
+        let (key, new_key) = key::for_new_backup(key, console)?;
+        let (key, passphrase) =
+            if key.recipient().is_some() { (key, None) } else { (BackupKey::generate(), Some(key)) };
+        let recipient = key.recipient().cloned().ok_or_else(|| backup_failed(path, &BackupError::Recipient))?;
+        Ok((Self { path, file, key, passphrase, new_key }, recipient))
+    }
+
+    /// Verifies the backup. On return it is durable under its final name, or does not exist.
+    fn keep(self, console: &mut Console) -> Result<Exit, Failure> {
+        let Self { path, mut file, key, passphrase, new_key } = self;
+        let failed = |error: std::io::Error| backup_failed(path, &error.into());
+        let backup = BackupFile::open(file.reopen().map_err(failed)?, &key, ExpectedSigner::Any);
+        let backup = backup.map_err(|error| backup_failed(path, &error))?;
+        if let Some(passphrase) = passphrase {
+            let mut output = new_file::create_temp(path).map_err(failed)?;
+            reencrypt(&mut file, &key, &mut output, &passphrase).map_err(|error| backup_failed(path, &error))?;
+            file = output;
+        }
+        new_file::persist(file, path).map_err(|error| match error.kind() {
+            std::io::ErrorKind::AlreadyExists => new_file::already_exists(path, FILE_NOUN),
+            _ => failed(error),
+        })?;
+        new_key.keep(console);
+        BackupSummary::new(path, &backup).show("written", console)?;
+        console.next(&format!(
+            "store the backup and its key separately, and away from the servers. Keep the fleet's pin with the key: \
+             `muster restore` and `muster backup verify` need it as --ca {}",
+            backup.signer()
+        ));
+        Ok(Exit::Done)
+    }
+}
+
+fn backup_failed(path: &Path, error: &BackupError) -> Failure {
+    Failure::new(Exit::Failed, format!("backup failed: {}: {error}", path.display()))
+}
+
+pub(super) fn verify(args: &VerifyBackupArgs, pin: Pin, console: &mut Console) -> Result<Exit, Failure> {
+    let backup = open(&args.file, &args.key, pin, console)?;
+    let counts = backup.contents().map_err(|error| unreadable_backup(&args.file, &error))?.counts();
+    let what = format!(
+        "verified and decrypted: {} clusters, {} nodes, {} secrets, {} etcd snapshots",
+        counts.clusters, counts.nodes, counts.secrets, counts.snapshots
+    );
+    BackupSummary::new(&args.file, &backup).show(&what, console)?;
+    Ok(Exit::Done)
+}
+
+/// Decrypts and verifies a backup for `muster restore`.
+///
+/// # Errors
+/// Fails if the file is not an intact backup, the key does not decrypt it, or the expected root CA
+/// did not sign it.
+pub(crate) fn contents(
+    args: &RestoreArgs,
+    environment: &Environment,
+    console: &mut Console,
+) -> Result<Contents, Failure> {
+    // Here, `--config` names the server's configuration file, not the CLI's.
+    let pin = context::trusted_pin(args.ca.as_deref(), &Globals::default(), environment)?;
+    open(&args.file, &args.key, pin, console)?.contents().map_err(|error| unreadable_backup(&args.file, &error))
+}
+
+fn open(path: &Path, key: &BackupKeyArgs, pin: Pin, console: &mut Console) -> Result<BackupFile, Failure> {
+    let file = File::open(path).map_err(|error| unreadable_backup(path, &error.into()))?;
+    let key = key::for_existing_backup(key, console)?;
+    BackupFile::open(file, &key, ExpectedSigner::Pin(pin)).map_err(|error| unreadable_backup(path, &error))
+}
+
+fn unreadable_backup(path: &Path, error: &BackupError) -> Failure {
+    let failure = |exit| Failure::new(exit, format!("{}: {}", path.display(), plain(&error.to_string())));
+    match error {
+        BackupError::Io(cause) if cause.kind() == std::io::ErrorKind::NotFound => failure(Exit::Conflict),
+        BackupError::Io(_) => failure(Exit::Failed),
+        BackupError::WrongKey | BackupError::OtherKind => {
+            failure(Exit::Invalid).with_next("use the key file or passphrase that this backup was created with")
+        }
+        BackupError::UnknownSigner { .. } => failure(Exit::Invalid).with_next(
+            "pass --ca with the pin that the fleet had when the backup was created; take it from your records or a \
+             machine's muster.ca setting, never from the backup",
+        ),
+        _ => failure(Exit::Invalid),
+    }
+}
+
+#[cfg(test)]
+mod tests;

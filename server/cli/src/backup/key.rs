@@ -1,0 +1,73 @@
+//! Reads a backup's key from a file or a prompt. The key is never a command-line argument, because
+//! other local users could read it.
+
+use std::path::{Path, PathBuf};
+
+use muster_secrets::backup::BackupKey;
+
+use crate::args::BackupKeyArgs;
+use crate::console::Console;
+use crate::exit::{Exit, Failure};
+
+/// Guard for a key file created for one backup. It deletes the file on drop unless the backup was
+/// written.
+#[derive(Debug)]
+pub(crate) struct NewKeyFile(Option<PathBuf>);
+
+impl NewKeyFile {
+    pub(crate) fn keep(mut self, console: &mut Console) {
+        if let Some(path) = self.0.take() {
+            console.warn(&format!("created {}: the file cannot be decrypted without this key", path.display()));
+        }
+    }
+}
+
+impl Drop for NewKeyFile {
+    fn drop(&mut self) {
+        // A failed removal is harmless, because the key decrypts nothing.
+        let _removed = self.0.take().map(std::fs::remove_file);
+    }
+}
+
+/// Returns the key for a new backup. Creates the key file if it is missing, and prompts for a
+/// passphrase twice.
+pub(crate) fn for_new_backup(args: &BackupKeyArgs, console: &mut Console) -> Result<(BackupKey, NewKeyFile), Failure> {
+    match &args.key_file {
+        Some(path) if !path.exists() => {
+            let key = BackupKey::new_file(path).map_err(|error| invalid(&error))?;
+            Ok((key, NewKeyFile(Some(path.clone()))))
+        }
+        _ => Ok((load_key(args, console, true)?, NewKeyFile(None))),
+    }
+}
+
+/// Returns the key for an existing backup.
+pub(crate) fn for_existing_backup(args: &BackupKeyArgs, console: &mut Console) -> Result<BackupKey, Failure> {
+    load_key(args, console, false)
+}
+
+fn load_key(args: &BackupKeyArgs, console: &mut Console, twice: bool) -> Result<BackupKey, Failure> {
+    match (&args.key_file, &args.passphrase_file) {
+        (Some(path), _) => BackupKey::from_key_file(path).map_err(|error| invalid(&error)),
+        (None, Some(path)) if path == Path::new("-") => {
+            BackupKey::from_passphrase_input(console.input()).map_err(|error| invalid(&error))
+        }
+        (None, Some(path)) => BackupKey::from_passphrase_file(path.clone()).map_err(|error| invalid(&error)),
+        (None, None) => prompt_passphrase(console, twice),
+    }
+}
+
+fn prompt_passphrase(console: &mut Console, twice: bool) -> Result<BackupKey, Failure> {
+    let passphrase = console.secret("Backup passphrase: ").map_err(|failure| match failure.exit {
+        Exit::Usage => failure.with_next("specify a file with --key-file or --passphrase-file"),
+        _ => failure,
+    })?;
+    if twice && *console.secret("Repeat the passphrase: ")? != *passphrase {
+        return Err(Failure::new(Exit::Invalid, "the two passphrases differ; nothing was done"));
+    }
+    BackupKey::from_passphrase(passphrase).map_err(|error| invalid(&error))
+}
+
+fn invalid(error: &dyn std::fmt::Display) -> Failure {
+    Failure::new(Exit::Invalid, error.to_string())
+}

@@ -1,0 +1,134 @@
+//! `muster cluster`: dispatches the subcommands and holds their shared output helpers.
+
+mod apply;
+pub(crate) mod args;
+mod create;
+mod delete;
+pub mod file;
+pub(crate) mod import;
+mod manifests;
+mod node_tokens;
+pub(crate) mod output;
+mod rbac;
+
+use muster_cluster::Role;
+use muster_proto::admin::v1::Cluster;
+
+use crate::args::ClusterCommand;
+use crate::client::Session;
+use crate::command::describe::describe_cluster;
+use crate::command::enrolment::EnrolmentEndpoint;
+use crate::command::get;
+use crate::console::{Console, plain};
+use crate::exit::{Exit, Failure};
+use crate::show;
+use crate::{certificate_renewal, etcd_backup, maintenance::upgrade};
+
+pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
+    match command {
+        ClusterCommand::Create(args) => create::check(args),
+        ClusterCommand::Import(args) => import::check(args),
+        ClusterCommand::Credentials(_)
+        | ClusterCommand::Rbac { .. }
+        | ClusterCommand::Apply(_)
+        | ClusterCommand::List
+        | ClusterCommand::Delete(_)
+        | ClusterCommand::Renew { .. }
+        | ClusterCommand::Upgrade(_)
+        | ClusterCommand::Pause { .. }
+        | ClusterCommand::Resume { .. }
+        | ClusterCommand::Snapshot(_)
+        | ClusterCommand::Describe { .. } => Ok(()),
+    }
+}
+
+pub(super) async fn run(
+    command: ClusterCommand,
+    session: &Session,
+    chosen: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    match command {
+        ClusterCommand::Create(args) => create::run(args, session, console).await?,
+        ClusterCommand::Import(args) => import::run(args, session, console).await?,
+        ClusterCommand::Apply(args) => apply::run(&args, session, console).await?,
+        ClusterCommand::Credentials(args) => import::replace_credentials(&args, session, console).await?,
+        ClusterCommand::Rbac { name, link } => rbac::run(&name, link.as_ref(), session, console).await?,
+        ClusterCommand::Renew { name, force } => {
+            certificate_renewal::run(name.as_deref().or(chosen), force, session, console).await?
+        }
+        ClusterCommand::Upgrade(args) => Box::pin(upgrade::run(&args, chosen, session, console)).await?,
+        ClusterCommand::Pause { name } => {
+            upgrade::send_maintenance_action(name.as_deref().or(chosen), upgrade::Action::Pause, session, console)
+                .await?
+        }
+        ClusterCommand::Resume { name } => {
+            upgrade::send_maintenance_action(name.as_deref().or(chosen), upgrade::Action::Resume, session, console)
+                .await?
+        }
+        ClusterCommand::List => list(session, console).await?,
+        ClusterCommand::Delete(args) => delete::run(&args, session, console).await?,
+        ClusterCommand::Snapshot(command) => Box::pin(etcd_backup::run(command, session, console)).await?,
+        ClusterCommand::Describe { name } => {
+            let cluster = session.cluster(&name).await?;
+            describe_cluster(&cluster, session, console).await?;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
+    get::show(&get::clusters(session, String::new()).await?, false, console)
+}
+
+/// Adds a hint on updating or deleting the existing cluster if `failure` is a name conflict.
+fn with_name_conflict_hint(failure: Failure, name: &str) -> Failure {
+    if failure.code != Some(tonic::Code::AlreadyExists) {
+        return failure;
+    }
+    failure.with_next(format!(
+        "muster cluster describe {name}; muster cluster apply -f FILE changes it; muster cluster delete {name} \
+         deletes it and frees the name"
+    ))
+}
+
+/// Prints a new cluster's name, endpoint and pins.
+fn print_new_cluster(cluster: &Cluster, outcome: &str, console: &mut Console) -> Result<(), Failure> {
+    let name = format!("cluster/{}", plain(&show::cluster_name(cluster)));
+    let mut fields = show::Fields::default();
+    fields.add("Endpoint", show::spec(cluster).kubernetes.endpoint);
+    for pin in &cluster.ca_pins {
+        fields.add("CA pin", pin.clone());
+    }
+    console.print_result("Cluster", cluster, &name, &format!("{name} {outcome}\n{}", fields.render()))?;
+    warn(cluster, console);
+    Ok(())
+}
+
+/// Prints the cluster's warnings. JSON and YAML output already include them.
+pub(crate) fn warn(cluster: &Cluster, console: &mut Console) {
+    if console.is_human_readable() {
+        cluster.warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
+    }
+}
+
+/// Returns a hint on adding machines to an empty cluster. It suggests only commands that work on
+/// this fleet.
+pub(super) async fn add_machines_hint(cluster: &Cluster, session: &Session) -> String {
+    let spec = show::spec(cluster);
+    let can_boot =
+        EnrolmentEndpoint::fetch_from_server(session).await.is_ok_and(|endpoint| !endpoint.boot().release.is_empty());
+    let boot = if can_boot {
+        "muster snippet shell for machines that run Linux, muster snippet ipxe for machines that boot from the network"
+    } else {
+        "muster snippet kernel-args for machines whose image has muster-agent"
+    };
+    let first = spec.pools.iter().find(|pool| (pool.role == Role::Worker) == cluster.initialised);
+    plain(&match first.or(spec.pools.first()) {
+        Some(pool) => format!(
+            "{boot}, or: muster token create --cluster {} --pool {} for a command to run on one machine",
+            spec.name, pool.name
+        ),
+        None => boot.to_owned(),
+    })
+}

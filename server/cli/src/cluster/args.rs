@@ -1,0 +1,283 @@
+//! Arguments of `muster cluster`, `muster join-command` and `muster etcd`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use muster_cluster::{Admission, CsrApproval};
+use muster_kubeadm::controller_rbac::Subject;
+
+use crate::args::values;
+
+/// Subcommands of `muster cluster`.
+#[derive(Debug, Subcommand)]
+pub enum ClusterCommand {
+    /// Create a cluster's PKI, pin and configuration before any machine joins
+    Create(CreateArgs),
+    /// Import an existing cluster so that Muster can add nodes to it
+    ///
+    /// A kubeconfig is enough to add workers. Adding control planes also requires the cluster's
+    /// PKI.
+    Import(ImportArgs),
+    /// Create or update a cluster from a file
+    ///
+    /// Prints an enrolment command for each named node in a pool with `bound` admission.
+    Apply(ApplyArgs),
+    /// Replace the kubeconfig of an imported cluster
+    Credentials(CredentialsArgs),
+    /// Print the RBAC objects that nodes need to join an imported cluster
+    ///
+    /// Pipe the output to `kubectl apply -f -`.
+    Rbac {
+        /// Cluster name or ID
+        name: String,
+        /// Also print least-privilege RBAC for the kubeconfig's user
+        ///
+        /// Includes an admission policy that restricts the user to what Muster needs. Specify the
+        /// user as user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME.
+        #[arg(long, value_name = "WHO")]
+        link: Option<Subject>,
+    },
+    /// List clusters
+    List,
+    /// Show details of a cluster
+    Describe {
+        /// Cluster name or ID
+        name: String,
+    },
+    /// Renew all control-plane certificates now, one node at a time, and wait
+    Renew {
+        /// Cluster name or ID; optional if there is only one cluster
+        name: Option<String>,
+        /// Renew even if other control planes are down or joining
+        #[arg(long)]
+        force: bool,
+    },
+    /// Upgrade Kubernetes on all nodes, after confirming the plan
+    Upgrade(crate::args::UpgradeArgs),
+    /// Pause upgrades, reboots and drains; those in progress run to completion
+    Pause {
+        /// Cluster name or ID; optional if there is only one cluster
+        name: Option<String>,
+    },
+    /// Resume upgrades, reboots and drains
+    ///
+    /// Also ends the automatic pause that follows a restore, a rollback or a clock jump.
+    Resume {
+        /// Cluster name or ID; optional if there is only one cluster
+        name: Option<String>,
+    },
+    /// Delete a cluster's node records, tokens and CA keys; its machines are unchanged
+    Delete(DeleteClusterArgs),
+    /// Take, list and export etcd snapshots; Muster takes one every hour
+    #[command(subcommand)]
+    Snapshot(SnapshotCommand),
+}
+
+/// Subcommands of `muster cluster snapshot`.
+#[derive(Debug, Subcommand)]
+pub enum SnapshotCommand {
+    /// Take an etcd snapshot now and wait until the servers have stored it
+    Take {
+        /// Cluster name or ID
+        name: String,
+    },
+    /// List etcd snapshots and the servers that hold a copy
+    List {
+        /// Cluster name or ID
+        name: String,
+    },
+    /// Export a snapshot and the cluster's keys for a manual restore
+    ///
+    /// The archive is unencrypted, unless --key-file or --passphrase-file encrypts it with age.
+    Export {
+        /// Cluster name or ID
+        name: String,
+        /// Tar archive to create (mode 0600); an existing file is never overwritten
+        file: PathBuf,
+        /// Snapshot number [default: the latest]
+        #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+        number: Option<u64>,
+        /// The key file or passphrase that encrypts the archive.
+        #[command(flatten)]
+        key: crate::args::BackupKeyArgs,
+    },
+}
+
+/// Arguments of `muster cluster delete`.
+#[derive(Debug, Args)]
+pub struct DeleteClusterArgs {
+    /// Cluster name or ID
+    pub name: String,
+    /// Reason to record in the event
+    #[arg(long)]
+    pub reason: Option<String>,
+    /// Delete the cluster even if its agents are still connected
+    #[arg(long)]
+    pub force: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+/// Arguments of `muster cluster create`.
+#[derive(Debug, Args)]
+pub struct CreateArgs {
+    /// Cluster name (a DNS-1123 label)
+    pub name: String,
+    /// Stable control-plane endpoint, as host:port
+    #[arg(long, value_name = "HOST:6443")]
+    pub endpoint: String,
+    /// Kubernetes version, e.g. v1.36.2
+    #[arg(long, value_name = "VERSION")]
+    pub kubernetes: String,
+    /// RSA-2048, RSA-3072, RSA-4096 or ECDSA-P256 [default: the server's, RSA-2048]
+    #[arg(long, value_name = "ALGORITHM")]
+    pub key_algorithm: Option<String>,
+    /// How workers are admitted: token (a token or manual approval), approve or bound
+    #[arg(long, value_name = "WAY", default_value = "token")]
+    pub admission: Admission,
+    /// Node naming: hostname, a pattern such as 'r{rack}-{serial}', or id (pool and node ID)
+    #[arg(long, value_name = "PATTERN", default_value = "hostname", value_parser = values::names)]
+    pub names: String,
+    /// Pod subnet [default: 10.244.0.0/16]
+    #[arg(long, value_name = "CIDR")]
+    pub pod_subnet: Option<String>,
+    /// Service subnet, e.g. 10.96.0.0/12
+    #[arg(long, value_name = "CIDR")]
+    pub service_subnet: Option<String>,
+    /// DNS domain of the cluster, e.g. cluster.local
+    #[arg(long, value_name = "DOMAIN")]
+    pub dns_domain: Option<String>,
+    /// Manifest to apply once the first control plane is up, e.g. a CNI plugin; repeatable
+    #[arg(long, value_name = "FILE")]
+    pub manifest: Vec<PathBuf>,
+}
+
+/// Arguments of `muster cluster import`.
+#[derive(Debug, Args)]
+pub struct ImportArgs {
+    /// Cluster name (a DNS-1123 label)
+    #[arg(required_unless_present = "kubeadm")]
+    pub name: Option<String>,
+    /// Convert a kubeadm configuration to a cluster file instead of importing
+    ///
+    /// Prints the cluster file without tokens and keys. Use - for standard input. Also specify a
+    /// cluster name, because kubeadm names every cluster "kubernetes" by default.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["pki", "kubeconfig", "endpoint", "kubernetes"])]
+    pub kubeadm: Option<PathBuf>,
+    /// The cluster's PKI directory, such as /etc/kubernetes/pki on a control plane
+    #[arg(long, value_name = "DIR")]
+    pub pki: Option<PathBuf>,
+    /// Kubeconfig with inline credentials, enough to add workers; - for standard input
+    #[arg(long, value_name = "FILE")]
+    pub kubeconfig: Option<PathBuf>,
+    /// Stable control-plane endpoint, as host:port [with --kubeconfig: read from the cluster]
+    #[arg(long, value_name = "HOST:6443")]
+    pub endpoint: Option<String>,
+    /// Kubernetes version, e.g. v1.36.2 [with --kubeconfig: read from the cluster]
+    #[arg(long, value_name = "VERSION")]
+    pub kubernetes: Option<String>,
+    /// CSR approval mode for joining nodes: muster, strict or auto [with --kubeconfig: muster]
+    #[arg(long, value_name = "WHO", requires = "kubeconfig")]
+    pub csr_approval: Option<CsrApproval>,
+    /// The cluster's existing Pod subnet
+    #[arg(long, value_name = "CIDR")]
+    pub pod_subnet: Option<String>,
+    /// The cluster's existing Service subnet
+    #[arg(long, value_name = "CIDR")]
+    pub service_subnet: Option<String>,
+    /// DNS domain of the cluster
+    #[arg(long, value_name = "DOMAIN")]
+    pub dns_domain: Option<String>,
+}
+
+/// Arguments of `muster cluster credentials`.
+#[derive(Debug, Args)]
+pub struct CredentialsArgs {
+    /// Cluster name or ID
+    pub name: String,
+    /// New kubeconfig with inline credentials; - for standard input
+    #[arg(long, value_name = "FILE")]
+    pub kubeconfig: PathBuf,
+}
+
+/// Arguments of `muster cluster apply`.
+#[derive(Debug, Args)]
+pub struct ApplyArgs {
+    /// Cluster file; - for standard input
+    #[arg(short = 'f', long = "file", value_name = "FILE")]
+    pub file: PathBuf,
+    /// Print the changes without applying them
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Replace the unused tokens previously issued for named nodes
+    #[arg(long, conflicts_with = "dry_run")]
+    pub new_tokens: bool,
+    /// Record settings that you already changed manually in the running cluster
+    ///
+    /// Muster neither applies nor verifies these settings.
+    #[arg(long)]
+    pub already_applied: bool,
+    /// Skip confirmation when removing a pool with valid tokens, or when a new taint evicts Pods
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Lifetime of the tokens for named nodes
+    #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
+    pub ttl: Duration,
+}
+
+/// Arguments of `muster join-command`.
+#[derive(Debug, Args)]
+pub struct JoinCommandArgs {
+    /// Node role [default: the node's role in the cluster file, otherwise worker]
+    #[arg(long, value_parser = ["worker", "control-plane"])]
+    pub role: Option<String>,
+    /// Bind the command to this node name; Muster then approves the node's CSR
+    #[arg(long, value_name = "NAME")]
+    pub node_name: Option<String>,
+    /// How the machine discovers the cluster
+    ///
+    /// `token` uses the cluster-info ConfigMap. `https` and `https-embedded` use a discovery file
+    /// served by Muster (see `[discovery]` in the server configuration). `https` passes the token
+    /// separately, and `https-embedded` embeds it in the URL.
+    #[arg(long, default_value = "token", value_parser = ["token", "https", "https-embedded"])]
+    pub discovery: String,
+    /// Lifetime of the join command
+    #[arg(long, default_value = "2h", value_parser = values::duration, value_name = "DURATION")]
+    pub ttl: Duration,
+}
+
+/// Subcommands of `muster etcd`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum EtcdCommand {
+    /// List etcd members with their role and health, as last observed by the leader
+    List(EtcdArgs),
+    /// Remove an etcd voter or learner, unless etcd would lose quorum
+    Remove(RemoveEtcdMemberArgs),
+}
+
+/// Arguments of `muster etcd list`.
+#[derive(Debug, Clone, Args)]
+pub struct EtcdArgs {
+    /// Cluster name [default: the value of --cluster, or the only cluster]
+    #[arg(value_name = "CLUSTER")]
+    pub name: Option<String>,
+}
+
+/// Arguments of `muster etcd remove`.
+#[derive(Debug, Clone, Args)]
+pub struct RemoveEtcdMemberArgs {
+    /// Cluster name
+    #[arg(value_name = "CLUSTER")]
+    pub name: String,
+    /// Member ID or a unique prefix, as shown by `muster etcd list`
+    #[arg(value_name = "MEMBER")]
+    pub member: String,
+    /// Reason to record in the event
+    #[arg(long)]
+    pub reason: Option<String>,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+}

@@ -1,0 +1,88 @@
+//! Single-use tokens for the named nodes of a cluster file. The CLI generates the tokens and sends
+//! their hashes in the apply request, so either all required tokens are created or none.
+
+use std::collections::BTreeMap;
+
+use muster_cluster::{Admission, ClusterSpec, Role};
+use muster_proto::admin::v1::NodeToken;
+use serde::Serialize;
+use zeroize::Zeroizing;
+
+use crate::args::Format;
+use crate::client::Session;
+use crate::command::enrolment::EnrolmentEndpoint;
+use crate::console::{Console, plain};
+use crate::exit::Failure;
+use crate::muster_token::MusterToken;
+
+/// The enrolment command for one machine. It contains the token, so it has no `Debug`
+/// implementation and is zeroised on drop.
+#[derive(Serialize)]
+pub(super) struct Enrolment {
+    node: String,
+    role: Role,
+    #[serde(serialize_with = "expose")]
+    command: Zeroizing<String>,
+}
+
+fn expose<S: serde::Serializer>(secret: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(secret)
+}
+
+/// Newly generated tokens. The server stores only the ones it needs.
+#[derive(Default)]
+pub(super) struct NodeTokens {
+    /// The enrolment endpoint, or `None` if there are no tokens.
+    endpoint: Option<EnrolmentEndpoint>,
+    tokens: Vec<(String, Role, MusterToken)>,
+}
+
+impl NodeTokens {
+    /// Generates a token for each named node in a pool with `bound` admission.
+    pub(super) async fn make(spec: &ClusterSpec, session: &Session) -> Result<Self, Failure> {
+        let bound = spec.named_nodes().filter(|(pool, _)| spec.admission(pool) == Admission::Bound);
+        let generated = bound.map(|(pool, node)| Ok((node.name.to_string(), pool.role, MusterToken::generate()?)));
+        let tokens = generated.collect::<Result<Vec<_>, Failure>>()?;
+        let endpoint =
+            if tokens.is_empty() { None } else { Some(EnrolmentEndpoint::fetch_from_server(session).await?) };
+        Ok(Self { endpoint, tokens })
+    }
+
+    /// Returns the token IDs and hashes to send to the server.
+    pub(super) fn messages(&self) -> Vec<NodeToken> {
+        let message = |(node, _, token): &(String, Role, MusterToken)| NodeToken {
+            node: node.clone(),
+            id: token.id().to_owned(),
+            key_sha256: token.key_sha256().to_vec(),
+        };
+        self.tokens.iter().map(message).collect()
+    }
+
+    /// Prints an enrolment command for each token that the server accepted. `live` maps each node
+    /// name to the ID of its valid token.
+    pub(crate) fn show(
+        self,
+        live: &BTreeMap<String, String>,
+        console: &mut Console,
+    ) -> Result<Vec<Enrolment>, Failure> {
+        let mut taken = Vec::new();
+        let Some(endpoint) = self.endpoint else { return Ok(taken) };
+        for (node, role, token) in self.tokens {
+            // A node that has already enrolled has no valid token.
+            let Some(id) = live.get(&node) else { continue };
+            if id != token.id() {
+                let (node, id) = (plain(&node), plain(id));
+                console.info(&format!(
+                    "{node}: token {id} was created earlier and is still valid; --new-tokens replaces it"
+                ));
+                continue;
+            }
+            let enrolment = Enrolment { command: endpoint.line(&token), node, role };
+            if console.is_human_readable() || console.format == Format::Name {
+                console.data(&format!("# {} ({role})\n{}", plain(&enrolment.node), *enrolment.command))?;
+            }
+            taken.push(enrolment);
+        }
+        Ok(taken)
+    }
+}

@@ -1,0 +1,202 @@
+//! Formatting of clusters.
+
+pub(crate) mod condition;
+pub(crate) mod pool;
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use muster_cluster::ClusterSpec;
+use muster_proto::admin::v1::{Cluster, manifests_status::State as ManifestsState};
+
+use crate::console::{Table, age, format_timestamp, plain};
+use crate::show::{Columns, Fields, etcd_problem, etcd_table};
+use crate::{certificate_renewal, maintenance, show};
+
+const COLUMNS: Columns =
+    Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION PIN", narrow: 7 };
+
+/// Returns the version that the cluster runs, or `-` if none is known to run.
+pub(crate) fn running_version(cluster: &Cluster) -> &str {
+    if cluster.running_version.is_empty() { "-" } else { &cluster.running_version }
+}
+
+/// Formats the version for a heading: the running one, or else the desired one, marked as such.
+pub(crate) fn heading_version(cluster: &Cluster) -> String {
+    match cluster.running_version.as_str() {
+        "" => format!("{} (desired)", spec(cluster).kubernetes.version),
+        running => running.to_owned(),
+    }
+}
+
+/// Formats the running version, followed by the desired one if that differs.
+pub(crate) fn versions(cluster: &Cluster, desired: &str) -> String {
+    match cluster.running_version.as_str() {
+        running if running == desired => desired.to_owned(),
+        "" => format!("none reported (desired: {desired})"),
+        running => format!("{running} (desired: {desired})"),
+    }
+}
+
+/// Formats the version of each API server: `cp1 v1.36.2, cp2 (no answer)`.
+fn api_servers(cluster: &Cluster) -> String {
+    let all = cluster.api_server_versions.iter().map(|(node, version)| match version.as_str() {
+        "" => format!("{node} (no answer)"),
+        version => format!("{node} {version}"),
+    });
+    all.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
+}
+
+/// Builds the table for `get clusters`.
+pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) -> Table {
+    let mut table = COLUMNS.table(wide);
+    for cluster in clusters {
+        let spec = spec(cluster);
+        let cells = [
+            spec.name,
+            running_version(cluster).to_owned(),
+            spec.kubernetes.endpoint,
+            ready(cluster.control_planes_ready, cluster.control_planes_desired)
+                + &disconnected(cluster.control_planes_disconnected),
+            ready(cluster.workers_ready, cluster.workers_desired) + &disconnected(cluster.workers_disconnected),
+            age(cluster.created.as_ref(), now),
+            show::health(cluster),
+            cluster.id.clone(),
+            cluster.origin.clone(),
+            cluster.revision.to_string(),
+            cluster.ca_pins.join(","),
+        ];
+        table.row(COLUMNS.cut(wide, cells));
+    }
+    table
+}
+
+/// Formats a ready count as `2/3`, or as `2` if no desired count is set.
+fn ready(ready: u32, wanted: u32) -> String {
+    if wanted == 0 { ready.to_string() } else { format!("{ready}/{wanted}") }
+}
+
+/// Formats the number of disconnected nodes as a suffix, or returns an empty string if there are
+/// none.
+fn disconnected(disconnected: u32) -> String {
+    if disconnected == 0 { String::new() } else { format!(" ({disconnected} disconnected)") }
+}
+
+/// Formats the numbers of ready, desired and disconnected nodes.
+fn count(are_ready: u32, wanted: u32, are_disconnected: u32) -> String {
+    format!("{} ready{}", ready(are_ready, wanted), disconnected(are_disconnected))
+}
+
+/// Returns the cluster's spec, ignoring fields that this version does not recognize.
+pub(crate) fn spec(cluster: &Cluster) -> ClusterSpec {
+    cluster.spec.as_ref().map(|spec| spec.read()).unwrap_or_default()
+}
+
+/// Returns the cluster's name, or its ID if it has none.
+pub(crate) fn cluster_name(cluster: &Cluster) -> String {
+    Some(spec(cluster).name).filter(|name| !name.is_empty()).unwrap_or_else(|| cluster.id.clone())
+}
+
+/// Returns the command that configures kubectl for the cluster, if Muster can currently issue
+/// certificates for it.
+pub(crate) fn kubeconfig_command(cluster: &Cluster) -> Option<String> {
+    cluster.issues_certificates.then(|| format!("muster kubeconfig {}", plain(&cluster_name(cluster))))
+}
+
+/// Formats the manifest status as `calico.yaml (38 objects): applied …`, or returns an empty string
+/// if there are no manifests.
+fn manifests(cluster: &Cluster) -> String {
+    let Some(manifests) = &cluster.manifests else { return String::new() };
+    let (since, why) = (format_timestamp(manifests.since.as_ref()), &manifests.message);
+    let outcome = match manifests.state() {
+        ManifestsState::Applied => format!("applied {since}"),
+        ManifestsState::Failed => format!("failed {since}, retrying: {why}"),
+        ManifestsState::Waiting | ManifestsState::Unspecified => format!("waiting: {why}"),
+    };
+    format!("{} ({} objects): {outcome}", manifests.files.join(", "), manifests.objects)
+}
+
+/// Describes the current access to `cluster-info`, and the desired access if it differs.
+fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
+    match (cluster.cluster_info.as_str(), spec.has_closed_cluster_info()) {
+        ("", true) => "to be closed".into(),
+        ("public", true) => "public, although it should be closed: see the RoleBindings of kube-public".into(),
+        ("public", _) => "public: everybody may read it (clusterInfo: closed prevents that)".into(),
+        (word, _) => word.to_owned(),
+    }
+}
+
+/// Formats imported credentials as `kubernetes-admin at 192.0.2.11:6443, until …`, or returns an
+/// empty string if no kubeconfig was provided.
+fn credentials(cluster: &Cluster) -> String {
+    let Some(stored) = &cluster.credentials else { return String::new() };
+    let user = if stored.user.is_empty() { "a token" } else { &stored.user };
+    let until =
+        stored.not_after.as_ref().map(|end| format!(", until {}", format_timestamp(Some(end)))).unwrap_or_default();
+    format!("{user} at {}{until}", stored.server)
+}
+
+fn word(value: Option<impl ToString>) -> String {
+    value.map(|word| word.to_string()).unwrap_or_default()
+}
+
+/// Builds the `describe cluster` output, without events.
+pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
+    let spec = spec(cluster);
+    let mut fields = Fields::default();
+    fields
+        .add("Name", spec.name.clone())
+        .add("Id", cluster.id.clone())
+        .add("Origin", cluster.origin.clone())
+        .add("Credentials", credentials(cluster))
+        .add("CSR approval", word(spec.kubernetes.csr_approval))
+        .add("cluster-info", cluster_info(cluster, &spec))
+        .add("Kubernetes", versions(cluster, &spec.kubernetes.version))
+        .add("API servers", api_servers(cluster))
+        .add("Endpoint", spec.kubernetes.endpoint.clone())
+        .add("Pod subnet", spec.kubernetes.pod_subnet.clone())
+        .add("Service subnet", spec.kubernetes.service_subnet.clone())
+        .add("DNS domain", spec.kubernetes.dns_domain.clone())
+        .add("Manifests", manifests(cluster))
+        .add("etcd snapshot", show::snapshot_summary(cluster, now))
+        .add("Key algorithm", word(spec.key_algorithm))
+        .add("Admission", word(spec.admission))
+        .add("Revision", cluster.revision.to_string())
+        .add("Created", format_timestamp(cluster.created.as_ref()))
+        .add("Initialised", if cluster.initialised { "yes" } else { "no" })
+        .add(
+            "Control planes",
+            count(cluster.control_planes_ready, cluster.control_planes_desired, cluster.control_planes_disconnected),
+        )
+        .add("Workers", count(cluster.workers_ready, cluster.workers_desired, cluster.workers_disconnected));
+    for pin in &cluster.ca_pins {
+        fields.add("CA pin", pin.clone());
+    }
+    for warning in &cluster.warnings {
+        fields.add("Warning", warning.clone());
+    }
+    condition::add_conditions(&mut fields, &cluster.conditions, now);
+    if !cluster.certificates.is_empty() {
+        let mut table = Table::new(["NAME", "EXPIRES"]);
+        for certificate in &cluster.certificates {
+            table.row([certificate.name.clone(), format_timestamp(certificate.not_after.as_ref())]);
+        }
+        fields.section("Certificates").block(&table.render(false));
+    }
+    maintenance::output::add_to_cluster(&mut fields, cluster);
+    certificate_renewal::output::add_control_planes(&mut fields, cluster);
+    if let Some(etcd) = &cluster.etcd {
+        fields.section("Etcd");
+        fields
+            .below("Since", format_timestamp(etcd.since.as_ref()))
+            .below("Problem", etcd_problem(etcd).unwrap_or_default());
+        if !etcd.members.is_empty() {
+            fields.block(&etcd_table(&etcd.members).render(false));
+        }
+    }
+    if !spec.pools.is_empty() {
+        let items = pool::PoolItem::of_clusters(std::slice::from_ref(cluster));
+        fields.section("Pools").block(&pool::pool_table(&items, true).render(false));
+    }
+    fields
+}

@@ -1,0 +1,51 @@
+//! Conditions of clusters and nodes.
+
+use jiff::Timestamp;
+use muster_cluster::condition::ClusterCondition;
+use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
+
+use crate::console::{Table, age, plain};
+use crate::show::Fields;
+
+/// Returns whether the condition is `True` or `NotApplicable`. `Unknown` is never healthy.
+pub(crate) fn is_healthy(condition: &Condition) -> bool {
+    matches!(condition.status(), Status::True | Status::NotApplicable)
+}
+
+/// Finds the condition of the given type.
+pub(crate) fn find_condition(all: &[Condition], kind: impl Into<&'static str>) -> Option<&Condition> {
+    let kind = kind.into();
+    all.iter().find(|condition| condition.r#type == kind)
+}
+
+/// Returns the cluster's unhealthy conditions with their types, causes first.
+pub(crate) fn unhealthy(cluster: &Cluster) -> impl Iterator<Item = (ClusterCondition, &Condition)> {
+    cluster.conditions.iter().filter(|it| !is_healthy(it)).filter_map(|it| Some((it.r#type.parse().ok()?, it)))
+}
+
+/// Formats a condition as `DNSReady is False (NoEndpoints)`, safe for a terminal.
+pub(crate) fn condition_summary(condition: &Condition) -> String {
+    plain(&format!("{} is {} ({})", condition.r#type, condition.status().as_str_name(), condition.reason))
+}
+
+/// Summarizes a cluster's conditions in one word: `Healthy`, or the first unhealthy condition, such
+/// as `EtcdQuorum=False`. Returns an empty string if there are no conditions yet.
+pub(crate) fn health(cluster: &Cluster) -> String {
+    match cluster.conditions.iter().filter(|it| !is_healthy(it)).min_by_key(|it| it.status() != Status::False) {
+        Some(first) => plain(&format!("{}={}", first.r#type, first.status().as_str_name())),
+        None if cluster.conditions.is_empty() => String::new(),
+        None => "Healthy".to_owned(),
+    }
+}
+
+/// Adds a section with a row for each condition, if there is any.
+pub(crate) fn add_conditions(fields: &mut Fields, all: &[Condition], now: Timestamp) {
+    let mut table = Table::new(["TYPE", "STATUS", "REASON", "AGE", "NODES", "MESSAGE"]);
+    for it in all {
+        let (status, age) = (it.status().as_str_name().to_owned(), age(it.last_transition_time.as_ref(), now));
+        table.row([it.r#type.clone(), status, it.reason.clone(), age, it.nodes.join(","), it.message.clone()]);
+    }
+    if !all.is_empty() {
+        fields.section("Conditions").block(&table.render(false));
+    }
+}

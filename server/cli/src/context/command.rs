@@ -1,0 +1,65 @@
+//! `muster context`: imports, lists and switches client contexts.
+
+use std::path::Path;
+
+use serde::Serialize;
+
+use crate::args::{ContextCommand, Format};
+use crate::client::renewal;
+use crate::console::{Console, Document, Table, plain};
+use crate::context;
+use crate::exit::{Exit, Failure};
+
+#[derive(Serialize)]
+struct ContextList {
+    items: Vec<ContextItem>,
+}
+
+#[derive(Serialize)]
+struct ContextItem {
+    name: String,
+    current: bool,
+    /// The fleet ID. This field and `user` are empty if the certificate cannot be read.
+    fleet: String,
+    user: String,
+    servers: Vec<String>,
+}
+
+/// Runs a context command on the configuration file at `path`, then prints the resulting contexts.
+pub(crate) fn run(command: &ContextCommand, path: &Path, console: &mut Console) -> Result<Exit, Failure> {
+    match command {
+        ContextCommand::Add { name, directory, replace } => {
+            context::add(path, name, directory, *replace)?;
+            console.info(&format!("context/{name} added; remove {}, which still holds the key", directory.display()));
+        }
+        ContextCommand::Use { name } => context::make_current(path, name)?,
+        ContextCommand::List => {}
+    }
+    let list = ContextList { items: context::all(path)?.into_iter().map(item).collect() };
+    match console.format {
+        Format::Json | Format::Yaml => console.document(&Document::new("ContextList", &list))?,
+        Format::Name => {
+            list.items.iter().try_for_each(|item| console.data(&format!("context/{}", plain(&item.name))))?
+        }
+        Format::Table | Format::Wide => console.table(&table(&list.items))?,
+    }
+    if !list.items.iter().any(|item| item.current) {
+        console
+            .next("no context is current: pass --context NAME to each command, or choose one: muster context use NAME");
+    }
+    Ok(Exit::Done)
+}
+
+fn item((name, context, current): (String, context::Context, bool)) -> ContextItem {
+    let who = renewal::user(&context).map(|peer| (peer.spiffe.fleet().to_owned(), peer.spiffe.id().to_owned()));
+    let (fleet, user) = who.unwrap_or_default();
+    ContextItem { name, current, fleet, user, servers: context.all_servers() }
+}
+
+fn table(items: &[ContextItem]) -> Table {
+    let mut table = Table::new(["NAME", "CURRENT", "USER", "FLEET", "SERVERS"]);
+    for ContextItem { name, current, fleet, user, servers } in items {
+        table.row([name.as_str(), if *current { "yes" } else { "" }, user, fleet, &servers.join(",")].map(plain));
+    }
+    table
+}

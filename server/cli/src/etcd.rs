@@ -1,0 +1,106 @@
+//! `muster etcd`: lists and removes members of a cluster's etcd.
+
+pub(crate) mod output;
+
+use muster_proto::admin::v1::{Cluster, Etcd, EtcdMember, RemoveEtcdMemberRequest};
+
+use crate::args::{EtcdCommand, Format, RemoveEtcdMemberArgs};
+use crate::client::{Session, request_id};
+use crate::console::{Console, Document, plain};
+use crate::exit::{Exit, Failure};
+use crate::show;
+
+pub(super) async fn run(
+    command: EtcdCommand,
+    session: &Session,
+    chosen: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    match command {
+        EtcdCommand::List(args) => {
+            let cluster = session.chosen_cluster(args.name.as_deref().or(chosen)).await?;
+            list(&cluster, console)?;
+        }
+        EtcdCommand::Remove(args) => remove(&args, session, console).await?,
+    }
+    Ok(Exit::Done)
+}
+
+fn list(cluster: &Cluster, console: &mut Console) -> Result<(), Failure> {
+    let etcd = observed_etcd(cluster)?;
+    match console.format {
+        Format::Json | Format::Yaml => console.document(&Document::new("Etcd", etcd))?,
+        Format::Name => {
+            for member in &etcd.members {
+                console.data(&name(member))?;
+            }
+        }
+        Format::Table | Format::Wide => console.table(&show::etcd_table(&etcd.members))?,
+    }
+    // Warn that the list may be out of date.
+    if let Some(message) = show::etcd_problem(etcd) {
+        console.warn(&plain(&message));
+    }
+    Ok(())
+}
+
+async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let cluster = session.cluster(&args.name).await?;
+    let of = show::cluster_name(&cluster);
+    let member = find_member(observed_etcd(&cluster)?, &args.member)
+        .map_err(|failure| failure.with_next(format!("muster etcd list {of}")))?
+        .clone();
+    let called = if member.name.is_empty() { "never started".to_owned() } else { member.name.clone() };
+    let question = format!(
+        "Permanently remove {} {} ({called}, {}) from the etcd of {of}? The member's copy of the data becomes \
+         unusable.",
+        member.role,
+        member.id,
+        member.peer_urls.join(", ")
+    );
+    console.confirm(&plain(&question), args.yes)?;
+    let request = RemoveEtcdMemberRequest {
+        request_id: request_id(),
+        cluster: cluster.id.clone(),
+        member: member.id.clone(),
+        reason: args.reason.clone().unwrap_or_default(),
+    };
+    let after = session.call(async |mut client| client.remove_etcd_member(request.clone()).await).await?;
+    console.print_result("Cluster", &after, &name(&member), &format!("{} is being removed", name(&member)))?;
+    console.next(&format!("muster etcd list {of} shows when it is gone"));
+    Ok(())
+}
+
+fn name(member: &EtcdMember) -> String {
+    format!("etcd/{}", plain(&member.id))
+}
+
+/// Returns the cluster's etcd state as last observed by the leader.
+fn observed_etcd(cluster: &Cluster) -> Result<&Etcd, Failure> {
+    cluster.etcd.as_ref().ok_or_else(|| {
+        let name = plain(&show::cluster_name(cluster));
+        let why = "its members have not been observed yet, or its etcd is external";
+        Failure::new(Exit::Conflict, format!("no etcd status for cluster {name}: {why}"))
+            .with_next(format!("muster cluster describe {name}"))
+    })
+}
+
+/// Finds a member by ID or unique prefix. An exact match takes precedence.
+fn find_member<'a>(etcd: &'a Etcd, text: &str) -> Result<&'a EtcdMember, Failure> {
+    let text = text.strip_prefix("etcd/").unwrap_or(text).to_ascii_lowercase();
+    if let Some(exact) = etcd.members.iter().find(|member| member.id == text) {
+        return Ok(exact);
+    }
+    let found: Vec<&EtcdMember> = etcd.members.iter().filter(|member| member.id.starts_with(&text)).collect();
+    match found[..] {
+        [only] if !text.is_empty() => Ok(only),
+        [] => Err(Failure::new(Exit::Conflict, format!("etcd has no member {:?}", plain(&text)))),
+        _ => {
+            let ids: Vec<String> = found.iter().map(|member| plain(&member.id)).collect();
+            Err(Failure::new(
+                Exit::Conflict,
+                format!("{:?} does not identify a single member: {}", plain(&text), ids.join(", ")),
+            ))
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! `muster cluster snapshot`: takes, lists and exports etcd snapshots.
+
+pub(crate) mod output;
+
+use std::io::Write as _;
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
+use muster_secrets::backup::Encryptor;
+
+use crate::args::{BackupKeyArgs, SnapshotCommand};
+use crate::client::Session;
+use crate::console::{Console, format_timestamp, plain};
+use crate::exit::{Exit, Failure};
+use crate::new_file;
+use crate::{backup, command::get::show};
+
+/// The noun used in the "file exists" error.
+const FILE_NOUN: &str = "export";
+
+pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    match command {
+        SnapshotCommand::Take { name } => take(name, session, console).await,
+        SnapshotCommand::List { name } => {
+            let snapshots = session.cluster(&name).await?.snapshots.unwrap_or_default();
+            show(&snapshots.items, false, console)?;
+            snapshots.items.last().into_iter().for_each(|newest| warn_of_stale_pki(newest, console));
+            if !snapshots.problem.is_empty() {
+                console.warn(&format!("cannot take new snapshots: {}", plain(&snapshots.problem)));
+            }
+            Ok(())
+        }
+        SnapshotCommand::Export { name, file, number, key } => {
+            let request = ExportEtcdSnapshotRequest { cluster: name, number: number.unwrap_or_default() };
+            export(&request, &file, &key, session, console).await
+        }
+    }
+}
+
+async fn take(cluster: String, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let (request, mut taken) = (TakeEtcdSnapshotRequest { cluster }, None);
+    let spinner = console.spinner("taking the snapshot");
+    let responses = session.call(async |mut client| client.take_etcd_snapshot(request.clone()).await).await?;
+    let mut each = |snapshot: EtcdSnapshot| {
+        taken = Some(snapshot);
+        Ok(ControlFlow::Break(()))
+    };
+    let _over = session.read(responses, &mut each).await?;
+    spinner.finish_and_clear();
+    let taken = taken
+        .ok_or_else(|| Failure::new(Exit::Failed, "the server closed the stream before the snapshot was stored"))?;
+    warn_of_stale_pki(&taken, console);
+    show(&[taken], true, console)
+}
+
+async fn export(
+    request: &ExportEtcdSnapshotRequest,
+    path: &Path,
+    key: &BackupKeyArgs,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    new_file::ensure_absent(path, FILE_NOUN)?;
+    let failed =
+        |why: &dyn std::fmt::Display| Failure::new(Exit::Failed, format!("export failed: {}: {why}", path.display()));
+    let (mut file, mut whole) = (new_file::create_temp(path).map_err(|error| failed(&error))?, None);
+    let is_encrypted = key.key_file.is_some() || key.passphrase_file.is_some();
+    let (key, new_key) = is_encrypted.then(|| backup::key::for_new_backup(key, console)).transpose()?.unzip();
+    let mut encryptor = key.as_ref().map(Encryptor::new).transpose().map_err(|error| failed(&error))?;
+    let spinner = console.spinner("exporting the snapshot");
+    let parts = session.call(async |mut client| client.export_etcd_snapshot(request.clone()).await).await?;
+    let mut each = |part: EtcdSnapshotPart| {
+        whole = part.whole;
+        let data = match &mut encryptor {
+            Some(encryptor) => encryptor.push(&part.data, whole.is_some()),
+            None => Ok(part.data),
+        };
+        data.and_then(|data| file.write_all(&data)).map(ControlFlow::Continue).map_err(|error| failed(&error))
+    };
+    let _over = session.read(parts, &mut each).await?;
+    spinner.finish_and_clear();
+    let snapshot = whole.ok_or_else(|| failed(&"the stream ended before the last part"))?;
+    new_file::persist(file, path).map_err(|error| failed(&error))?;
+    if let Some(new_key) = new_key {
+        new_key.keep(console);
+    }
+    let EtcdSnapshot { number, revision, .. } = snapshot;
+    let (name, taken, node) =
+        (path.display().to_string(), format_timestamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
+    let message = format!("{name}: written; snapshot {number}, revision {revision}, taken {taken} by {node}");
+    console.print_result("EtcdSnapshot", &snapshot, &name, &message)?;
+    warn_of_stale_pki(&snapshot, console);
+    if snapshot.simulated {
+        console.warn("warning: this snapshot comes from a simulated machine and cannot be restored");
+    }
+    console.next(if is_encrypted {
+        "decrypt the archive with `age --decrypt`. To restore: docs/clusters/restore-etcd.md"
+    } else {
+        "the archive contains the cluster's keys and Secrets, unencrypted: delete it after use. To restore: \
+         docs/clusters/restore-etcd.md"
+    });
+    Ok(())
+}
+
+fn warn_of_stale_pki(snapshot: &EtcdSnapshot, console: &mut Console) {
+    if !snapshot.stale_pki.is_empty() {
+        let (number, files) = (snapshot.number, plain(&snapshot.stale_pki.join(", ")));
+        console.warn(&format!(
+            "warning: an export of snapshot {number} has outdated keys for {files}. A restore needs these files and \
+             their private keys from your own backup of /etc/kubernetes/pki"
+        ));
+    }
+}

@@ -1,0 +1,164 @@
+//! `muster node drain`, `reboot`, `uncordon` and `skip`: requests the operation and follows its
+//! progress. The operation runs on the servers, so it continues if this command is interrupted.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use muster_cluster::Role;
+use muster_proto::admin::v1::{
+    Cluster, Kind, ListNodesRequest, MaintainNodesRequest, Node, WatchRequest, maintain_nodes_request::Action,
+    node_maintenance::Step, put::Item,
+};
+use muster_proto::enrolment::v1::Phase;
+
+use crate::args::{MaintainedNodes, NodeCommand};
+use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
+use crate::console::{Console, plain};
+use crate::exit::{Exit, Failure};
+use crate::node;
+use crate::show::{self, step};
+
+/// Maximum number of names in the confirmation prompt. The rest are shown as a count.
+const NAMES_SHOWN: usize = 40;
+
+pub(crate) async fn run(
+    command: NodeCommand,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let (action, which, force, now) = match command {
+        NodeCommand::Drain(args) => (Action::Drain, args.which, args.force, args.now),
+        NodeCommand::Reboot(args) => (Action::Reboot, args.which, args.force, args.now),
+        NodeCommand::Uncordon(which) => (Action::Uncordon, which, false, false),
+        NodeCommand::Skip(which) => (Action::Skip, which, false, false),
+        _ => return Ok(()),
+    };
+    let nodes = select_nodes(action, &which, session, cluster).await?;
+    if action == Action::Reboot || which.nodes.is_empty() {
+        console.confirm(&plain(&question(action, &nodes, session).await?), which.yes)?;
+    }
+    let ids = nodes.iter().map(|node| node.id.clone()).collect();
+    let request = MaintainNodesRequest { request_id: request_id(), nodes: ids, action: action.into(), force, now };
+    session.call(async |mut client| client.maintain_nodes(request.clone()).await).await?;
+    if which.no_wait || action == Action::Skip {
+        let done = if action == Action::Skip { "skipped" } else { "queued" };
+        return nodes.iter().try_for_each(|node| print_outcome(node, done, console));
+    }
+    follow(action, &nodes, session, console).await
+}
+
+fn print_outcome(node: &Node, done: &str, console: &mut Console) -> Result<(), Failure> {
+    console.print_result("Node", node, &plain(&show::node_name(node)), &plain(&format!("node/{} {done}", node.name)))
+}
+
+async fn select_nodes(
+    action: Action,
+    which: &MaintainedNodes,
+    session: &Session,
+    cluster: Option<&str>,
+) -> Result<Vec<Node>, Failure> {
+    let mut nodes = Vec::new();
+    for text in &which.nodes {
+        nodes.push(session.node_to_change(text, cluster).await?);
+    }
+    if which.nodes.is_empty() {
+        // Pool names are unique only within a cluster.
+        let (cluster, pool) = (session.chosen_cluster(cluster).await?.id, which.pool.clone().unwrap_or_default());
+        let all = ListNodesRequest { cluster, pool, ..ListNodesRequest::default() };
+        nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
+        let is_for = |node: &Node| match action {
+            Action::Uncordon => step(node) != Step::Idle,
+            _ => matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady),
+        };
+        nodes.retain(|node| node::has_labels(node, which.selector.as_ref()) && is_for(node));
+    }
+    nodes.sort_by(|one, other| (&one.name, &one.id).cmp(&(&other.name, &other.id)));
+    nodes.dedup_by(|one, other| one.id == other.id);
+    if nodes.is_empty() {
+        return Err(Failure::new(Exit::Conflict, "the operation applies to none of the selected nodes")
+            .with_next("muster get nodes"));
+    }
+    Ok(nodes)
+}
+
+async fn question(action: Action, nodes: &[Node], session: &Session) -> Result<String, Failure> {
+    let names: Vec<&str> = nodes.iter().take(NAMES_SHOWN).map(|node| node.name.as_str()).collect();
+    let more = (nodes.len() > NAMES_SHOWN).then(|| format!(" and {} more", nodes.len() - NAMES_SHOWN));
+    let mut question = format!("{} {}{}?", action.as_str_name(), names.join(", "), more.unwrap_or_default());
+    let plane = nodes.iter().find(|node| node.role == Role::ControlPlane.word() && action == Action::Reboot);
+    if let Some(plane) = plane
+        && session.cluster(&plane.cluster).await?.control_planes_ready < 3
+    {
+        question += " With fewer than three control planes, the cluster's API is unavailable during the reboot.";
+    }
+    Ok(question)
+}
+
+/// Prints each change until all nodes are done or one has failed.
+async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let only = nodes.iter().all(|node| node.cluster == nodes[0].cluster).then(|| nodes[0].cluster.clone());
+    let request = WatchRequest { cluster: only.unwrap_or_default(), ..WatchRequest::default() };
+    let mut watch = Watch::new(&[Kind::Node, Kind::Cluster], request);
+    // Key by name, because a diskless machine may return with a different ID.
+    let mut open: BTreeMap<_, _> = nodes.iter().map(|it| ((it.cluster.clone(), it.name.clone()), it.clone())).collect();
+    let before = open.clone();
+    let (mut clusters, mut printed) = (BTreeMap::<String, Cluster>::new(), BTreeSet::new());
+    while !open.is_empty() {
+        match watch.next(session, RetryPolicy::Endless).await? {
+            Update::Put(_, item) => match *item {
+                Item::Node(node) => {
+                    let key = (node.cluster.clone(), node.name.clone());
+                    let Some(was) = before.get(&key).filter(|_| open.contains_key(&key)) else { continue };
+                    if let Some(done) = node_outcome(action, was, &node) {
+                        open.remove(&key);
+                        print_outcome(&node, done?, console)?;
+                    } else {
+                        open.insert(key, node);
+                    }
+                }
+                Item::Cluster(cluster) => drop(clusters.insert(show::cluster_name(&cluster), cluster)),
+                _ => {}
+            },
+            Update::Removed(_, id) => {
+                let is_gone = |node: &&Node| node.id == id && !node.facts.as_ref().is_some_and(|it| it.ephemeral_state);
+                if let Some(node) = open.values().find(is_gone) {
+                    return Err(Failure::new(Exit::Conflict, format!("{} was removed", plain(&node.name))));
+                }
+            }
+            Update::Synced => {
+                let mut lines = BTreeSet::new();
+                for node in open.values() {
+                    let Some(all) = clusters.get(&node.cluster).and_then(|it| it.maintenance.as_ref()) else {
+                        continue;
+                    };
+                    if step(node) == Step::Failed && action != Action::Uncordon && !all.stopped.is_empty() {
+                        return Err(Failure::new(Exit::Failed, plain(&all.stopped)).with_next(plain(&all.next)));
+                    }
+                    lines.extend(&all.waits);
+                }
+                lines.iter().filter(|line| !printed.contains(**line)).for_each(|line| console.info(&plain(line)));
+                printed = lines.into_iter().cloned().collect();
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the outcome for a node, or `None` while it is in progress. A lagging server may still
+/// report the node's earlier state, `was`.
+fn node_outcome(action: Action, was: &Node, node: &Node) -> Option<Result<&'static str, Failure>> {
+    let has_moved = node.maintenance != was.maintenance;
+    let is_after_reboot = node.maintenance.as_ref().is_some_and(|it| it.purpose == "reboot");
+    Some(match (action, step(node)) {
+        (Action::Drain, Step::Drained) => Ok("drained"),
+        _ if !has_moved => return None,
+        (Action::Reboot, Step::Drained) if step(was) == Step::Drained => Ok("rebooted, and stays cordoned"),
+        (Action::Reboot, Step::Drained) => Ok("stays cordoned: it was drained or skipped in the meantime"),
+        (Action::Reboot, Step::Idle) if is_after_reboot => Ok("rebooted"),
+        (Action::Uncordon, Step::Idle) => Ok("is no longer cordoned by Muster"),
+        (_, Step::Idle) => {
+            Err(Failure::new(Exit::Failed, format!("{} was uncordoned in the meantime", plain(&node.name))))
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,69 @@
+//! Timeline bars for upgrades, reboots and drains that are running or ended within the last day.
+
+use muster_proto::Timestamp;
+use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
+use muster_proto::enrolment::v1::Phase;
+
+use crate::console::plain;
+use crate::dashboard::machines::now_ms;
+use crate::dashboard::timeline::{Bar, Part, Timeline};
+use crate::show;
+
+/// How long after it ends maintenance is still shown instead of earlier joins.
+const MAX_AGE_MS: u64 = 24 * 3600 * 1000;
+
+const STAGES: [Part; 7] = [
+    Part::Work("check", Phase::Preflight),
+    Part::Work("fetch", Phase::Preparing),
+    Part::Work("snapshot", Phase::Approved),
+    Part::Work("etcd", Phase::JoiningEtcd),
+    Part::Work("control-planes", Phase::Initialising),
+    Part::Work("settings", Phase::WaitingForToken),
+    Part::Work("kubelets", Phase::WaitingForNodeReady),
+];
+
+fn ms(at: &Timestamp) -> u64 {
+    u64::try_from(at.seconds).unwrap_or(0).saturating_mul(1000) + u64::try_from(at.nanos / 1_000_000).unwrap_or(0)
+}
+
+/// Returns the end time, or the current time if still running. Returns `None` if it ended more than
+/// `MAX_AGE_MS` ago.
+fn end(ended: Option<&Timestamp>) -> Option<u64> {
+    Some(ended.map_or_else(now_ms, ms)).filter(|end| now_ms().saturating_sub(*end) < MAX_AGE_MS)
+}
+
+/// Builds a row with the stages of the cluster's upgrade.
+pub(crate) fn of_cluster(cluster: &Cluster) -> Option<Timeline> {
+    let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref()?;
+    let starts = || upgrade.stages.iter().map(|stage| stage.began.as_ref().map_or(0, ms));
+    let spans = starts().zip(starts().skip(1).chain([end(upgrade.ended.as_ref())?]));
+    let bars = upgrade.stages.iter().zip(spans).filter_map(|(stage, (from, to))| {
+        Some(Bar { part: STAGES.into_iter().find(|part| part.name() == stage.name)?, from, to: to.max(from) })
+    });
+    Some(Timeline { name: plain(&format!("{} to {}", show::cluster_name(cluster), upgrade.to)), bars: bars.collect() })
+}
+
+/// Builds the bars for a machine's drain and the work that followed it. Time spent only cordoned is
+/// omitted, because it can last weeks.
+pub(crate) fn of_node(node: &Node) -> Vec<Bar> {
+    let bars = node.maintenance.as_ref().and_then(|node_maintenance| {
+        let is_held = matches!(node_maintenance.step(), Step::Drained | Step::Queued);
+        let ended = if is_held {
+            node_maintenance.drained.as_ref().or(node_maintenance.began.as_ref())
+        } else {
+            node_maintenance.ended.as_ref()
+        };
+        let (from, to) = (ms(node_maintenance.began.as_ref()?), end(ended)?);
+        let drained = node_maintenance.drained.as_ref().map_or(to, ms).max(from);
+        let work = match (node_maintenance.step(), node_maintenance.purpose.as_str()) {
+            (Step::Failed, _) => Some(Part::Phase(Phase::Failed)),
+            (_, "upgrade") => Some(Part::Work("upgrade", Phase::Joining)),
+            (_, "reboot") => Some(Part::Work("reboot", Phase::WaitingForInit)),
+            _ => None,
+        };
+        let work = work.filter(|_| to > drained).map(|part| Bar { part, from: drained, to });
+        let drain = Bar { part: Part::Work("drain", Phase::WaitingForEtcdLock), from, to: drained };
+        Some([drain].into_iter().chain(work).collect())
+    });
+    bars.unwrap_or_default()
+}

@@ -1,0 +1,60 @@
+//! Problems for stalled upgrades, reboots and drains, and the disruption that is expected while
+//! they run.
+
+use muster_cluster::release::VersionNumbers;
+use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
+
+use crate::show::{self, cluster_name};
+use crate::verdict::{FleetView, Kind, Problem, Severity, duration_suffix};
+
+/// Seconds without progress after which maintenance needs attention.
+const STALL_THRESHOLD_S: i64 = 30 * 60;
+
+/// Returns one problem for each safety pause that Muster has placed on the cluster.
+pub(crate) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> {
+    let name = cluster_name(cluster);
+    cluster.maintenance.iter().flat_map(|maintenance| &maintenance.safety_pauses).map(move |pause| {
+        let what = format!("Muster has paused {name} ({})", pause.reason);
+        Problem::new(Kind::SafetyPause, &name, &what, &pause.message, &pause.next)
+    })
+}
+
+pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
+    let (maintenance, name) = (cluster.maintenance.as_ref()?, cluster_name(cluster));
+    let work = if show::running_upgrade(cluster).is_some() { "upgrade" } else { "maintenance" };
+    if !maintenance.stopped.is_empty() {
+        let failed = known.nodes.iter().filter(|node| node.cluster == name && show::step(node) == Step::Failed);
+        let what = format!("the {work} of {name} has stopped");
+        let problem = Problem::new(Kind::MaintenanceStopped, &name, &what, &maintenance.stopped, &maintenance.next);
+        return Some(Problem { nodes: failed.map(|node| node.id.clone()).collect(), ..problem });
+    }
+    if let Some(version) = cancelled_among_control_planes(cluster) {
+        let what = format!("the upgrade of {name} was cancelled before all control planes had {version}");
+        let next = format!("muster cluster upgrade {name} --to {version}");
+        let why = "its API servers may run two versions";
+        return Some(Problem::new(Kind::MaintenanceStopped, &name, &what, why, &next));
+    }
+    let seconds = known.since(maintenance.moved.as_ref());
+    if seconds >= STALL_THRESHOLD_S {
+        let what = format!("the {work} of {name} has made no progress{}", duration_suffix(seconds));
+        let next = format!("resolve what it is waiting for; muster cluster describe {name} shows the current blockers");
+        return Some(Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.waits.join("; "), &next));
+    }
+    let (what, next) = (format!("the {work} of {name} is paused"), format!("muster cluster resume {name}"));
+    let paused = Problem::new(Kind::MaintenanceWaiting, &name, &what, "no further machine is taken down", &next);
+    maintenance.paused.then_some(Problem { severity: Severity::Notice, ..paused })
+}
+
+/// Returns the target version of a cancelled upgrade that may have reached only some control
+/// planes.
+fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String> {
+    let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref().filter(|upgrade| upgrade.cancelled)?;
+    let version = &upgrade.stages.iter().rfind(|stage| stage.name == "control-planes")?.version;
+    (VersionNumbers::of(&show::spec(cluster).kubernetes.version) < VersionNumbers::of(version)).then(|| version.clone())
+}
+
+/// Returns whether the machine was asked to reboot and its deadline to return has not passed.
+pub(crate) fn is_rebooting(known: &FleetView<'_>, node: &Node) -> bool {
+    let reconnect_deadline = node.maintenance.as_ref().and_then(|maintenance| maintenance.reconnect_deadline.as_ref());
+    known.since(reconnect_deadline) < 0
+}

@@ -1,0 +1,276 @@
+//! `muster node`: approves, denies, retries, removes, locks and adopts nodes.
+
+mod approve;
+mod approve_known;
+mod approve_new;
+pub(crate) mod args;
+mod import;
+pub(crate) mod output;
+mod recognised;
+mod remove_pending_nodes;
+
+use recognised::Fingerprints;
+pub(crate) use recognised::{RecognisedMachine, recognised_machines};
+
+use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest, node_maintenance::Step};
+use muster_proto::enrolment::v1::Phase;
+use strum::{EnumString, IntoStaticStr};
+
+use crate::args::{LabelQuery, NodeArgs, NodeCommand, RemoveNodeArgs};
+use crate::client::{Client, Session, request_id};
+use crate::console::{Console, plain};
+use crate::exit::{Exit, Failure};
+use crate::show;
+use crate::{
+    command::{describe, get},
+    maintenance::node,
+};
+
+/// An action that takes a node and a reason. Its string form is the subcommand name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum NodeAction {
+    Deny,
+    Retry,
+    Remove,
+    Lock,
+    Unlock,
+}
+
+impl NodeAction {
+    /// Returns the verb for the confirmation prompt, or `None` if the action is reversible.
+    pub(crate) fn question(self) -> Option<&'static str> {
+        match self {
+            NodeAction::Deny => Some("Deny"),
+            NodeAction::Remove => Some("Remove"),
+            NodeAction::Retry | NodeAction::Lock | NodeAction::Unlock => None,
+        }
+    }
+
+    /// Checks whether the action applies to a node that a label selector matched.
+    fn applies_to(self, node: &Node) -> bool {
+        match self {
+            NodeAction::Deny => node.phase() == Phase::PendingApproval && node.name.is_empty(),
+            NodeAction::Retry => node.phase() == Phase::Failed || show::step(node) == Step::Failed,
+            NodeAction::Remove => !node.name.is_empty(),
+            NodeAction::Lock => !node.name.is_empty() && !node.locked,
+            NodeAction::Unlock => node.locked,
+        }
+    }
+
+    /// Returns the action's name in the past tense.
+    pub(crate) fn done(self) -> &'static str {
+        match self {
+            NodeAction::Deny => "denied",
+            NodeAction::Retry => "retried",
+            NodeAction::Remove => "removed",
+            NodeAction::Lock => "locked",
+            NodeAction::Unlock => "unlocked",
+        }
+    }
+
+    /// Sends the request for this action and returns the updated node.
+    ///
+    /// # Errors
+    /// Fails if the server rejects the request or no server is reachable.
+    pub(crate) async fn call(self, session: &Session, request: &NodeRequest) -> Result<Node, Failure> {
+        let call = async |mut client: Client| match self {
+            NodeAction::Deny => client.deny_node(request.clone()).await,
+            NodeAction::Retry => client.retry_node(request.clone()).await,
+            NodeAction::Remove => client.remove_node(request.clone()).await,
+            NodeAction::Lock => client.lock_node(request.clone()).await,
+            NodeAction::Unlock => client.unlock_node(request.clone()).await,
+        };
+        session.call(call).await
+    }
+
+    /// Returns the next-step hint to use if the server provides none.
+    pub(crate) fn next(self, node: &Node) -> String {
+        let id = &node.id;
+        match self {
+            NodeAction::Deny => "muster get nodes".to_owned(),
+            NodeAction::Remove => removal_hint(node),
+            NodeAction::Retry if node.phase() != Phase::Failed => format!("muster cluster describe {}", node.cluster),
+            NodeAction::Retry | NodeAction::Unlock => format!("muster wait node/{id} --for phase=Ready"),
+            NodeAction::Lock => {
+                format!("muster describe node {id}, then: muster node unlock {id}, or: muster node remove {id}")
+            }
+        }
+    }
+}
+
+/// Returns the hint printed after a removal. It includes the node's cluster, pool and name, which
+/// the fleet discards but which are needed to undo a mistake.
+fn removal_hint(node: &Node) -> String {
+    let asks = "muster get nodes, where its machine will request approval again";
+    if node.name.is_empty() {
+        return asks.to_owned();
+    }
+    let name = &node.name;
+    let cleaned = if node.only_control_plane {
+        ". Leave the machine as it is: it holds the cluster's data, and `muster node approve ID --undo` reverts \
+         the removal"
+            .to_owned()
+    } else if node.attempt > 0 && node.role == muster_cluster::Role::ControlPlane.word() {
+        format!(
+            ". If this was a mistake, approve it with --undo. To decommission it, first run `muster-agent reset` \
+             on it or remove its etcd member (docs/clusters/replace-control-plane.md), and only then `kubectl delete \
+             node {name}`"
+        )
+    } else if node.attempt > 0 {
+        format!(
+            ". If this was a mistake, approve it with --undo. To decommission it, run `kubeadm reset -f` on it, \
+             and `kubectl delete node {name}`: its kubelet's certificate may stay valid for up to a year"
+        )
+    } else {
+        String::new()
+    };
+    format!("{asks}{cleaned}. It was --cluster {} --pool {} --name {}", node.cluster, node.pool, node.name)
+}
+
+pub(super) async fn run(
+    command: NodeCommand,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let (action, args) = match command {
+        NodeCommand::List(args) => return get::run(&args, session, cluster, console).await,
+        NodeCommand::Describe { node } => {
+            let node = session.node(&node, cluster).await?;
+            return describe::describe_node(&node, session, console).await.map(|()| Exit::Done);
+        }
+        NodeCommand::Approve(args) if args.matching || args.returned => {
+            return approve_known::run(&args, session, cluster, console).await;
+        }
+        NodeCommand::Approve(args) if args.nodes.len() != 1 || args.fingerprints.is_some() => {
+            let is_of_one = args.replace || args.alongside || args.undo || args.force;
+            if is_of_one || args.name.is_some() || args.fingerprint.is_some() {
+                let why = "--name, --fingerprint, --replace, --alongside, --undo and --force apply to a single machine";
+                return Err(Failure::new(Exit::Usage, why).with_next("approve that machine alone"));
+            }
+            return approve_new::run(&args, session, cluster, console).await;
+        }
+        NodeCommand::Approve(args) => return approve::run(&args, session, cluster, console).await,
+        NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,
+        NodeCommand::Adopt { node } => return adopt(&node, session, cluster, console).await,
+        command
+        @ (NodeCommand::Drain(_) | NodeCommand::Reboot(_) | NodeCommand::Uncordon(_) | NodeCommand::Skip(_)) => {
+            return Box::pin(node::run(command, session, cluster, console)).await.map(|()| Exit::Done);
+        }
+        NodeCommand::Deny(args) => (NodeAction::Deny, args),
+        NodeCommand::Retry(args) => (NodeAction::Retry, args),
+        NodeCommand::Remove(RemoveNodeArgs { waiting: false, nodes, selector, reason, force, yes, .. }) => {
+            return apply_action(
+                NodeAction::Remove,
+                &NodeArgs { nodes, selector, reason, yes },
+                force,
+                session,
+                cluster,
+                console,
+            )
+            .await;
+        }
+        NodeCommand::Remove(args) => return remove_pending_nodes::run(&args, session, console).await,
+        NodeCommand::Lock(args) => (NodeAction::Lock, args),
+        NodeCommand::Unlock(args) => (NodeAction::Unlock, args),
+    };
+    apply_action(action, &args, false, session, cluster, console).await
+}
+
+async fn adopt(node: &str, session: &Session, cluster: Option<&str>, console: &mut Console) -> Result<Exit, Failure> {
+    let node = session.node_to_change(node, cluster).await?.id;
+    let request = NodeRequest { request_id: request_id(), node, ..NodeRequest::default() };
+    let after = session.call(async |mut client| client.adopt_node(request.clone()).await).await?;
+    changed(&after, "adopted", console)?;
+    console.next(&plain(&format!("muster wait node/{} --for phase=Ready", after.id)));
+    Ok(Exit::Done)
+}
+
+async fn apply_action(
+    action: NodeAction,
+    args: &NodeArgs,
+    force: bool,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let nodes = select_nodes(action, args, session, cluster).await?;
+    // Labels are self-reported, so the user must confirm which nodes they select.
+    if let Some(question) = action.question().or(args.selector.as_ref().map(|_| action.into())) {
+        let all = nodes.iter().map(|node| {
+            let only = if node.only_control_plane { ", the only control plane of its cluster" } else { "" };
+            format!("{} ({}, {}{only})", node.id, show::label(node), show::shown_phase(node))
+        });
+        console.confirm(&plain(&format!("{question} {}?", all.collect::<Vec<_>>().join(", "))), args.yes)?;
+    }
+    let mut refused = 0;
+    for node in &nodes {
+        let reason = args.reason.clone().unwrap_or_default();
+        let request = NodeRequest { request_id: request_id(), node: node.id.clone(), reason, force };
+        match action.call(session, &request).await {
+            Ok(after) => {
+                changed(&after, action.done(), console)?;
+                // The hint after a removal differs for each node.
+                if nodes.len() == 1 || action == NodeAction::Remove {
+                    console.next(&plain(&if after.next.is_empty() { action.next(node) } else { after.next }));
+                }
+            }
+            Err(failure) if nodes.len() == 1 => return Err(failure),
+            Err(failure) => {
+                refused += 1;
+                console.warn(&format!("{} was not {}: {}", plain(show::label(node)), action.done(), failure.message));
+            }
+        }
+    }
+    if refused > 0 {
+        let message = format!("{refused} of {} were not {}", nodes.len(), action.done());
+        return Err(Failure::new(Exit::Conflict, message).with_next("muster get nodes"));
+    }
+    if nodes.len() > 1 && action != NodeAction::Remove {
+        console.next("muster get nodes");
+    }
+    Ok(Exit::Done)
+}
+
+/// Resolves the arguments to distinct nodes. All nodes are resolved before any is changed.
+pub(crate) async fn select_nodes(
+    action: NodeAction,
+    args: &NodeArgs,
+    session: &Session,
+    cluster: Option<&str>,
+) -> Result<Vec<Node>, Failure> {
+    let mut nodes: Vec<Node> = Vec::new();
+    for text in &args.nodes {
+        let node = session.node_to_change(text, cluster).await?;
+        if nodes.iter().all(|other| other.id != node.id) {
+            nodes.push(node);
+        }
+    }
+    if args.selector.is_some() {
+        let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
+        nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
+        nodes.retain(|node| has_labels(node, args.selector.as_ref()) && action.applies_to(node));
+    }
+    if nodes.is_empty() {
+        let message = format!("no node with these labels can be {}", action.done());
+        return Err(Failure::new(Exit::Conflict, message).with_next("muster get nodes -l LABELS"));
+    }
+    Ok(nodes)
+}
+
+pub(crate) fn has_labels(node: &Node, query: Option<&LabelQuery>) -> bool {
+    query.is_none_or(|query| node.facts.as_ref().is_some_and(|facts| query.matches(&facts.labels)))
+}
+
+/// Prints that a machine was approved, with its node name.
+fn approved(node: &Node, console: &mut Console) -> Result<(), Failure> {
+    let name = if node.name.is_empty() { String::new() } else { format!(" as {}", plain(&node.name)) };
+    changed(node, &format!("approved{name}"), console)
+}
+
+/// Prints the outcome of an action on a node.
+fn changed(node: &Node, action: &str, console: &mut Console) -> Result<(), Failure> {
+    let name = plain(&show::node_name(node));
+    console.print_result("Node", node, &name, &format!("{name} {action}"))
+}

@@ -1,0 +1,129 @@
+//! `muster node approve --matching` and `--returned`: approves all pending machines that the fleet
+//! recognises, after a single confirmation.
+
+use std::path::Path;
+
+use muster_cluster::ClusterSpec;
+use muster_proto::admin::v1::{ApproveNodeRequest, ListClustersRequest, ListNodesRequest};
+
+use super::approved;
+use super::recognised::{Fingerprints, RecognisedMachine, partial_matches, recognised_machines};
+use crate::args::ApproveArgs;
+use crate::client::Session;
+use crate::command::pin::read_file;
+use crate::console::{Console, Table, plain};
+use crate::exit::{Exit, Failure};
+use crate::show;
+
+/// Maximum size of a fingerprint file, enough for 10,000 lines with maximum-length names.
+const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+pub(crate) async fn run(
+    args: &ApproveArgs,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let clusters = ListClustersRequest { cluster: cluster.unwrap_or_default().to_owned() };
+    let clusters = session.call(async |mut client| client.list_clusters(clusters.clone()).await).await?;
+    let specs: Vec<ClusterSpec> = clusters.items.iter().map(show::spec).collect();
+    let mut nodes = session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await?.items;
+    // A machine that differs from its entry in the cluster file has no cluster assigned.
+    let is_selected = |name: &str| cluster.is_none() || name.is_empty() || specs.iter().any(|spec| spec.name == name);
+    nodes.retain(|node| is_selected(&node.cluster));
+    let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
+    let mut known = recognised_machines(nodes.iter(), &specs, fingerprints.as_ref());
+    known.retain(|known| known.replaces == args.returned);
+    let mut almost = if args.matching { partial_matches(&nodes, &specs) } else { Vec::new() };
+    almost.iter().for_each(|(id, why)| console.warn(&plain(&format!("SKIPPED: {id}: {why}"))));
+    almost.dedup_by_key(|(id, _)| *id);
+    if !almost.is_empty() {
+        console.warn("Correct the inventory and import it again, or approve such a machine alone, with --name.");
+    }
+    if known.is_empty() && almost.is_empty() {
+        console.info(if args.returned {
+            "No returning worker is pending approval. Recognising one can take 10 seconds. Control planes, and \
+             machines with ambiguous hardware identifiers, must be approved individually."
+        } else {
+            "No pending machine matches a named node in a cluster file."
+        });
+        console.next("muster get nodes");
+        return Ok(Exit::Done);
+    }
+    if !known.is_empty() {
+        console.warn(table(&known).render(false).trim_end());
+    }
+    let excluded = almost.len() + known.iter().filter(|known| known.excluded.is_some()).count();
+    known.retain(|known| known.excluded.is_none());
+    console.confirm(
+        &match known.len() {
+            1 => "Approve this machine with that name?".to_owned(),
+            all => format!("Approve these {all} machines with the listed names?"),
+        },
+        args.yes || known.is_empty(),
+    )?;
+    let approvals: Vec<ApproveNodeRequest> = known.iter().map(RecognisedMachine::approval).collect();
+    let advice =
+        "muster get nodes; or repeat with --fingerprints FILE, lines of `NAME sha256:HEX` from the machines' consoles";
+    approve_each(&approvals, excluded, advice, session, console).await
+}
+
+/// Sends all approval requests. Afterwards, fails with the hint `advice` if any was rejected or
+/// `excluded` is nonzero.
+pub(super) async fn approve_each(
+    approvals: &[ApproveNodeRequest],
+    excluded: usize,
+    advice: &str,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let mut refused = excluded;
+    for request in approvals {
+        match session.call(async |mut client| client.approve_node(request.clone()).await).await {
+            Ok(after) => approved(&after, console)?,
+            Err(failure) => {
+                refused += 1;
+                console.warn(&format!("{} was not approved: {}", plain(&request.name), failure.message));
+            }
+        }
+    }
+    if refused > 0 {
+        return Err(Failure::new(Exit::Conflict, format!("{refused} were not approved")).with_next(advice));
+    }
+    console.next("muster get nodes -w");
+    Ok(Exit::Done)
+}
+
+fn table(all: &[RecognisedMachine<'_>]) -> Table {
+    let mut table = Table::new(["NODE", "CLUSTER", "POOL", "ID", "FINGERPRINT", "KNOWN-BY", "DIFFERS"]);
+    for known @ RecognisedMachine { machine, name, proof, .. } in all {
+        let (by, remarks) = (proof.unwrap_or("self-reported"), known.remarks());
+        let remarks = if remarks.is_empty() { "-" } else { &remarks };
+        let cells = [name, machine.cluster.as_str(), &machine.pool, &machine.id, &machine.key_fingerprint, by, remarks];
+        table.row(cells.map(plain));
+    }
+    table
+}
+
+pub(super) fn read_fingerprints(file: &Path, console: &mut Console) -> Result<Fingerprints, Failure> {
+    let content = read_file(file, FILE_BYTES_MAX, console)?;
+    let mut all = Fingerprints::new();
+    for (number, line) in (1..).zip(muster_common::text::read(&content).lines()) {
+        let wrong =
+            |why: String| Failure::new(Exit::Invalid, plain(&format!("{}, line {number}: {why}", file.display())));
+        let words: Vec<&str> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
+        let (name, key) = match words[..] {
+            [] => continue,
+            [name, key] => (name, key.parse().map_err(|error| wrong(format!("{error}")))?),
+            _ => {
+                return Err(wrong(
+                    "expected a node name, a space, and sha256: followed by 64 hexadecimal digits".to_owned(),
+                ));
+            }
+        };
+        if all.insert(name.to_owned(), key).is_some() {
+            return Err(wrong(format!("{name} is listed twice")));
+        }
+    }
+    Ok(all)
+}

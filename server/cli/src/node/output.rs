@@ -1,0 +1,279 @@
+//! Formatting of nodes.
+
+use jiff::Timestamp;
+use muster_cluster::Facts;
+use muster_proto::admin::v1::{
+    Condition, Node, StepStatus, condition::Status, node::HealthProblem, node_maintenance::Step,
+};
+use muster_proto::enrolment::v1::Phase;
+
+use crate::console::{CellColour, Table, age, age_since, format_timestamp, plain, span};
+use crate::show::{Columns, Fields};
+use crate::verdict::disconnected_reason;
+use crate::{cluster::output::condition, maintenance, show};
+
+const COLUMNS: Columns = Columns {
+    all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT",
+    narrow: 6,
+};
+
+/// Builds the table for `get nodes`.
+pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
+    // The message contains spaces and can be long, so it is always the last column.
+    let mut table = Table::new(COLUMNS.all.split(' ').take(COLUMNS.count(wide)).chain(["MESSAGE"]));
+    for node in nodes {
+        let cells = COLUMNS.cut(wide, cells(node, now)).chain([message(node, now)]);
+        table.row(cells).highlight("PHASE", Some(highlight(node)));
+    }
+    table
+}
+
+/// Returns why a machine is disconnected, or else why it is in its current phase.
+fn message(node: &Node, now: Timestamp) -> String {
+    match node.disconnected.as_ref().zip(disconnected_reason(node)) {
+        Some((disconnected, reason)) => format!("disconnected for {}: {reason}", age(disconnected.since.as_ref(), now)),
+        None => match (in_maintenance(node), failed_condition(node)) {
+            (None, Some(failed)) => format!("{}: {}", show::condition_summary(failed), failed.message),
+            (doing, _) => doing.unwrap_or(&node.message).to_owned(),
+        },
+    }
+}
+
+/// Returns the first `False` condition of a node whose phase is Ready.
+fn failed_condition(node: &Node) -> Option<&Condition> {
+    node.conditions.iter().find(|it| it.status() == Status::False).filter(|_| node.phase() == Phase::Ready)
+}
+
+/// Returns the maintenance status message of a Ready machine.
+fn in_maintenance(node: &Node) -> Option<&str> {
+    maintenance::output::maintenance_message(node).filter(|_| node.phase() == Phase::Ready)
+}
+
+/// Returns why a machine is in its phase, without the trailing suggested command, for views that
+/// show a command or button separately. The result is not escaped for the terminal.
+pub(crate) fn phase_reason(node: &Node) -> &str {
+    let separator = match node.phase() {
+        Phase::PendingApproval => ", ",
+        Phase::Locked | Phase::Denied => "; ",
+        _ => return in_maintenance(node).unwrap_or(&node.message),
+    };
+    match node.message.rsplit_once(separator) {
+        Some((reason, last)) if last.contains(&format!("{}`", node.id)) => reason,
+        _ => &node.message,
+    }
+}
+
+fn cells(node: &Node, now: Timestamp) -> [String; 14] {
+    let none = Facts::default();
+    let facts = node.facts.as_deref().unwrap_or(&none);
+    let mac = if facts.boot_mac.is_empty() { facts.macs.first() } else { Some(&facts.boot_mac) };
+    [
+        label(node).to_owned(),
+        node.role.clone(),
+        phase_in_table(node),
+        age(node.created.as_ref(), now),
+        node.attempt.to_string(),
+        facts.hostname.clone(),
+        node.id.clone(),
+        node.cluster.clone(),
+        node.pool.clone(),
+        node.key_fingerprint.clone(),
+        facts.uuid.clone(),
+        mac.cloned().unwrap_or_default(),
+        facts.addresses.first().cloned().unwrap_or_default(),
+        node.agent_version.clone(),
+    ]
+}
+
+/// Returns the node's name, or its ID if it has no name yet.
+pub(crate) fn label(node: &Node) -> &str {
+    if node.name.is_empty() { &node.id } else { &node.name }
+}
+
+/// Returns the machine's reported host name if it differs from the node's name.
+pub(crate) fn other_host_name(node: &Node) -> String {
+    let host = node.facts.as_ref().map(|facts| &facts.hostname);
+    host.filter(|host| !node.name.is_empty() && **host != node.name).map(|host| plain(host)).unwrap_or_default()
+}
+
+/// Returns the node's resource name, `node/ID`.
+pub(crate) fn node_name(node: &Node) -> String {
+    format!("node/{}", node.id)
+}
+
+/// Formats the phase, marking simulated results that could be mistaken for real ones. For a
+/// disconnected machine, shows the last known phase.
+pub(crate) fn shown_phase(node: &Node) -> String {
+    if node.disconnected.is_some() {
+        return format!("Disconnected (was {})", node.phase().as_str_name());
+    }
+    let result = matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady);
+    let mark = if node.simulated && result { " (simulated)" } else { "" };
+    format!("{}{mark}", node.phase().as_str_name())
+}
+
+/// Formats the phase for a table, with a suffix for a missing agent or a refused token.
+fn phase_in_table(node: &Node) -> String {
+    let mark = match &node.facts {
+        // The agent was started with `--once`.
+        _ if node.phase() == Phase::Ready && !node.connected && node.disconnected.is_none() => " (no agent)",
+        Some(facts) if node.phase() == Phase::PendingApproval && !facts.refused_token.is_empty() => " (token refused)",
+        _ => "",
+    };
+    format!("{}{mark}", shown_phase(node))
+}
+
+fn highlight(node: &Node) -> CellColour {
+    match node.phase() {
+        _ if node.disconnected.is_some() || node.health_problem() != HealthProblem::Healthy => CellColour::Bad,
+        _ if show::step(node) == Step::Failed => CellColour::Bad,
+        Phase::Ready if show::step(node) != Step::Idle => CellColour::Pending,
+        Phase::Ready if failed_condition(node).is_some() => CellColour::Bad,
+        Phase::Ready => CellColour::Good,
+        Phase::Failed | Phase::Locked => CellColour::Bad,
+        _ => CellColour::Pending,
+    }
+}
+
+/// Builds the `describe node` output, without events.
+pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
+    let mut fields = Fields::default();
+    let yes = |is: bool| if is { "yes" } else { "no" };
+    let in_phase = node
+        .phase_since
+        .as_ref()
+        .filter(|_| node.disconnected.is_none())
+        .map(|_| format!(", for {}", age(node.phase_since.as_ref(), now)));
+    fields
+        .add("Name", node.name.clone())
+        .add("Id", node.id.clone())
+        .add("Cluster", node.cluster.clone())
+        .add("Pool", node.pool.clone())
+        .add("Role", node.role.clone())
+        .add("Phase", shown_phase(node) + &in_phase.unwrap_or_default())
+        .add("Message", message(node, now))
+        .add("Maintenance", maintenance(node))
+        .add("Ready source", node.ready_source.clone())
+        .add("Simulated", if node.simulated { "yes: kubeadm was not run" } else { "" })
+        .add("Locked", yes(node.locked))
+        .add("Attempt", node.attempt.to_string())
+        .add("Assurance", node.assurance.clone())
+        .add("Key fingerprint", node.key_fingerprint.clone())
+        .add("Device key", node.device_key.clone())
+        .add("Certificate", certificate(node))
+        .add("Bootstrap token", node.bootstrap_token_id.clone())
+        .add("Node uid", node.node_uid.clone())
+        .add("Source address", node.from.clone())
+        .add("Connected", yes(node.connected))
+        .add("Agent", node.agent_version.clone())
+        .add("Boot id", node.boot_id.clone())
+        .add("Created", format_timestamp(node.created.as_ref()))
+        .add("Last seen", format_timestamp(node.last_seen.as_ref()));
+    condition::add_conditions(&mut fields, &node.conditions, now);
+    add_reported_facts(&mut fields, node);
+    requests(&mut fields, node);
+    steps(&mut fields, &node.steps);
+    failure(&mut fields, node, now);
+    timeline(&mut fields, node, now);
+    fields
+}
+
+/// Adds a section with the node's certificate requests, each with its bootstrap token and the
+/// decision on it.
+fn requests(fields: &mut Fields, node: &Node) {
+    if node.requests.is_empty() {
+        return;
+    }
+    let mut table = Table::new(["REQUEST", "TOKEN", "JUDGED", "AT", "UID", "DIGEST"]);
+    for request in &node.requests {
+        let judged = match (&request.held_until, request.held, request.approved) {
+            (Some(until), true, _) => format!("held until {}", format_timestamp(Some(until))),
+            (None, true, _) => "held".to_owned(),
+            (_, false, true) => "approved".to_owned(),
+            (_, false, false) => "denied".to_owned(),
+        };
+        table.row([
+            request.name.clone(),
+            request.bootstrap_token_id.clone(),
+            judged,
+            format_timestamp(request.at.as_ref()),
+            request.uid.clone(),
+            request.digest.clone(),
+        ]);
+    }
+    fields.section("Certificate requests").block(&table.render(false));
+}
+
+fn maintenance(node: &Node) -> String {
+    node.maintenance.as_ref().map_or_else(String::new, |it| match &it.ended {
+        Some(ended) => format!("last {} ended {}", it.purpose, format_timestamp(Some(ended))),
+        None => format!("{}, {}: {}", it.purpose, it.step().as_str_name(), it.message),
+    })
+}
+
+fn certificate(node: &Node) -> String {
+    match &node.certificate_not_after {
+        None => String::new(),
+        until => format!("until {}, generation {}", format_timestamp(until.as_ref()), node.generation),
+    }
+}
+
+/// Adds the machine's self-reported facts and, if it has sent one, its preflight report.
+pub(crate) fn add_reported_facts(fields: &mut Fields, node: &Node) {
+    let title = format!("Reported by the machine (revision {})", node.facts_revision);
+    let facts = node.facts.as_ref().map(|facts| (title, facts.rows()));
+    let rows = node.preflight.as_ref().map(|report| [report.rows(), show::certificate_rows(node)].concat());
+    let preflight = rows.map(|rows| ("Preflight".to_owned(), rows));
+    for (title, rows) in facts.into_iter().chain(preflight) {
+        fields.section(title);
+        for (label, value) in rows {
+            fields.below(label, value);
+        }
+    }
+}
+
+fn steps(fields: &mut Fields, steps: &[StepStatus]) {
+    if steps.is_empty() {
+        return;
+    }
+    let mut table = Table::new(["STEP", "STATE", "PHASE", "ELAPSED"]);
+    for step in steps {
+        let elapsed = if step.started.is_some() { span(step.elapsed_ms / 1000) } else { String::new() };
+        table.row([step.id.clone(), step.state().as_str_name().to_owned(), step.phase.clone(), elapsed]);
+    }
+    fields.section("Steps").block(&table.render(false));
+}
+
+fn failure(fields: &mut Fields, node: &Node, now: Timestamp) {
+    let Some(failure) = &node.failure else { return };
+    let retry = failure.retry_at.as_ref().map(|at| format_timestamp(Some(at))).unwrap_or_default();
+    fields
+        .section("Last failure")
+        .below("Step", failure.step.clone())
+        .below("Cause", failure.cause.clone())
+        .below("Message", failure.message.clone())
+        .below("Rule", failure.rule.clone())
+        .below("Failures", failure.failures.to_string())
+        .below("Ago", age(failure.at.as_ref(), now))
+        .below("Retried at", retry);
+}
+
+fn timeline(fields: &mut Fields, node: &Node, now: Timestamp) {
+    if node.timeline.is_empty() {
+        return;
+    }
+    let mut table = Table::new(["PHASE", "ENTERED", "TOOK"]);
+    for phase in &node.timeline {
+        let entered_s = i64::try_from(phase.entered_unix_ms / 1000).unwrap_or(i64::MAX);
+        let took = match phase.left_unix_ms {
+            0 => format!("{} so far", age_since(entered_s, now)),
+            left => span(left.saturating_sub(phase.entered_unix_ms) / 1000),
+        };
+        let entered = muster_proto::Timestamp { seconds: entered_s, nanos: 0 };
+        table.row([phase.phase().as_str_name().to_owned(), format_timestamp(Some(&entered)), took]);
+    }
+    fields.section("Timeline").block(&table.render(false));
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,256 @@
+//! Arguments of `muster server`, `muster ca`, `muster seal` and `muster user`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+
+use crate::args::values;
+
+/// Subcommands of `muster server`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum ServerCommand {
+    /// Initialise and start the packaged service on this host (as root)
+    ///
+    /// Creates the encrypted seal key if there is none, enables and starts muster.service, and
+    /// waits until it is ready. A server without data creates a new fleet. Safe to repeat.
+    Init(InitServerArgs),
+    /// Request to join this host to a fleet as a server, and wait for approval
+    Join(JoinServerArgs),
+    /// List servers with their state, role, log index and replication lag
+    List(ListServersArgs),
+    /// Create join tokens for new servers
+    #[command(subcommand)]
+    Token(ServerTokenCommand),
+    /// Approve a server as a learner after comparing its key fingerprint
+    Approve(ApproveServerArgs),
+    /// Promote a learner to voter
+    ///
+    /// The learner receives the data keys and becomes a voter once it has kept up with the leader
+    /// for a while.
+    Promote(ServerArgs),
+    /// Remove a server permanently and rotate the data key; its ID is never reused
+    Remove(RemoveServerArgs),
+    /// Print the fleet's root CA certificate
+    ///
+    /// Machines that fetch discovery files can use it as their trust anchor.
+    Ca,
+    /// Transfer leadership to another voter, e.g. before host maintenance
+    TransferLeader(TransferLeaderArgs),
+    /// Finalise a server upgrade and enable the new version's features
+    ///
+    /// Servers cannot be downgraded afterwards.
+    FinishServerUpgrade(FinishServerUpgradeArgs),
+    /// Take a Raft snapshot on the contacted server, which compacts its log
+    Snapshot,
+}
+
+/// Subcommands of `muster ca`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum CaCommand {
+    /// Show the root CA, and the servers and machines that still use the old one
+    Status,
+    /// Create new root and intermediate CAs; the old ones stay trusted until `finish`
+    Rotate,
+    /// Finish the rotation and stop trusting certificates from the old CAs
+    Finish(FinishCaRotationArgs),
+}
+
+/// Arguments of `muster ca finish`.
+#[derive(Debug, Clone, Args)]
+pub struct FinishCaRotationArgs {
+    /// Finish even if servers or machines would lose access
+    #[arg(long)]
+    pub force: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+/// Options of `muster server init`.
+#[derive(Debug, Clone, Args)]
+pub struct InitServerArgs {
+    /// Create only the seal key, so that this host can first join a fleet or restore a backup
+    #[arg(long)]
+    pub no_start: bool,
+}
+
+/// Arguments of `muster server join`.
+#[derive(Debug, Clone, Args)]
+pub struct JoinServerArgs {
+    /// Enrolment URLs of the fleet's servers, e.g. https://192.0.2.1:9443
+    #[arg(required = true, value_name = "URL")]
+    pub urls: Vec<String>,
+    /// Pin of the fleet's root CA, as shown by `muster status`
+    #[arg(long, value_name = "sha256:…")]
+    pub ca: String,
+    /// File with a token from `muster server token create`; - for standard input
+    ///
+    /// Not required when resuming an interrupted join.
+    #[arg(long, value_name = "FILE")]
+    pub token_file: Option<PathBuf>,
+    /// Discard the fleet that this host created on its own, if it was never used
+    #[arg(long)]
+    pub discard_fleet: bool,
+    /// Do nothing if this host is already a server; for use in pre-start hooks
+    #[arg(long)]
+    pub if_new: bool,
+    /// Always rejected, because other local users can read command-line arguments
+    #[arg(long, hide = true, value_name = "TOKEN")]
+    pub token: Option<String>,
+    /// Server configuration file [default: /etc/muster/server.toml, if it exists]
+    // Shares its clap ID with the global `--config`, and so overrides that option here.
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+}
+
+/// Subcommands of `muster server token`. Use `muster token list` and `muster token revoke` to list
+/// and revoke server tokens.
+#[derive(Debug, Clone, Subcommand)]
+pub enum ServerTokenCommand {
+    /// Create a single-use token; it is printed once, as the servers store only a hash
+    Create(CreateServerTokenArgs),
+}
+
+/// Arguments of `muster server list`.
+#[derive(Debug, Clone, Default, Args)]
+pub struct ListServersArgs {
+    /// Read the contacted server's local state without a quorum; it may be outdated
+    #[arg(long)]
+    pub stale: bool,
+    /// Include removed servers
+    #[arg(long)]
+    pub all: bool,
+}
+
+/// Arguments of `muster server token create`.
+#[derive(Debug, Clone, Args)]
+pub struct CreateServerTokenArgs {
+    /// Token lifetime
+    #[arg(long, default_value = "1h", value_parser = values::duration, value_name = "DURATION")]
+    pub ttl: Duration,
+}
+
+/// Arguments that select one server.
+#[derive(Debug, Clone, Args)]
+pub struct ServerArgs {
+    /// Server ID, as shown by `muster server list`
+    #[arg(value_parser = values::server, value_name = "ID")]
+    pub id: u64,
+}
+
+/// Arguments of `muster server approve`.
+#[derive(Debug, Clone, Args)]
+pub struct ApproveServerArgs {
+    /// Server ID, as shown by `muster server list`
+    #[arg(value_parser = values::server, value_name = "ID")]
+    pub id: u64,
+    /// Full key fingerprint printed by `muster server join`; replaces the prompt
+    #[arg(long, value_name = "sha256:HEX")]
+    pub fingerprint: Option<String>,
+    /// Approve without comparing the fingerprint
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+/// Arguments of `muster server remove`.
+#[derive(Debug, Clone, Args)]
+pub struct RemoveServerArgs {
+    /// Server ID, as shown by `muster server list`
+    #[arg(value_parser = values::server, value_name = "ID")]
+    pub id: u64,
+    /// Reason to record in the event
+    #[arg(long)]
+    pub reason: Option<String>,
+    /// Remove even if quorum may be lost, or if you use that host's user account
+    #[arg(long)]
+    pub force: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+/// Arguments of `muster server transfer-leader`.
+#[derive(Debug, Clone, Args)]
+pub struct TransferLeaderArgs {
+    /// ID of the voter to become leader [default: the most up-to-date voter]
+    #[arg(value_parser = values::server, value_name = "ID")]
+    pub id: Option<u64>,
+}
+
+/// Arguments of `muster server finish-upgrade`.
+#[derive(Debug, Clone, Args)]
+pub struct FinishServerUpgradeArgs {
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+/// Subcommands of `muster seal`.
+#[derive(Debug, Clone, Copy, Subcommand)]
+pub enum SealCommand {
+    /// List the data keys, how many secrets each seals, and which servers hold it
+    Status,
+    /// Create a new data key, re-encrypt all secrets, then delete the old keys
+    Rotate,
+}
+
+/// Subcommands of `muster user`, which manages Muster users.
+#[derive(Debug, Clone, Subcommand)]
+pub enum UserCommand {
+    /// List users with their roles and key fingerprints
+    List,
+    /// Add a user and write their key and certificate to a directory
+    Add(AddUserArgs),
+    /// Revoke a user permanently
+    ///
+    /// Takes effect on all servers within seconds. Lists the credentials that the user created and
+    /// that are still valid.
+    Revoke(RevokeUserArgs),
+    /// Renew your certificate, keeping the same key
+    ///
+    /// Other commands renew it automatically after two thirds of its lifetime.
+    Renew,
+}
+
+/// Arguments of `muster user add`.
+#[derive(Debug, Clone, clap::Args)]
+pub struct AddUserArgs {
+    /// Name of the person or pipeline: lower-case letters, digits and hyphens
+    pub name: String,
+    /// Role that determines the user's permissions
+    #[arg(long, value_enum)]
+    pub role: UserRole,
+    /// New or empty directory for the key, certificate and client configuration
+    #[arg(long, value_name = "FOLDER")]
+    pub to: PathBuf,
+}
+
+/// Arguments of `muster user revoke`.
+#[derive(Debug, Clone, clap::Args)]
+pub struct RevokeUserArgs {
+    /// User name
+    pub name: String,
+    /// Also revoke the user's tokens, join commands and the users they added
+    ///
+    /// Applies recursively to those users. Your own account is not revoked.
+    #[arg(long)]
+    pub with_grants: bool,
+    /// Allow revoking your own account
+    #[arg(long)]
+    pub force: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+/// A user's role. Each role includes the permissions of the roles before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum UserRole {
+    /// Read and watch resources
+    Viewer,
+    /// Also approve, deny, retry and lock machines
+    Approver,
+    /// Perform any operation
+    Admin,
+}

@@ -1,0 +1,135 @@
+//! `muster snippet`: prints configuration for the boot loaders and provisioning tools that start
+//! machines.
+
+mod boot;
+mod system;
+
+use clap::ValueEnum as _;
+use serde::Serialize;
+use zeroize::Zeroizing;
+
+use crate::args::{SnippetArgs, SnippetKind};
+use crate::client::Session;
+use crate::command::enrolment::EnrolmentEndpoint;
+use crate::command::pin::read_file;
+use crate::console::Console;
+use crate::exit::{Exit, Failure};
+use crate::muster_token::MusterToken;
+
+/// Maximum token file size in bytes.
+const TOKEN_FILE_MAX: u64 = 4096;
+
+pub(super) fn validate_args(args: &SnippetArgs) -> Result<(), Failure> {
+    match args.token {
+        Some(_) => Err(Failure::new(
+            Exit::Usage,
+            "a token as an argument can be read by everyone on this machine, and stays in the shell's history",
+        )
+        .with_next("give it with --token-file FILE, or --token-file - for standard input")),
+        None => Ok(()),
+    }
+}
+
+/// The enrolment settings that a snippet passes to machines.
+struct SnippetInputs<'a> {
+    endpoint: &'a EnrolmentEndpoint,
+    token: Option<&'a MusterToken>,
+    role: Option<&'a str>,
+}
+
+impl SnippetInputs<'_> {
+    /// Returns the kernel command-line parameters.
+    fn kernel_args(&self) -> Vec<String> {
+        let mut all = vec![
+            format!("muster.server={}", self.endpoint.authorities().join(",")),
+            format!("muster.ca={}", self.endpoint.pin()),
+        ];
+        all.extend(self.role.map(|role| format!("muster.role={role}")));
+        all.extend(self.token.map(|token| format!("muster.token={}", token.expose())));
+        all
+    }
+
+    /// Renders the snippet of the given `kind`, without a trailing newline.
+    ///
+    /// # Errors
+    /// Fails if the snippet needs boot files and the servers have none.
+    fn text(&self, kind: SnippetKind) -> Result<String, Failure> {
+        if kind != SnippetKind::KernelArgs
+            && kind != SnippetKind::Credentials
+            && self.endpoint.boot().release.is_empty()
+        {
+            return Err(Failure::new(Exit::Failed, "the servers have no boot files").with_next(
+                "install the server's package, or build them with deploy/boot/build.sh and set their directory in \
+                 server.toml: [boot] files = …",
+            ));
+        }
+        Ok(match kind {
+            SnippetKind::KernelArgs => self.kernel_args().join(" "),
+            SnippetKind::Shell => system::shell_line(self),
+            SnippetKind::Ipxe => boot::ipxe(self),
+            SnippetKind::Grub => boot::grub(self),
+            SnippetKind::Matchbox => boot::matchbox(self),
+            SnippetKind::Terraform => boot::terraform(self),
+            SnippetKind::Dracut => boot::dracut(self),
+            SnippetKind::Credentials => system::credentials(self),
+            SnippetKind::CloudInit => system::cloud_init(self),
+            SnippetKind::Ignition => system::ignition(self),
+            SnippetKind::Ansible => system::ansible(self),
+            SnippetKind::Tinkerbell => system::tinkerbell(self),
+            SnippetKind::Foreman => system::foreman(self),
+        })
+    }
+}
+
+/// Returns a warning if this kind of snippet exposes the token to users other than the machine's
+/// root.
+fn token_exposure_warning(kind: SnippetKind) -> Option<&'static str> {
+    match kind {
+        SnippetKind::KernelArgs
+        | SnippetKind::Ipxe
+        | SnippetKind::Grub
+        | SnippetKind::Matchbox
+        | SnippetKind::Terraform
+        | SnippetKind::Dracut => Some("every process of the machine can read muster.token in /proc/cmdline"),
+        SnippetKind::Credentials => Some("on this host, everybody can read the arguments of the virtual machine"),
+        SnippetKind::Shell
+        | SnippetKind::CloudInit
+        | SnippetKind::Ignition
+        | SnippetKind::Ansible
+        | SnippetKind::Tinkerbell
+        | SnippetKind::Foreman => None,
+    }
+}
+
+pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+    let token = match &args.token_file {
+        Some(path) => {
+            let content = Zeroizing::new(read_file(path, TOKEN_FILE_MAX, console)?);
+            Some(MusterToken::parse(&Zeroizing::new(muster_common::text::decode(&content)))?)
+        }
+        None => None,
+    };
+    let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
+    let inputs = SnippetInputs { endpoint: &endpoint, token: token.as_ref(), role: args.role.as_deref() };
+    let text = inputs.text(args.kind)?;
+    let name = args.kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
+    console.print_result("Snippet", &Snippet { name: &name, text: &text }, &text, &text)?;
+    if let Some(who) = token_exposure_warning(args.kind).filter(|_| token.is_some()) {
+        console.warn(&format!("warning: {who}"));
+    }
+    let start =
+        if args.kind == SnippetKind::Shell { "run the command as root on each machine" } else { "boot the machines" };
+    let approve = if token.is_some() { "" } else { ", and muster node approve ID for each" };
+    console.next(&format!("{start}, then: muster get nodes -w{approve}"));
+    Ok(Exit::Done)
+}
+
+/// A snippet, as printed in JSON and YAML.
+#[derive(Serialize)]
+struct Snippet<'a> {
+    name: &'a str,
+    text: &'a str,
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,149 @@
+//! `muster token`: manages enrolment tokens. Tokens are generated locally, and the servers receive
+//! only the hash of the public key.
+
+pub(crate) mod args;
+pub(crate) mod output;
+
+use muster_cluster::{Admission, names::check_subdomain};
+use muster_proto::admin::v1::{
+    Cluster, CreateTokenRequest, ListTokensRequest, RenewTokenRequest, RevokeTokenRequest, Token,
+};
+
+use crate::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
+use crate::client::{Session, request_id};
+use crate::command::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
+use crate::command::get;
+use crate::console::{Console, format_timestamp, plain};
+use crate::exit::{Exit, Failure};
+use crate::muster_token::MusterToken;
+use crate::show;
+
+pub(super) fn validate_args(command: &TokenCommand) -> Result<(), Failure> {
+    let TokenCommand::Create(args) = command else { return Ok(()) };
+    if args.print_join_command {
+        return Err(Failure::new(Exit::Usage, "these tokens enrol machines with Muster; kubeadm cannot use them")
+            .with_next("muster join-command, which prints a ready-to-use kubeadm join command"));
+    }
+    match &args.node {
+        Some(name) => check_subdomain(name).map_err(|message| Failure::new(Exit::Invalid, message)),
+        None => Ok(()),
+    }
+}
+
+pub(super) async fn run(
+    command: TokenCommand,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    match command {
+        TokenCommand::Create(args) => create(&args, session, cluster, console).await?,
+        TokenCommand::List => list(session, cluster, console).await?,
+        TokenCommand::Revoke(args) => revoke(&args, session, console).await?,
+        TokenCommand::Renew(args) => renew(&args, session, console).await?,
+    }
+    Ok(Exit::Done)
+}
+
+async fn create(
+    args: &CreateTokenArgs,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    reject_name_format(console)?;
+    // Fetch the endpoint first, so that no unusable token is created.
+    let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
+    let cluster = session.chosen_cluster(cluster).await?;
+    let request = CreateTokenRequest {
+        cluster: show::cluster_name(&cluster),
+        pool: args.pool.clone().unwrap_or_default(),
+        node_name: args.node.clone().unwrap_or_default(),
+        ttl_seconds: args.ttl.as_secs(),
+        uses: args.uses.unwrap_or(1),
+        selector: args.selector.clone(),
+        ..CreateTokenRequest::default()
+    };
+    let (token, stored) = make(session, request).await?;
+    print_token("EnrolmentToken", &token, &endpoint.line(&token), &stored, console)?;
+    if let Some(note) = approval_note(&cluster, &stored) {
+        console.info(&note);
+        console.next(
+            "run the command as root on the machine, then: muster get nodes, which shows the command to approve it",
+        );
+    } else {
+        console.next("run the command as root on the machine, then: muster get nodes -w");
+    }
+    Ok(())
+}
+
+/// Generates a token and registers its public part. `request` sets the token's scope; this function
+/// fills in the IDs and the key hash.
+///
+/// # Errors
+/// Fails if the server rejects the request or no server is reachable.
+pub(crate) async fn make(session: &Session, request: CreateTokenRequest) -> Result<(MusterToken, Token), Failure> {
+    let token = MusterToken::generate()?;
+    let (id, key_sha256) = (token.id().to_owned(), token.key_sha256().to_vec());
+    let request = CreateTokenRequest { request_id: request_id(), id, key_sha256, ..request };
+    let stored = session.call(async |mut client| client.create_token(request.clone()).await).await?;
+    Ok((token, stored))
+}
+
+/// Returns a note if machines that use this token will still need approval.
+pub(crate) fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> {
+    // Depending on the pool's admission mode, a token may only queue its machine for approval. A
+    // node-bound token admits a worker wherever an unbound token would.
+    let spec = show::spec(cluster);
+    let pool = spec.pool(&token.pool)?;
+    let admission = match spec.admission(pool) {
+        Admission::Bound if token.node_name.is_empty() => {
+            "A node-bound token skips approval: `muster token create --node NAME`."
+        }
+        Admission::Token | Admission::Bound => return None,
+        Admission::Approve => "With `admission: token` or `bound` in the cluster file, a token skips approval.",
+    };
+    let pool = plain(&token.pool);
+    Some(format!(
+        "Machines that use this token still need your approval, because of the admission mode of pool {pool}. {admission}"
+    ))
+}
+
+async fn list(session: &Session, cluster: Option<&str>, console: &mut Console) -> Result<(), Failure> {
+    let request = ListTokensRequest { cluster: cluster.unwrap_or_default().to_owned() };
+    let tokens = session.call(async |mut client| client.list_tokens(request.clone()).await).await?;
+    get::show(&tokens.items, false, console)
+}
+
+async fn revoke(args: &RevokeTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let mut ids = std::collections::BTreeSet::new();
+    for id in &args.ids {
+        ids.insert(session.token(id).await?.id);
+    }
+    let all: Vec<String> = ids.iter().map(|id| plain(id)).collect();
+    console.confirm(&format!("Revoke token {}?", all.join(", ")), args.yes)?;
+    for id in ids {
+        let request = RevokeTokenRequest { request_id: request_id(), id };
+        let revoked = session.call(async |mut client| client.revoke_token(request.clone()).await).await?;
+        changed(revoked, "revoked", console)?;
+    }
+    console.next("muster token list");
+    Ok(())
+}
+
+async fn renew(args: &RenewTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let token = session.token(&args.id).await?;
+    let request = RenewTokenRequest { request_id: request_id(), id: token.id, ttl_seconds: args.ttl.as_secs() };
+    let renewed = session.call(async |mut client| client.renew_token(request.clone()).await).await?;
+    let until = format_timestamp(renewed.expires.as_ref());
+    changed(renewed, "renewed", console)?;
+    console.next(&format!("it expires at {until}; muster token list"));
+    Ok(())
+}
+
+fn changed(token: Token, outcome: &str, console: &mut Console) -> Result<(), Failure> {
+    if console.is_human_readable() {
+        return console.data(&format!("token/{} {outcome}", plain(&token.id)));
+    }
+    get::show(&[token], true, console)
+}

@@ -1,0 +1,66 @@
+//! Formatting of tokens. Only their public part is shown, never the secret.
+
+use jiff::Timestamp;
+use muster_proto::admin::v1::{Token, token::State as TokenState};
+
+use crate::console::{CellColour, Table, age, span};
+use crate::show::Columns;
+
+const COLUMNS: Columns =
+    Columns { all: "ID KIND STATE IN-CLUSTER CLUSTER POOL NODE USES TTL ROLE NODE-ID AGE SELECTOR", narrow: 9 };
+
+/// Formats the remaining and initial number of uses. Returns an empty string for a token without a
+/// use limit.
+pub(crate) fn uses(token: &Token) -> String {
+    if token.uses == 0 { String::new() } else { format!("{}/{}", token.uses_left, token.uses) }
+}
+
+/// Builds the table for `get tokens`.
+pub(crate) fn token_table(tokens: &[Token], wide: bool, now: Timestamp) -> Table {
+    let mut table = COLUMNS.table(wide);
+    for token in tokens {
+        let cells = [
+            token.id.clone(),
+            token.kind.clone(),
+            token.state().as_str_name().to_owned(),
+            token.in_cluster.clone(),
+            token.cluster.clone(),
+            token.pool.clone(),
+            token.node_name.clone(),
+            uses(token),
+            ttl(token, now),
+            token.role.clone(),
+            token.node_id.clone(),
+            age(token.created.as_ref(), now),
+            token.selector.join(","),
+        ];
+        let differs = store_highlight(token);
+        let column = if differs.is_some() { "IN-CLUSTER" } else { "STATE" };
+        table.row(COLUMNS.cut(wide, cells)).highlight(column, differs.or_else(|| highlight(token)));
+    }
+    table
+}
+
+/// Formats the time left rather than the expiry date, so that an expired token cannot look valid.
+fn ttl(token: &Token, now: Timestamp) -> String {
+    match &token.expires {
+        None => "never".to_owned(),
+        Some(expires) => match u64::try_from(expires.seconds.saturating_sub(now.as_second())) {
+            Ok(left) if left > 0 => span(left),
+            _ => "expired".to_owned(),
+        },
+    }
+}
+
+fn highlight(token: &Token) -> Option<CellColour> {
+    match token.state() {
+        TokenState::Live | TokenState::Present => Some(CellColour::Good),
+        TokenState::Expired | TokenState::Revoked => Some(CellColour::Bad),
+        _ => None,
+    }
+}
+
+/// Highlights a token whose state in the cluster differs from Muster's record.
+fn store_highlight(token: &Token) -> Option<CellColour> {
+    ["missing", "foreign", "unsigned", "unreadable"].contains(&token.in_cluster.as_str()).then_some(CellColour::Bad)
+}

@@ -1,0 +1,56 @@
+//! Exports the audit log, followed by a head record that this server signs.
+
+use muster_proto::admin::v1::{AuditLine, ExportAuditRequest};
+use muster_state::record::AuditExport;
+use tonic::Request;
+
+use super::log;
+use crate::api::admin::{
+    RpcResult,
+    call::read_request,
+    stream::{self, ResponseStream, StreamClosed, StreamSender},
+};
+use crate::{
+    api::{status::operation_status, wire},
+    context::{OperationError, Server},
+};
+
+pub(crate) async fn export(
+    server: &Server,
+    request: Request<ExportAuditRequest>,
+) -> RpcResult<ResponseStream<AuditLine>> {
+    let since_ms = wire::time::millis(read_request(request)?.since);
+    server.keys().map_err(|why| operation_status(why.into()))?;
+    // Wait for a linearizable read, so that the export includes every write acknowledged before
+    // this call.
+    server
+        .store
+        .linearizable_read(|_| ())
+        .await
+        .map_err(|error| operation_status(OperationError::FailedPrecondition(error.to_string())))?;
+    let feeding = server.clone();
+    Ok(stream::start(&server.stopping, move |reader| feed(feeding, since_ms, reader)))
+}
+
+async fn feed(server: Server, since_ms: u64, reader: StreamSender<AuditLine>) -> Result<(), StreamClosed> {
+    let mut export = AuditExport::default();
+    loop {
+        let page = match log::after(&server, export.head().0).await {
+            Ok(page) => page,
+            Err(error) => {
+                let why = format!("cannot read this server's audit log: {error}");
+                return Err(reader.fail(operation_status(OperationError::FailedPrecondition(why))).await);
+            }
+        };
+        if page.is_empty() {
+            break;
+        }
+        for record in page.iter().map(|record| export.render(record)).filter(|record| record.at_ms >= since_ms) {
+            reader.send(AuditLine { line: record.line() }).await?;
+        }
+    }
+    match log::sign_head(&server, export.head()) {
+        Ok(head) => reader.send(AuditLine { line: head.line() }).await,
+        Err(error) => Err(reader.fail(operation_status(error)).await),
+    }
+}

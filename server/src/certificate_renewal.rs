@@ -1,0 +1,5 @@
+//! Renewal of the certificates of control-plane nodes, before they expire or on request.
+
+pub(crate) mod api;
+pub(crate) mod controller;
+pub mod wire;

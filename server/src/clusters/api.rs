@@ -1,0 +1,228 @@
+//! RPCs that create, apply, list and delete clusters, remove etcd members and list locks.
+
+pub(crate) mod import;
+
+use muster_kubeadm::endpoint::Endpoint;
+use muster_proto::admin::v1::{
+    ApplyClusterRequest, ApplyClusterResponse, Cluster, ClusterList, CreateClusterRequest, DeleteClusterRequest,
+    ListClustersRequest, ListLocksRequest, LockList, ManifestFiles, RemoveEtcdMemberRequest,
+};
+use muster_state::{
+    ClusterId, NodeName, NodeTokens,
+    command::{DeleteCluster, RemoveEtcdMember},
+    record::{Cluster as Record, ClusterSpec},
+};
+use tonic::{Request, Response};
+use zeroize::Zeroizing;
+
+use super::{apply, create, wire::etcd};
+use super::{
+    apply::{Applied, ApplyClusterParams},
+    create::PkiSource,
+    manifests::{self, ValidatedManifests},
+};
+use crate::api::admin::{
+    RpcResult,
+    call::{read_mutation, read_request},
+    resolve,
+};
+use crate::enrolment::wire::token;
+use crate::{
+    api::status::{operation_status, propose_status},
+    context::{OperationError, Server},
+    jobs::wire::lock,
+    kubernetes,
+    store::ProposeError,
+};
+
+pub(crate) async fn create(server: &Server, mut request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
+    let files = take_contents(request.get_mut().manifests.as_mut());
+    let (request, body) = read_mutation(server, request)?;
+    let spec = super::wire::parse_spec(body.spec).map_err(operation_status)?;
+    let manifests = validate_manifests(files).await.map_err(operation_status)?;
+    let id = create::run(server, request.clone(), spec, NodeTokens::default(), PkiSource::Generated);
+    let id = id.await.map_err(operation_status)?;
+    if let Some(manifests) = manifests {
+        manifests.store(server, request, &id).await.map_err(operation_status)?;
+    }
+    Ok(Response::new(view(server, &id)))
+}
+
+/// Pairs of file name and content.
+type Files = Vec<(String, Zeroizing<String>)>;
+
+/// Moves the manifest contents out of a request before its digest is computed.
+///
+/// The digest is stored unsealed. If it covered the contents, an attacker with a voter's disk could
+/// brute-force passwords in the manifests' Secrets.
+fn take_contents(manifest_files: Option<&mut ManifestFiles>) -> Option<Files> {
+    let files = manifest_files?.files.iter_mut();
+    Some(files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect())
+}
+
+async fn validate_manifests(files: Option<Files>) -> Result<Option<ValidatedManifests>, OperationError> {
+    let Some(files) = files else { return Ok(None) };
+    manifests::check(files).await.map(Some)
+}
+
+pub(crate) async fn apply(
+    server: &Server,
+    mut request: Request<ApplyClusterRequest>,
+) -> RpcResult<ApplyClusterResponse> {
+    let files = take_contents(request.get_mut().manifests.as_mut());
+    let (request, mut body) = read_mutation(server, request)?;
+    let tokens = token::parse_node_tokens(&mut body).map_err(operation_status)?;
+    let nodes: Vec<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
+    let spec = super::wire::parse_spec(body.spec).map_err(operation_status)?;
+    let wire_spec = (&spec).into();
+    let endpoint_confirmed = confirm_endpoint_change(server, &spec).await.map_err(operation_status)?;
+    let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
+    let params = ApplyClusterParams { spec, tokens, dry_run, force, endpoint_confirmed, already_applied };
+    let manifests = validate_manifests(files).await.map_err(operation_status)?;
+    let mut applied = apply::run(server, request.clone(), params).await.map_err(operation_status)?;
+    if let Some(manifests) = manifests {
+        manifests.apply(server, request, &mut applied, body.dry_run).await.map_err(operation_status)?;
+    }
+    let Applied { cluster, outcome, changes, notes } = applied;
+    let now_ms = server.store.now_ms();
+    let live = cluster.as_ref().filter(|_| !nodes.is_empty());
+    let live = live.map(|id| server.store.read(|state| state.live_node_tokens(id, now_ms))).unwrap_or_default();
+    let live = live.into_iter().filter(|(node, _)| nodes.contains(node));
+    let live_tokens = live.map(|(node, tokens)| (node.to_string(), tokens[0].to_string())).collect();
+    // A cluster created in a dry run has no id and no pins.
+    let cluster =
+        cluster.map_or_else(|| Cluster { spec: Some(wire_spec), ..Cluster::default() }, |id| view(server, &id));
+    Ok(Response::new(ApplyClusterResponse {
+        cluster: Some(cluster),
+        outcome: outcome.to_string(),
+        changes,
+        notes,
+        live_tokens,
+    }))
+}
+
+/// Checks whether `spec` changes the endpoint of a running cluster, and fails unless the cluster
+/// confirms the new endpoint.
+///
+/// Joining machines use the stored endpoint, so it may change only after the cluster has moved.
+async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
+    // An invalid endpoint is rejected later, when the whole spec is validated.
+    let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };
+    let is_other = |cluster: &&Record| cluster.initialised && cluster.spec.kubernetes.endpoint != endpoint.to_string();
+    let found = server.store.read(|state| state.cluster_named(&spec.name).filter(is_other).cloned());
+    let Some(cluster) = found else { return Ok(false) };
+    let confirmed = Box::pin(kubernetes::confirm_endpoint(server, &cluster, &endpoint)).await;
+    let was = &cluster.spec.kubernetes.endpoint;
+    confirmed.map(|()| true).map_err(|why| {
+        let problem = format!(
+            "is {was}; it can become {endpoint} once the cluster itself uses that endpoint \
+             (docs/clusters/change-configuration.md): {why}"
+        );
+        OperationError::invalid("spec.kubernetes.endpoint", problem)
+    })
+}
+
+pub(crate) fn list(server: &Server, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
+    let cluster_filter = read_request(request)?.cluster;
+    let ids = server.store.read(|state| match cluster_filter.as_str() {
+        "" => Ok(state.clusters.keys().cloned().collect::<Vec<_>>()),
+        text => {
+            Ok(resolve::find_cluster(state, "cluster", text)?.map(|cluster| cluster.id.clone()).into_iter().collect())
+        }
+    });
+    // Use one read per cluster: reads block the state machine, and rendering counts the cluster's
+    // nodes.
+    let items = ids.map_err(operation_status)?.iter().map(|id| view(server, id)).collect();
+    Ok(Response::new(ClusterList { items }))
+}
+
+pub(crate) async fn delete(server: &Server, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
+    let (request, DeleteClusterRequest { request_id: _, cluster, reason, force }) = read_mutation(server, request)?;
+    let id = server.store.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(operation_status)?;
+    let before = view(server, &id);
+    let renewals_restored =
+        delete_record(server, request, DeleteCluster { id, force, reason }).await.map_err(propose_status)?;
+    Ok(Response::new(Cluster { renewals_restored, ..before }))
+}
+
+/// Renders the cluster's current state, or only its id if the cluster no longer exists.
+pub(crate) fn view(server: &Server, id: &ClusterId) -> Cluster {
+    let now_ms = server.store.now_ms();
+    let found =
+        server.store.read(|state| state.clusters.get(id).map(|cluster| super::wire::render(state, cluster, now_ms)));
+    found.unwrap_or_else(|| Cluster { id: id.to_string(), ..Cluster::default() })
+}
+
+pub(crate) async fn remove_etcd_member(
+    server: &Server,
+    request: Request<RemoveEtcdMemberRequest>,
+) -> RpcResult<Cluster> {
+    let (request, RemoveEtcdMemberRequest { request_id: _, cluster, member, reason }) = read_mutation(server, request)?;
+    let found = server.store.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
+    let cluster = found.map_err(operation_status)?;
+    let member = etcd::parse_id("member", &member).map_err(operation_status)?;
+    let command = RemoveEtcdMember { cluster: cluster.clone(), member, reason };
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    Ok(Response::new(view(server, &cluster)))
+}
+
+pub(crate) fn list_locks(server: &Server, request: Request<ListLocksRequest>) -> RpcResult<LockList> {
+    let ListLocksRequest { cluster } = read_request(request)?;
+    let ids = server.store.read(|state| match cluster.as_str() {
+        "" => Ok(state.clusters.keys().cloned().collect::<Vec<ClusterId>>()),
+        text => Ok(vec![resolve::cluster(state, "cluster", text)?.id.clone()]),
+    });
+    let of_cluster = |id: &ClusterId| {
+        server.store.read(|state| {
+            let cluster = state.clusters.get(id)?;
+            Some(lock::KINDS.map(|kind| lock::render(state, cluster, kind)))
+        })
+    };
+    let items = ids.map_err(operation_status)?.iter().filter_map(of_cluster).flatten().collect();
+    Ok(Response::new(LockList { items }))
+}
+
+/// Deletes a cluster's record and leaves the cluster running.
+///
+/// If Muster had disabled the cluster's automatic approval of kubelet certificate renewals, tries
+/// to restore it first. Returns whether it was restored; the record is deleted either way.
+async fn delete_record(
+    server: &Server,
+    request: muster_state::Request,
+    command: DeleteCluster,
+) -> Result<bool, ProposeError> {
+    let due = server.store.read(|state| {
+        command.check(state).ok()?;
+        state.clusters.get(&command.id).filter(|cluster| cluster.needs_muster_for_renewals()).cloned().map(Box::new)
+    });
+    let mut is_restored = false;
+    if let Some(cluster) = due {
+        match Box::pin(kubernetes::restore_renewals(server, &cluster)).await {
+            Ok(()) => is_restored = true,
+            Err(why) => {
+                tracing::warn!(cluster = %command.id, why, "failed to restore automatic approval of kubelet certificate renewals before deleting the cluster")
+            }
+        }
+    }
+    server.store.propose_for(request, command).await?;
+    Ok(is_restored)
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_proto::admin::v1::ManifestFile;
+
+    use super::{ManifestFiles, take_contents};
+
+    #[test]
+    fn request_digest_excludes_manifest_contents() {
+        let left = |content: &str| {
+            let mut manifest_files =
+                ManifestFiles { files: vec![ManifestFile { name: "a".into(), content: content.into() }] };
+            let taken = take_contents(Some(&mut manifest_files)).unwrap();
+            assert_eq!((taken[0].0.as_str(), taken[0].1.as_str()), ("a", content));
+            manifest_files
+        };
+        assert_eq!(left("hunter2"), left("hunter3"));
+    }
+}

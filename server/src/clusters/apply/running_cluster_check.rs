@@ -1,0 +1,83 @@
+//! Rejects cluster file changes that Muster would store but never apply to the running cluster.
+
+use muster_kubeadm::rollout;
+use muster_state::{
+    State,
+    record::{Cluster, ClusterSpec, JobKind},
+};
+
+use super::impact::format_names;
+use crate::{context::OperationError, maintenance::cluster_version};
+
+/// Validates the change to `new`, and returns notes on the settings that take effect only later.
+/// `already_applied` means that the user has reconfigured the cluster by hand.
+///
+/// # Errors
+/// Returns [`OperationError::Invalid`] for a change that cannot be rolled out, and
+/// [`OperationError::FailedPrecondition`] for one that a running `kubeadm init` would miss.
+pub(super) fn check(
+    state: &State,
+    cluster: &Cluster,
+    new: &ClusterSpec,
+    already_applied: bool,
+) -> Result<Vec<String>, OperationError> {
+    let ineffective = rollout::ineffective_changes(&cluster.spec, new);
+    if !cluster.initialised {
+        let misses_init = !ineffective.is_empty() || cluster.spec.kubernetes != new.kubernetes;
+        return match initialising_node(state, cluster).filter(|_| misses_init) {
+            Some(node) => Err(OperationError::FailedPrecondition(format!(
+                "kubeadm init has started on {node} with the previous settings. spec.kubernetes and spec.kubeadm can \
+                 change again if it fails, or after `muster node remove {node}`"
+            ))),
+            None => Ok(Vec::new()),
+        };
+    }
+    let mut notes = cluster_version::change(state, cluster, &new.kubernetes.version, already_applied)?;
+    if !ineffective.is_empty() && !already_applied {
+        let problem = format!(
+            "Muster cannot apply these changes to a running cluster: {}. Revert them in the file, or reconfigure the \
+             cluster by hand and record that with --already-applied \
+             (docs/clusters/change-configuration.md#what-can-change)",
+            format_names(ineffective)
+        );
+        return Err(OperationError::invalid("spec.kubeadm", problem));
+    }
+    if !ineffective.is_empty() {
+        notes.push("recorded as already applied: Muster has neither changed nor checked the cluster".to_owned());
+    } else if cluster.spec.kubeadm != new.kubeadm {
+        notes.push("changes in spec.kubeadm affect only later joins, certificate renewals and upgrades".to_owned());
+    }
+    Ok(notes)
+}
+
+/// Returns the node that has been assigned `kubeadm init` and has not failed, if any.
+fn initialising_node(state: &State, cluster: &Cluster) -> Option<String> {
+    let mut nodes = state.control_planes(&cluster.id).filter(|node| !node.has_stopped());
+    nodes.find(|node| node.steps.iter().any(|step| step.kind == JobKind::Init)).map(|node| node.label())
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_state::record::{Job, JobState};
+    use muster_state::testing::{CLUSTER, mk_state};
+
+    use super::*;
+    use muster_state::testing;
+
+    #[test]
+    fn settings_are_frozen_during_init_until_it_fails() {
+        let mut state = mk_state();
+        let id = testing::control_plane(&mut state, "c0", "cp0");
+        let cluster = state.clusters[&CLUSTER.into()].clone();
+        let [mut tuned, mut bumped, mut scaled] = [(); 3].map(|()| cluster.spec.clone());
+        tuned.kubeadm.kubelet = serde_json::json!({ "maxPods": 200 });
+        bumped.kubernetes.version = "v1.30.0".into();
+        scaled.pools[0].count += 2;
+        for (step, is_frozen) in [(JobState::Waiting, true), (JobState::Failed, false)] {
+            let init = Job { state: step, ..Job::steps(&id, &[JobKind::Init], 0).remove(0) };
+            state.nodes.get_mut(&id).unwrap().steps = vec![init];
+            let refused = [&tuned, &bumped, &scaled].map(|new| check(&state, &cluster, new, false).is_err());
+            assert_eq!(refused, [is_frozen, is_frozen, false]);
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Creates or imports a cluster's record and secrets, before any of its machines has enrolled.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, anyhow};
+use muster_kubeadm::{certificate_key::CertificateKey, config::ca_lifetime, subnets, token::BootstrapToken};
+use muster_secrets::pki::{ClusterPki, import, kubeconfig::Kubeconfig};
+use muster_state::{
+    ClusterId, NodeTokens, Request, TokenId,
+    command::CreateCluster,
+    record::{ClusterSpec, Origin},
+};
+use zeroize::Zeroize;
+
+use super::set_credentials;
+use super::{pki, spec};
+use crate::context::{OperationError, Server, sealed_secret::Secret};
+
+/// Lifetime of the token that `kubeadm init` creates: kubeadm's own default.
+const FIRST_TOKEN_TTL_MS: u64 = 24 * 3600 * 1000;
+
+/// The source of a new cluster's PKI.
+pub enum PkiSource {
+    /// Generate a new PKI.
+    Generated,
+    /// Import the PKI of an existing cluster.
+    Imported(ImportedCluster),
+}
+
+/// The PKI and credentials of an existing cluster that is being imported.
+pub struct ImportedCluster {
+    /// The cluster's PKI files, or only its `ca.crt`.
+    pub files: PkiFiles,
+    /// Credentials for the cluster's Kubernetes API.
+    pub kubeconfig: Option<Kubeconfig>,
+    /// The reason control planes cannot be added to the cluster, or empty if they can.
+    pub workers_only: String,
+}
+
+/// The files of a kubeadm PKI directory, by name. They include private keys and are zeroed on drop.
+#[derive(Default)]
+pub struct PkiFiles(pub BTreeMap<String, Vec<u8>>);
+
+impl Drop for PkiFiles {
+    fn drop(&mut self) {
+        self.0.values_mut().for_each(Zeroize::zeroize);
+    }
+}
+
+/// Creates the cluster's record, with a PKI, a certificate key and a first bootstrap token. A retry
+/// returns the cluster from the first request and discards the newly generated secrets.
+pub async fn run(
+    server: &Server,
+    request: Request,
+    mut spec: ClusterSpec,
+    tokens: NodeTokens,
+    pki: PkiSource,
+) -> Result<ClusterId, OperationError> {
+    spec::check(&mut spec)?;
+    if matches!(pki, PkiSource::Generated) {
+        subnets::apply_default_pod_subnet(&mut spec);
+        // Imported clusters are already running, so they get warnings instead.
+        spec::check_cross_field(&spec, None)?;
+    }
+    let Ready { pki, origin, kubeconfig, workers_only } = prepare_pki(&spec, pki, server.store.clock_ms()).await?;
+    let id = ClusterId(uuid::Uuid::new_v4().to_string());
+    let keys = server.keys()?;
+    let credentials =
+        kubeconfig.map(|kubeconfig| set_credentials::seal(&keys.sealer, &id, 1, &kubeconfig)).transpose()?;
+    let stored = pki::store(&keys.sealer, &id, &pki)?;
+    let key = CertificateKey::generate().map_err(|err| anyhow!(err))?;
+    let certificate_key = Secret::CertificateKey(&id).seal(&keys.sealer, 1, key.expose().expose().as_bytes())?;
+    let first_token = match origin {
+        Origin::Imported => None,
+        Origin::Created => {
+            let token = BootstrapToken::generate().map_err(|err| anyhow!(err))?;
+            let public = TokenId(token.id().to_owned());
+            let secret =
+                Secret::BootstrapToken(&id, &public).seal(&keys.sealer, 1, token.expose_secret().as_bytes())?;
+            Some((public, secret))
+        }
+    };
+    let command = CreateCluster {
+        id,
+        spec,
+        tokens,
+        origin,
+        certificates: stored.certificates,
+        service_account_public: stored.service_account_public,
+        keys: stored.keys,
+        certificate_key,
+        first_token,
+        first_token_ttl_ms: FIRST_TOKEN_TTL_MS,
+        credentials,
+        workers_only,
+    };
+    Ok(server.store.propose_for(request, command).await?)
+}
+
+struct Ready {
+    pki: ClusterPki,
+    origin: Origin,
+    kubeconfig: Option<Kubeconfig>,
+    workers_only: String,
+}
+
+async fn prepare_pki(spec: &ClusterSpec, pki: PkiSource, now_ms: u64) -> Result<Ready, OperationError> {
+    match pki {
+        PkiSource::Imported(ImportedCluster { files, kubeconfig, workers_only }) => {
+            let imported = import(&files.0, now_ms).map_err(|err| OperationError::invalid("pki", err))?;
+            Ok(Ready { pki: imported.pki, origin: Origin::Imported, kubeconfig, workers_only })
+        }
+        PkiSource::Generated => {
+            let algorithm = spec.key_algorithm.unwrap_or_default();
+            let lifetime = ca_lifetime(&spec.kubeadm).map(|lifetime| u64::try_from(lifetime.as_millis()));
+            // Generating RSA-4096 keys takes seconds, so keep it off the async runtime.
+            let generated = tokio::task::spawn_blocking(move || match lifetime {
+                None => ClusterPki::generate(algorithm, now_ms),
+                Some(lifetime) => ClusterPki::generate_for(algorithm, now_ms, lifetime.unwrap_or(u64::MAX)),
+            });
+            let generated =
+                generated.await.context("generating the cluster's PKI")?.context("generating the cluster's PKI")?;
+            Ok(Ready { pki: generated, origin: Origin::Created, kubeconfig: None, workers_only: String::new() })
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Imports an existing cluster from its PKI, a kubeconfig, or both. The cluster's own configuration
+//! is authoritative: a spec that contradicts it is rejected.
+
+use muster_cluster::claim::word;
+use muster_kubeadm::{
+    import_compatibility::{self, CompatibilityReport, Survey},
+    pin::pins_of_pem,
+    version::KubernetesVersion,
+};
+use muster_secrets::pki::{file, kubeconfig::Kubeconfig};
+use muster_state::{
+    ClusterId, NodeTokens, Request, State,
+    record::{CaCertificate, Certificates, ClusterSpec, Pool, Role},
+};
+
+use super::create;
+use super::create::{ImportedCluster, PkiFiles, PkiSource};
+use crate::{
+    context::{OperationError, Server},
+    maintenance::cluster_version::FIELD as VERSION,
+};
+
+/// A request to import an existing cluster.
+pub struct Import {
+    /// The user's spec. If it has no pools, a worker pool is added, plus a control plane pool if
+    /// control planes can join.
+    pub spec: ClusterSpec,
+    /// The cluster's PKI files. May be empty.
+    pub files: PkiFiles,
+    /// Credentials for the cluster's Kubernetes API.
+    pub kubeconfig: Option<Kubeconfig>,
+    /// The configuration read from the cluster with that kubeconfig.
+    pub found: Option<Survey>,
+}
+
+/// Hint on how to enable control plane joins for a cluster imported as workers-only.
+const REIMPORT_HINT: &str = "to add control planes after fixing that, delete the cluster in Muster and import it again, ideally before \
+     machines join";
+
+/// Creates the record of an imported cluster. Returns its ID and notes for the user about the
+/// cluster's current state. The notes are not stored, because Muster would not notice when their
+/// causes are fixed.
+///
+/// # Errors
+/// Fails if the cluster was not created by kubeadm, the PKI and kubeconfig do not match, or the
+/// spec contradicts the cluster.
+pub async fn run(
+    server: &Server,
+    request: Request,
+    import: Import,
+) -> Result<(ClusterId, Vec<String>), OperationError> {
+    let Import { mut spec, mut files, kubeconfig, found } = import;
+    let mut verdict = CompatibilityReport::default();
+    if let Some(kubeconfig) = &kubeconfig {
+        kubeconfig.check_dates(server.store.clock_ms()).map_err(|err| OperationError::invalid("kubeconfig", err))?;
+        let found = found.unwrap_or_default();
+        if let Some(problem) = found.refusal() {
+            return Err(OperationError::invalid("kubeconfig", problem));
+        }
+        merge_cluster_config(&mut spec, kubeconfig, &found)?;
+        verdict = assess_control_plane_support(&files, &found, &spec);
+        verdict.notes.extend(found.published_ca_mismatch(&kubeconfig.ca));
+        ca(&mut files, kubeconfig)?;
+    }
+    let CompatibilityReport { workers_only, mut notes } = verdict;
+    if spec.pools.is_empty() {
+        spec.pools = pools(workers_only.is_empty());
+    }
+    let name = spec.name.clone();
+    notes.extend(server.store.read(|state| shared_ca_note(state, &name, &files)));
+    let brought = ImportedCluster { files, kubeconfig, workers_only: workers_only.join("; ") };
+    let id = create::run(server, request, spec, NodeTokens::default(), PkiSource::Imported(brought)).await?;
+    Ok((id, notes))
+}
+
+/// Fills in missing spec fields from the cluster, and rejects fields that contradict it.
+fn merge_cluster_config(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Result<(), OperationError> {
+    let differs = |field: &str, own: &str, theirs: &str| {
+        OperationError::invalid(field, format!("is {own:?} here, but {theirs:?} in the cluster: omit it"))
+    };
+    if let Some((written, version)) = found.configuration.as_found().zip(found.cluster_version()) {
+        let endpoint = found.endpoint().unwrap_or_default();
+        let networking = &written.networking;
+        for (field, own, theirs) in [
+            (VERSION, &mut spec.kubernetes.version, version),
+            ("spec.kubernetes.endpoint", &mut spec.kubernetes.endpoint, &endpoint),
+            ("spec.kubernetes.podSubnet", &mut spec.kubernetes.pod_subnet, &networking.pod_subnet),
+            ("spec.kubernetes.serviceSubnet", &mut spec.kubernetes.service_subnet, &networking.service_subnet),
+            ("spec.kubernetes.dnsDomain", &mut spec.kubernetes.dns_domain, &networking.dns_domain),
+        ] {
+            if theirs.is_empty() {
+                continue;
+            }
+            if !own.is_empty() && !is_same(own, theirs) {
+                return Err(differs(field, own, theirs));
+            }
+            theirs.clone_into(own);
+        }
+        import_compatibility::merge_imported_fields(&mut spec.kubeadm, &found.fields(), &spec.kubernetes.version);
+    }
+    let own = &mut spec.kubernetes;
+    if own.endpoint.is_empty() {
+        // Prefer the published endpoint: a kubeconfig may point at a tunnel that only its owner can
+        // use.
+        own.endpoint = found.published_endpoint().unwrap_or_else(|| kubeconfig.server.clone());
+    }
+    if own.version.is_empty() || found.runs_other_release(&own.version) {
+        let problem = format!(
+            "must be set to the version that the API server runs, {}: the kubeconfig's user can't read it from \
+             ConfigMap kubeadm-config",
+            word(&found.version)
+        );
+        return Err(OperationError::invalid(VERSION, problem));
+    }
+    Ok(())
+}
+
+/// Checks whether two values are equal, ignoring version suffixes.
+fn is_same(own: &str, theirs: &str) -> bool {
+    let parse = |text| KubernetesVersion::parse(text).ok();
+    own == theirs || parse(own).zip(parse(theirs)).is_some_and(|(own, theirs)| own.is_same_release(&theirs))
+}
+
+/// Determines whether control planes can be added to the cluster, given the imported PKI files.
+fn assess_control_plane_support(files: &PkiFiles, found: &Survey, spec: &ClusterSpec) -> CompatibilityReport {
+    let has_keys = files.0.contains_key(file::SA_KEY);
+    let mut verdict = found.verdict(has_keys);
+    let mut needed = vec![file::FRONT_PROXY_CA_CRT];
+    needed.extend((!spec.has_external_etcd()).then_some(file::ETCD_CA_CRT));
+    if !has_keys {
+        verdict.workers_only.push("its PKI keys, which a control plane needs, were not imported".into());
+        return verdict;
+    }
+    if let Some(name) = needed.into_iter().find(|name| !files.0.contains_key(*name)) {
+        verdict.workers_only.push(format!("its PKI was imported without {name}, which a control plane needs"));
+    }
+    verdict.workers_only.extend(found.pki_mismatch(&files.0));
+    if !verdict.workers_only.is_empty() {
+        verdict.notes.push(REIMPORT_HINT.to_owned());
+    }
+    verdict
+}
+
+/// Returns a note if another cluster in the fleet has the same CA.
+fn shared_ca_note(state: &State, name: &str, files: &PkiFiles) -> Option<String> {
+    let pins = pins_of_pem(files.0.get(file::CA_CRT)?).ok()?;
+    let pins: Vec<String> = pins.iter().map(ToString::to_string).collect();
+    let is_same = |ca: &CaCertificate| ca.name == file::CA_CRT && ca.pins.iter().any(|pin| pins.contains(pin));
+    let mut others = state.clusters.values().filter(|cluster| cluster.spec.name != name);
+    let other = &others.find(|cluster| cluster.certificates.iter().any(is_same))?.spec.name;
+    Some(format!(
+        "cluster {other} has the same CA: either it is the same cluster, or each trusts the other's administrators \
+         and nodes"
+    ))
+}
+
+/// Checks that the kubeconfig's CA is in the PKI's `ca.crt`. Without that file, the kubeconfig's CA
+/// is used.
+fn ca(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationError> {
+    let known = files.0.entry(file::CA_CRT.to_owned()).or_insert_with(|| kubeconfig.ca.clone().into_bytes());
+    if kubeconfig.trusts_only_cas_in(&String::from_utf8_lossy(known)) {
+        return Ok(());
+    }
+    let problem = "its certificate-authority-data is not in the PKI's ca.crt: they are from different clusters, or it has \
+         more CAs than ca.crt. Take admin.conf and the PKI from the same control plane";
+    Err(OperationError::invalid("kubeconfig", problem))
+}
+
+/// Returns the default pools of an imported cluster. Every machine needs manual approval. Control
+/// planes receive the PKI over their agent stream, so that no further copy of the keys is stored in
+/// the cluster.
+fn pools(control_planes: bool) -> Vec<Pool> {
+    let pool = |role: Role| Pool {
+        certificates: if role == Role::ControlPlane { Certificates::Direct } else { Certificates::default() },
+        ..Pool::new(role.word(), role)
+    };
+    let control_planes = control_planes.then(|| pool(Role::ControlPlane));
+    control_planes.into_iter().chain([pool(Role::Worker)]).collect()
+}
+
+#[cfg(test)]
+mod tests;

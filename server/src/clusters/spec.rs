@@ -1,0 +1,166 @@
+//! Validates a cluster's spec and derives warnings for users.
+
+use muster_kubeadm::{
+    cluster_spec::faults,
+    config::{certificate_lifetime, external_etcd_files},
+    cross_field_validation,
+    endpoint::Endpoint,
+    subnets,
+    version::KubernetesVersion,
+};
+use muster_secrets::pki::file;
+use muster_state::{
+    ClusterId, State,
+    record::{Cluster, ClusterSpec, Discovery, ManifestsOutcome},
+};
+
+use crate::context::OperationError;
+use muster_kubeadm::controller_rbac;
+
+/// Validates a cluster spec, then fills in defaults and normalises the endpoint.
+///
+/// # Errors
+/// Returns [`OperationError::Invalid`] for the first invalid field.
+pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
+    if let Some(fault) = faults(spec).into_iter().next() {
+        return Err(OperationError::invalid(fault.field, fault.problem));
+    }
+    spec.complete();
+    if let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() {
+        spec.kubernetes.endpoint = endpoint.to_string();
+    }
+    Ok(())
+}
+
+/// Runs cross-field validation on a spec. `running` is the stored spec of an initialised cluster;
+/// problems that it already has are tolerated.
+///
+/// # Errors
+/// Returns [`OperationError::Invalid`] with all conflicts in one message.
+pub fn check_cross_field(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Result<(), OperationError> {
+    let refusals = cross_field_validation::refusals(spec, running);
+    let Some((first, others)) = refusals.split_first() else { return Ok(()) };
+    let all: Vec<String> =
+        [first.problem.clone()].into_iter().chain(cross_field_validation::format_faults(others)).collect();
+    Err(OperationError::invalid(&first.field, all.join(". ")))
+}
+
+/// Returns warnings about a spec's values, including subnets that overlap known addresses. The
+/// addresses checked are those of the cluster's nodes, the servers and, for an uninitialised
+/// cluster, unassigned machines.
+pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
+    let own = || id.into_iter().flat_map(|id| state.nodes_of(id));
+    let is_new = !id.and_then(|id| state.clusters.get(id)).is_some_and(|cluster| cluster.initialised);
+    let waiting = is_new.then(|| state.nodes.values().filter(|node| node.placement().is_none()));
+    // A machine's first address is that of its default route. Later ones may belong to the network
+    // plugin.
+    let machines = own().chain(waiting.into_iter().flatten());
+    let machines = machines.filter_map(|node| node.facts.addresses.first()?.parse().ok());
+    let servers = state.servers.values().filter_map(|server| server.address.parse::<Endpoint>().ok()?.address());
+    let mut warnings = cross_field_validation::format_faults(&cross_field_validation::warnings(spec));
+    warnings.extend(subnets::node_cidr_shortage(spec, own().count()));
+    warnings.extend(cross_field_validation::address_overlap_warning(spec, machines.chain(servers)));
+    warnings
+}
+
+/// Returns warnings about a cluster, such as expiring certificates, unverified discovery or an
+/// untested Kubernetes version.
+pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
+    const SOON_MS: u64 = muster_secrets::pki::EXPIRES_SOON_MS;
+    let mut warnings = Vec::new();
+    for ca in &cluster.certificates {
+        if ca.not_after_ms <= now_ms {
+            warnings.push(format!("{} has expired", ca.name));
+        } else if ca.not_after_ms - now_ms < SOON_MS {
+            warnings.push(format!("{} expires in {} days", ca.name, (ca.not_after_ms - now_ms) / 86_400_000));
+        }
+    }
+    let ca = cluster.certificates.iter().find(|ca| ca.name == file::CA_CRT);
+    let lifetime = certificate_lifetime(&cluster.spec.kubeadm);
+    let outlives = |not_after_ms| {
+        lifetime.is_some_and(|lifetime| u128::from(now_ms) + lifetime.as_millis() > u128::from(not_after_ms))
+    };
+    if ca.is_some_and(|ca| outlives(ca.not_after_ms)) {
+        warnings
+            .push("certificates valid for certificateValidityPeriod would outlive their CA, and expire with it".into());
+    }
+    let missing = external_etcd_files(&cluster.spec.kubeadm);
+    if let Some(files) = missing.filter(|_| !cluster.keys.contains_key(file::ETCD_CLIENT_KEY)) {
+        warnings.push(format!("etcd is external: each control plane must have {files} before it joins"));
+    }
+    if KubernetesVersion::parse(&cluster.spec.kubernetes.version)
+        .is_ok_and(|it| !controller_rbac::supports_admission_policies(&it))
+    {
+        warnings.push(
+            "before Kubernetes 1.30 no admission policy confines Muster's writes to Secrets in kube-system".into(),
+        );
+    }
+    for pool in cluster.spec.pools.iter().filter(|pool| pool.discovery == Discovery::TokenUnsafe) {
+        warnings.push(format!("pool {}: machines join without verifying the CA (unsafeSkipCAVerification)", pool.name));
+    }
+    for pool in cluster.spec.pools.iter().filter(|pool| pool.firmware_keys) {
+        warnings.push(format!(
+            "pool {}: root on a machine without a TPM can copy its device key (firmwareKeys)",
+            pool.name
+        ));
+    }
+    warnings.extend(shared_cas(cluster));
+    warnings.extend(credentials_warning(cluster, now_ms));
+    if cluster.manifests().is_some_and(|manifests| matches!(manifests.outcome, ManifestsOutcome::Failed(_))) {
+        let name = &cluster.spec.name;
+        warnings.push(format!("its manifests could not be applied: see `muster describe cluster {name}`"));
+    }
+    if !cluster.workers_only.is_empty() {
+        warnings.push(format!("only workers can be added: {}", cluster.workers_only));
+    } else if !cluster.keys.contains_key("ca.key") {
+        warnings.push(
+            "Muster does not have the CA key (external CA): control plane and kubelet certificates must be signed \
+             elsewhere"
+                .into(),
+        );
+    }
+    if let Ok((_, Some(warning))) = KubernetesVersion::parse_supported(&cluster.spec.kubernetes.version) {
+        warnings.push(warning.to_string());
+    }
+    warnings
+}
+
+/// Pairs of CA files that must not share a CA, each with the risk if they do.
+const SEPARATE: [(&str, &str, &str); 3] = [
+    (
+        file::CA_CRT,
+        file::FRONT_PROXY_CA_CRT,
+        "every client certificate can act as the front proxy and impersonate any user, unless \
+         requestheader-allowed-names forbids it",
+    ),
+    (
+        file::CA_CRT,
+        file::ETCD_CA_CRT,
+        "every client of the cluster, including each kubelet, may read and write all of etcd",
+    ),
+    (file::FRONT_PROXY_CA_CRT, file::ETCD_CA_CRT, "the front proxy may read and write all of etcd"),
+];
+
+fn shared_cas(cluster: &Cluster) -> impl Iterator<Item = String> + '_ {
+    let pins = |name| cluster.certificates.iter().filter(move |ca| ca.name == name).flat_map(|ca| &ca.pins);
+    let shared =
+        SEPARATE.into_iter().filter(move |&(one, other, _)| pins(one).any(|pin| pins(other).any(|it| it == pin)));
+    shared.map(|(one, other, risk)| format!("{one} and {other} share a CA: {risk}"))
+}
+
+/// Time before a kubeconfig's client certificate expires at which a warning starts.
+const CREDENTIALS_SOON_MS: u64 = 30 * 86_400_000;
+
+fn credentials_warning(cluster: &Cluster, now_ms: u64) -> Option<String> {
+    let end_ms = cluster.credentials.as_ref()?.not_after_ms?;
+    let fix = format!("replace it with `muster cluster credentials {} --kubeconfig FILE`", cluster.spec.name);
+    let left_ms = end_ms.saturating_sub(now_ms);
+    match left_ms {
+        0 => Some(format!("the kubeconfig's client certificate has expired: {fix}")),
+        1..CREDENTIALS_SOON_MS => {
+            let hours = left_ms / 3_600_000;
+            Some(format!("the kubeconfig's client certificate expires in {} d {} h: {fix}", hours / 24, hours % 24))
+        }
+        CREDENTIALS_SOON_MS.. => None,
+    }
+}

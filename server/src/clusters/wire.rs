@@ -1,0 +1,144 @@
+//! Parses cluster specs and renders clusters for the admin API.
+
+pub mod condition;
+pub mod etcd;
+
+use muster_kubeadm::cross_field_validation::check_node_name;
+use muster_proto::admin::v1::{
+    CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, ManifestsStatus,
+    manifests_status::State as ManifestsState,
+};
+use muster_secrets::pki::file::CA_CRT;
+use muster_state::{
+    NodeName, State,
+    record::{Cluster, ClusterSpec, Credentials, ManifestsOutcome, Node, Role},
+};
+
+use super::spec;
+use crate::api::wire::time::timestamp;
+use crate::{certificate_renewal, etcd_backup, maintenance};
+use crate::{context::OperationError, maintenance::cluster_version};
+
+/// Parses a cluster spec from a request. Checks that depend on Kubernetes or on other records run
+/// later.
+pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError> {
+    let json = wire.map(|spec| spec.json).filter(|json| !json.is_empty());
+    let json = json.ok_or_else(|| OperationError::invalid("spec", "is required"))?;
+    let spec = ClusterSpec::from_json(&json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))?;
+    if spec.manifests.is_some() {
+        return Err(OperationError::invalid(
+            "spec.manifests",
+            "send the file contents in the request's `manifests` field instead",
+        ));
+    }
+    // These must be mappings: an imported cluster's own configuration is merged into them before
+    // the spec is checked.
+    for (field, value) in [("", &spec.kubeadm.cluster), (".featureGates", &spec.kubeadm.cluster["featureGates"])] {
+        if !value.is_null() && !value.is_object() {
+            return Err(OperationError::invalid(
+                format!("spec.kubeadm.cluster{field}"),
+                "must be a mapping of names to values",
+            ));
+        }
+    }
+    Ok(spec)
+}
+
+/// Parses and validates a node name. Errors refer to the request field `field`.
+pub fn parse_node_name(field: &str, text: &str) -> Result<NodeName, OperationError> {
+    let checked = NodeName::parse(text).and_then(|name| check_node_name(&name).map(|()| name));
+    checked.map_err(|problem| OperationError::invalid(field, problem))
+}
+
+/// Renders a cluster. The result never contains private keys, sealed or not.
+pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
+    let ca = cluster.certificates.iter().find(|certificate| certificate.name == CA_CRT);
+    let expiry = cluster.certificates.iter().map(|certificate| CertificateExpiry {
+        name: certificate.name.clone(),
+        not_after: timestamp(certificate.not_after_ms),
+    });
+    let of_values = spec::value_warnings(state, &cluster.spec, Some(&cluster.id));
+    let warnings = spec::warnings(cluster, now_ms).into_iter().chain(of_values);
+    Wire {
+        id: cluster.id.to_string(),
+        spec: Some((&cluster.spec).into()),
+        running_version: cluster_version::observed(cluster).map(|it| it.to_string()).unwrap_or_default(),
+        revision: cluster.revision,
+        origin: cluster.origin.to_string(),
+        ca_pins: ca.map(|ca| ca.pins.clone()).unwrap_or_default(),
+        ca_certificate_pem: ca.map(|ca| ca.pem.clone()).unwrap_or_default(),
+        certificates: expiry.collect(),
+        created: timestamp(cluster.created_ms),
+        conditions: condition::of_cluster(state, cluster, now_ms),
+        api_server_versions: cluster.health.api_server_versions.clone(),
+        initialised: cluster.initialised,
+        control_planes_ready: nodes(state, cluster, Role::ControlPlane, Node::counts_as_ready),
+        control_planes_disconnected: nodes(state, cluster, Role::ControlPlane, |node| node.disconnection().is_some()),
+        control_planes_desired: desired_count(&cluster.spec, Role::ControlPlane),
+        workers_ready: nodes(state, cluster, Role::Worker, Node::counts_as_ready),
+        workers_disconnected: nodes(state, cluster, Role::Worker, |node| node.disconnection().is_some()),
+        workers_desired: desired_count(&cluster.spec, Role::Worker),
+        warnings: warnings
+            .chain(cluster_version::spec_lag_warning(cluster))
+            .chain(maintenance::wire::skipped(state, cluster))
+            .collect(),
+        cluster_info: match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
+            Some(true) => "public".into(),
+            Some(false) => "closed".into(),
+            None => String::new(),
+        },
+        etcd: cluster.etcd.as_ref().map(etcd::render),
+        credentials: cluster.credentials.as_ref().map(credentials),
+        needs_muster_for_renewals: cluster.needs_muster_for_renewals(),
+        renewals_restored: false,
+        workers_only: cluster.workers_only.clone(),
+        manifests: manifests(cluster),
+        issues_certificates: cluster.issues_certificates(),
+        maintenance: maintenance::wire::of_cluster(state, cluster, now_ms),
+        control_plane_certificates: certificate_renewal::wire::render(state, cluster, now_ms),
+        snapshots: etcd_backup::wire::render_all(state, cluster),
+    }
+}
+
+/// Renders the manifests' file names and outcome, without their content.
+fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
+    let manifests = cluster.manifests()?;
+    let (outcome, message) = match &manifests.outcome {
+        ManifestsOutcome::Applied => (ManifestsState::Applied, String::new()),
+        ManifestsOutcome::Failed(why) => (ManifestsState::Failed, why.clone()),
+        ManifestsOutcome::Waiting if !cluster.initialised => {
+            (ManifestsState::Waiting, "the cluster has no control plane yet".to_owned())
+        }
+        ManifestsOutcome::Waiting => {
+            (ManifestsState::Waiting, "the leader applies them once it is connected".to_owned())
+        }
+    };
+    let (files, objects, since) = (manifests.files.clone(), manifests.objects, timestamp(manifests.since_ms));
+    Some(ManifestsStatus { files, objects, state: outcome.into(), message, since })
+}
+
+/// Renders the credentials' server, user and expiry, without their secret.
+fn credentials(stored: &Credentials) -> ClusterCredentials {
+    let not_after = stored.not_after_ms.and_then(timestamp);
+    ClusterCredentials { server: stored.server.clone(), user: stored.user.clone(), not_after }
+}
+
+fn nodes(state: &State, cluster: &Cluster, role: Role, counts: fn(&Node) -> bool) -> u32 {
+    let of_role =
+        state.nodes_of(&cluster.id).filter(|node| node.placement().is_some_and(|placement| placement.role == role));
+    count(of_role.filter(|node| counts(node)).count())
+}
+
+/// Returns the desired number of nodes with `role`. Each pool contributes the larger of its count
+/// and its number of named nodes.
+fn desired_count(spec: &ClusterSpec, role: Role) -> u32 {
+    let pools = spec.pools.iter().filter(|pool| pool.role == role);
+    pools.map(|pool| pool.count.max(count(pool.nodes.len()))).fold(0, u32::saturating_add)
+}
+
+fn count(total: usize) -> u32 {
+    u32::try_from(total).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,205 @@
+//! The server's operations: use cases that span several components, one per module. Most take a
+//! [`Server`].
+
+use std::sync::Arc;
+
+use muster_cluster::etcd::EtcdReport;
+use muster_secrets::pki::CurrentAnchors;
+use muster_state::{ClusterId, FleetId, State, record::Cluster};
+use muster_trust::{IdentityCell, Pin};
+use rustls_pki_types::CertificateDer;
+use tokio_util::sync::CancellationToken;
+
+use crate::etcd_backup;
+use crate::{
+    history::History,
+    peers::Client,
+    releases::Releases,
+    sessions::Sessions,
+    sign_in::SignIn,
+    store::{MembershipError, ProposeError, StateStore},
+};
+use keyring::{Keyring, Keys};
+use urls::{UrlSettings, Urls};
+
+pub mod audit_rate_limit;
+pub mod keyring;
+pub mod sealed_secret;
+#[cfg(test)]
+pub(crate) mod testing;
+pub mod urls;
+
+/// Shared handles of an unsealed server: the state store and, on a voter, the data keys and the
+/// fleet's CAs.
+#[derive(Clone)]
+pub struct Server {
+    /// The fleet's ID.
+    pub fleet: FleetId,
+    /// This server's ID within the fleet.
+    pub id: u64,
+    /// This server's SPIFFE ID, as recorded in the audit log.
+    pub spiffe: String,
+    /// This server's certificate and key, for TLS and for signing.
+    pub identity: Arc<IdentityCell>,
+    /// The replicated state store.
+    pub store: StateStore,
+    /// Older events and audit records, which the state no longer holds.
+    pub history: History,
+    /// Rate limiter for the audit records caused by non-administrator users.
+    pub audit_rate: audit_rate_limit::AuditRate,
+    /// The fleet's current CA certificates.
+    pub anchors: CurrentAnchors,
+    /// The fleet's data keys and CA keys. Only voters have them.
+    pub keyring: Keyring,
+    /// This server's generation: the number of times it has started on its data directory.
+    pub start: u64,
+    /// Sessions of the agents connected to this server.
+    pub sessions: Sessions,
+    /// RPC client for the other servers.
+    pub peers: Client,
+    /// The configured URLs at which clients reach this fleet.
+    pub url_settings: Arc<UrlSettings>,
+    /// The files served for network boot, by release.
+    pub releases: Releases,
+    /// The etcd snapshots on this server's disk.
+    pub snapshots: etcd_backup::Store,
+    /// Sign-in codes for the web dashboard, or `None` if this server does not serve it.
+    pub sign_in: Option<Arc<SignIn>>,
+    /// Stands in for the clusters that consist of simulated machines.
+    pub simulator: &'static dyn ClusterSimulator,
+    /// Cancelled at shutdown. Streaming handlers then end their streams.
+    pub stopping: CancellationToken,
+}
+
+impl Server {
+    /// Returns the URLs at which clients currently reach this fleet.
+    pub fn urls(&self) -> Urls {
+        self.store.read(|state| self.url_settings.urls(state, self.id))
+    }
+
+    /// Returns each voter's network boot URL, as `http://HOST:PORT`.
+    pub fn boot_urls(&self) -> Vec<String> {
+        self.store.read(|state| self.url_settings.boot_urls(state, self.id))
+    }
+
+    /// Updates the trust anchors from the state, once the state includes this server. A new server
+    /// replays the log from the start, and must not trust CAs that have since been replaced.
+    pub fn refresh_trust_anchors(&self) {
+        self.anchors.update(|| {
+            let (fleet, is_recorded) =
+                self.store.read(|state| (state.fleet.clone(), state.servers.contains_key(&self.id)));
+            // The fleet's first server has a data key before it has a record.
+            let fleet =
+                fleet.filter(|fleet| is_recorded || fleet.epochs.values().any(|keys| keys.contains_key(&self.id)))?;
+            let anchors = keyring::anchors(&fleet);
+            anchors
+                .inspect_err(
+                    |err| tracing::error!(err = %format!("{err:#}"), "failed to load the fleet's CA certificates"),
+                )
+                .ok()
+        });
+    }
+
+    /// Returns the pin of the root CA in the state, or an empty string if there is none yet.
+    pub fn root_pin(&self) -> String {
+        let anchors = self.anchors.get();
+        let pin = self.store.read(|state| {
+            let root = CertificateDer::from(state.fleet.as_ref()?.root.0.as_slice());
+            // The anchors lag briefly behind the state. Until they catch up, parse the root.
+            if root == *anchors.root() { Some(anchors.pin()) } else { Pin::of_certificate(&root).ok() }
+        });
+        pin.map(|pin| pin.to_string()).unwrap_or_default()
+    }
+
+    /// Checks that this server may serve agents: it must be a voter, with the fleet's keys and a
+    /// voter certificate.
+    ///
+    /// # Errors
+    /// Returns [`NotAVoter`] on a learner, including one that is being promoted.
+    pub fn require_voter(&self) -> Result<(), NotAVoter> {
+        self.keys()?;
+        if self.identity.peer().votes && self.store.is_voter() { Ok(()) } else { Err(NotAVoter) }
+    }
+
+    /// Returns the fleet's data keys and CA keys.
+    ///
+    /// # Errors
+    /// Returns [`NotAVoter`] if this server does not have them.
+    pub fn keys(&self) -> Result<Arc<Keys>, NotAVoter> {
+        self.keyring.keys().ok_or(NotAVoter)
+    }
+}
+
+/// Simulates the API servers and etcd of clusters whose control planes are all simulated.
+pub trait ClusterSimulator: Sync {
+    /// Creates the API servers of a cluster, as a client with or without credentials sees them.
+    fn api(&self, server: &Server, cluster: &ClusterId, is_anonymous: bool) -> SimulatedApi;
+
+    /// Returns the members of a cluster's etcd and their status.
+    fn etcd_report(&self, state: &State, cluster: &Cluster) -> EtcdReport;
+}
+
+/// Serves a request to the simulated API server on the named control plane, or to the cluster's
+/// endpoint if the name is empty. Fails if that API server is down.
+pub type SimulatedApi = Arc<
+    dyn Fn(&str, &http::Request<serde_json::Value>) -> Result<http::Response<axum::body::Body>, tower::BoxError>
+        + Send
+        + Sync,
+>;
+
+/// The error returned when a request that needs a voter reaches a learner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("this server is not a voter; call a voter: see `muster server list`")]
+pub struct NotAVoter;
+
+/// The error returned when an operation needs the leader and it is unreachable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("this request needs the leader, but {}", leader.map_or_else(|| "no leader is elected".to_owned(), |id| format!("server {id} is unreachable")))]
+pub struct LeaderUnreachable {
+    /// The ID of the last known leader, if any.
+    pub leader: Option<u64>,
+}
+
+/// An error from a server operation.
+#[derive(Debug, thiserror::Error)]
+pub enum OperationError {
+    /// The command was refused or could not be committed.
+    #[error(transparent)]
+    Propose(#[from] ProposeError),
+    /// The request has an invalid field.
+    #[error("{field}: {problem}")]
+    Invalid {
+        /// Path of the invalid field.
+        field: String,
+        /// The problem and how to fix it.
+        problem: String,
+    },
+    /// The named object does not exist, or the name is ambiguous.
+    #[error("{0}")]
+    NotFound(String),
+    /// A precondition is not met. The message describes which.
+    #[error("{0}")]
+    FailedPrecondition(String),
+    /// The operation needs keys that only voters have.
+    #[error(transparent)]
+    NotAVoter(#[from] NotAVoter),
+    /// The operation needs the leader, which is unreachable.
+    #[error(transparent)]
+    LeaderUnavailable(#[from] LeaderUnreachable),
+    /// A Raft membership change failed.
+    #[error(transparent)]
+    Group(#[from] MembershipError),
+    /// The operation started but did not finish in time.
+    #[error("{0}")]
+    Timeout(String),
+    /// An internal error.
+    #[error("internal error")]
+    Internal(#[from] anyhow::Error),
+}
+
+impl OperationError {
+    /// Creates an [`OperationError::Invalid`] for `field`.
+    pub fn invalid(field: impl Into<String>, problem: impl ToString) -> Self {
+        Self::Invalid { field: field.into(), problem: problem.to_string() }
+    }
+}

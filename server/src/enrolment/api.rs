@@ -1,0 +1,321 @@
+//! The enrolment service, through which a new machine proves its identity and receives a
+//! certificate. The [`server`] module handles servers that join the fleet.
+
+mod server;
+pub(crate) mod tokens;
+mod unapproved_limits;
+
+use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
+
+use muster_proto::enrolment::v1::{
+    Challenge, EnrolRequest, EnrolResponse, Hello, Issued, JoinServerResponse, Pending, Proof, Refused,
+    enrol_request::Message as RequestMessage, enrol_response::Message as ResponseMessage,
+    enrolment_service_server::EnrolmentService, refused::Reason,
+};
+use muster_state::{
+    NodeId, Refusal,
+    record::{ApprovalStatus, Certificate},
+};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, timeout, timeout_at},
+};
+use tokio_stream::{Stream, wrappers::ReceiverStream};
+use tonic::{Request, Response, Status, Streaming};
+
+use self::unapproved_limits::UnapprovedLimits;
+use super::signing;
+use super::{machine, wire};
+use crate::api::caller;
+use crate::{
+    context::Server,
+    peers::backend::SignError,
+    store::Stopped,
+    telemetry::metrics::{self, AuthenticationFailure},
+};
+
+/// The timeout for the hello and the proof. Most machines sign within 1 s, and 60 s covers the
+/// slowest.
+const PROOF_TIMEOUT: Duration = Duration::from_secs(60);
+/// A pending machine's stream is closed after this long, and the machine reconnects. This limits
+/// the cost of a forgotten queue.
+const PENDING_TIMEOUT: Duration = Duration::from_secs(3600);
+/// The capacity of the response queue, which carries the challenge, pending updates and the
+/// decision.
+const RESPONSE_QUEUE_CAPACITY: usize = 4;
+/// The enrolment protocol versions that this server supports.
+const PROTOCOLS: RangeInclusive<u32> = 2..=2;
+
+/// The implementation of the `EnrolmentService` gRPC service.
+pub struct Enrolment {
+    server: Server,
+    unapproved_limits: Arc<UnapprovedLimits>,
+}
+
+impl Enrolment {
+    /// Creates the enrolment service for `server`.
+    #[must_use]
+    pub fn new(server: Server) -> Self {
+        Self { server, unapproved_limits: Arc::default() }
+    }
+}
+
+type EnrolSender = mpsc::Sender<Result<EnrolResponse, Status>>;
+
+#[tonic::async_trait]
+impl EnrolmentService for Enrolment {
+    type EnrolStream = Pin<Box<dyn Stream<Item = Result<EnrolResponse, Status>> + Send>>;
+
+    async fn enrol(&self, request: Request<Streaming<EnrolRequest>>) -> Result<Response<Self::EnrolStream>, Status> {
+        let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
+        let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
+        let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
+        tokio::spawn(async move {
+            let issued = run_enrolment(&server, &unapproved_limits, &from, request.into_inner(), &responses).await;
+            send_final_response(issued.map(ResponseMessage::Issued).map(answer), &from, responses, |refused| {
+                answer(ResponseMessage::Refused(refused))
+            })
+            .await;
+        });
+        Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
+    }
+
+    type JoinServerStream = Pin<Box<dyn Stream<Item = Result<JoinServerResponse, Status>> + Send>>;
+
+    async fn join_server(
+        &self,
+        request: Request<Streaming<EnrolRequest>>,
+    ) -> Result<Response<Self::JoinServerStream>, Status> {
+        let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
+        let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
+        let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
+        tokio::spawn(async move {
+            let admitted = server::run_join(&server, &unapproved_limits, &from, request.into_inner(), &responses).await;
+            send_final_response(admitted, &from, responses, server::refusal).await;
+        });
+        Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
+    }
+}
+
+/// Increments the authentication failure metric if the rejection concerns the machine's identity
+/// and not a temporary condition.
+fn count_authentication_failure(reason: Reason) {
+    let failure = match reason {
+        Reason::TokenUnknown
+        | Reason::TokenSpent
+        | Reason::TokenExpired
+        | Reason::TokenRevoked
+        | Reason::TokenNodeMismatch => AuthenticationFailure::Token,
+        Reason::ServerTokenUnknown | Reason::ServerTokenSpent | Reason::ServerTokenExpired => {
+            AuthenticationFailure::Token
+        }
+        Reason::BadStatement | Reason::BadCertificateRequest => AuthenticationFailure::Proof,
+        Reason::Locked => AuthenticationFailure::Locked,
+        _ => return,
+    };
+    metrics::authentication_failed(failure);
+}
+
+/// The reason why an enrolment ends without a certificate.
+enum EnrolError {
+    Refused(Refused),
+    Failed(Status),
+    Disconnected,
+}
+
+impl From<Refusal> for EnrolError {
+    fn from(refusal: Refusal) -> Self {
+        let reason = Reason::from_str_name(refusal.reason_code()).unwrap_or(Reason::Other);
+        Self::Refused(refused(reason, refusal.to_string(), false))
+    }
+}
+
+impl From<SignError> for EnrolError {
+    fn from(error: SignError) -> Self {
+        match error {
+            SignError::Refused(refusal) => refusal.into(),
+            SignError::Statement(message) => Self::Refused(refused(Reason::BadStatement, message, false)),
+            SignError::Token(message) => Self::Refused(refused(Reason::TokenUnknown, message, false)),
+            SignError::Request(message) => Self::Refused(refused(Reason::BadCertificateRequest, message, false)),
+            other => Self::Refused(refused(Reason::Unavailable, other.to_string(), true)),
+        }
+    }
+}
+
+/// Sends the final response: the result, a rejection or an error.
+async fn send_final_response<A>(
+    outcome: Result<A, EnrolError>,
+    from: &str,
+    responses: mpsc::Sender<Result<A, Status>>,
+    refuse: impl FnOnce(Refused) -> A,
+) {
+    let last = match outcome {
+        Ok(last) => Ok(last),
+        Err(EnrolError::Refused(refused)) => {
+            tracing::info!(reason = refused.reason().as_str_name(), from, "enrolment refused");
+            count_authentication_failure(refused.reason());
+            Ok(refuse(refused))
+        }
+        Err(EnrolError::Failed(status)) => Err(status),
+        Err(EnrolError::Disconnected) => return,
+    };
+    let _ = responses.send(last).await;
+}
+
+async fn run_enrolment(
+    server: &Server,
+    unapproved_limits: &UnapprovedLimits,
+    from: &str,
+    requests: Streaming<EnrolRequest>,
+    responses: &EnrolSender,
+) -> Result<Issued, EnrolError> {
+    let challenged = |challenge| answer(ResponseMessage::Challenge(challenge));
+    let (nonce, proof) = handshake(server, requests, responses, challenged).await?;
+    let claims = wire::parse_machine(&proof.statement).map_err(SignError::Statement)?;
+    unapproved_limits.count_machine(server, from, &proof, &claims)?;
+    let csr = claims.csr_der.clone();
+    let enrolled = machine::run(server, &nonce, claims, wire::proof(proof, from)).await?;
+    if let Some(certificate) = enrolled.certificate.filter(|stored| !signing::is_postdated(server, stored)) {
+        return Ok(issued(server, &enrolled.node, certificate));
+    }
+    let _stream = unapproved_limits.reserve_machine_stream(server, &enrolled.node)?;
+    let mut watch = server.store.watch_node(&enrolled.node);
+    let closing = Instant::now() + PENDING_TIMEOUT;
+    let node = loop {
+        if let Some(node) = is_admitted(server, &enrolled.node, &csr)? {
+            break node;
+        }
+        responses
+            .send(Ok(answer(ResponseMessage::Pending(pending(server, &enrolled.node)))))
+            .await
+            .map_err(|_| EnrolError::Disconnected)?;
+        wait_for_change(server, responses, closing, watch.changed()).await?;
+    };
+    let (_, certificate) = signing::certify(server, node.clone(), None).await?;
+    Ok(issued(server, &node, certificate))
+}
+
+/// Waits for the pending record to change. Fails if the client disconnects, the server stops or the
+/// `closing` deadline passes.
+async fn wait_for_change<A>(
+    server: &Server,
+    responses: &mpsc::Sender<A>,
+    closing: Instant,
+    changed: impl Future<Output = Result<(), Stopped>>,
+) -> Result<(), EnrolError> {
+    tokio::select! {
+        () = responses.closed() => Err(EnrolError::Disconnected),
+        () = server.stopping.cancelled() => Err(EnrolError::Failed(Status::unavailable("the server is stopping"))),
+        changed = timeout_at(closing, changed) => match changed {
+            Err(_) => Err(EnrolError::Refused(refused(Reason::Unavailable, "still pending approval; reconnect to keep waiting".into(), true))),
+            Ok(changed) => changed.map_err(|_stopped| EnrolError::Disconnected),
+        },
+    }
+}
+
+/// Runs the handshake that starts every enrolment: hello, challenge and proof. Drops `requests`
+/// afterwards, so later messages are discarded.
+async fn handshake<A>(
+    server: &Server,
+    mut requests: Streaming<EnrolRequest>,
+    responses: &mpsc::Sender<Result<A, Status>>,
+    challenged: impl FnOnce(Challenge) -> A,
+) -> Result<([u8; 32], Proof), EnrolError> {
+    let deadline = Instant::now() + PROOF_TIMEOUT;
+    let RequestMessage::Hello(Hello { protocol, .. }) = next(&mut requests, deadline).await? else {
+        return Err(EnrolError::Failed(Status::invalid_argument("the first message must be Hello")));
+    };
+    if !PROTOCOLS.contains(&protocol) {
+        let (oldest, newest) = PROTOCOLS.into_inner();
+        let next = if protocol > newest { "upgrade the servers first" } else { "install a newer binary on the client" };
+        let message = format!(
+            "this server supports enrolment protocols {oldest} to {newest}, but the client uses {protocol}: \
+                 {next}"
+        );
+        return Err(EnrolError::Refused(refused(Reason::BadStatement, message, false)));
+    }
+    server.require_voter().map_err(SignError::from)?;
+    let nonce = machine::nonce().map_err(|err| EnrolError::Failed(Status::internal(err.to_string())))?;
+    let challenge = Challenge { nonce: nonce.to_vec(), fleet: server.fleet.to_string() };
+    responses.send(Ok(challenged(challenge))).await.map_err(|_| EnrolError::Disconnected)?;
+    match next(&mut requests, deadline).await? {
+        RequestMessage::Proof(proof) => Ok((nonce, proof)),
+        RequestMessage::Hello(_) => {
+            Err(EnrolError::Failed(Status::invalid_argument("the second message must be Proof")))
+        }
+    }
+}
+
+async fn next(requests: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<RequestMessage, EnrolError> {
+    let message = timeout(deadline.saturating_duration_since(Instant::now()), requests.message()).await;
+    match message {
+        Err(_) => Err(EnrolError::Failed(Status::deadline_exceeded("the machine took too long to answer"))),
+        Ok(Err(status)) => Err(EnrolError::Failed(status)),
+        Ok(Ok(None)) => Err(EnrolError::Disconnected),
+        Ok(Ok(Some(EnrolRequest { message: None }))) => {
+            Err(EnrolError::Failed(Status::invalid_argument("empty message")))
+        }
+        Ok(Ok(Some(EnrolRequest { message: Some(message) }))) => Ok(message),
+    }
+}
+
+/// Returns the node id of the machine with this id and CSR once it is approved, or `None` while it
+/// is pending. Fails if it was denied, locked or removed.
+fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId>, EnrolError> {
+    server.store.read(|state| {
+        // A returning worker continues on this stream, so that its TPM does not have to sign again.
+        let worker = || {
+            let key = unapproved_limits::key_of(csr)?;
+            state.node_of_key(&key).filter(|node| node.is_returning() && node.identity.key == key)
+        };
+        let Some(node) = state.nodes.get(id).or_else(worker) else {
+            let text = "the approval request no longer exists: a user removed it, or the machine continues as another \
+                 node; retrying";
+            return Err(EnrolError::Refused(refused(Reason::Unavailable, text.into(), true)));
+        };
+        let refusal = match (&node.locked, &node.approval_status) {
+            (Some(reason), _) => Refusal::Locked(reason.clone()),
+            (None, ApprovalStatus::Denied(reason)) => Refusal::Denied(reason.clone()),
+            (None, ApprovalStatus::Pending { .. }) if node.probed_ms.is_some() => {
+                return Err(EnrolError::Refused(refused(
+                    Reason::Probe,
+                    "reconnect immediately to stay in the approval queue".into(),
+                    true,
+                )));
+            }
+            (None, ApprovalStatus::Pending { .. }) => return Ok(None),
+            (None, ApprovalStatus::Admitted(_)) => return Ok(Some(node.id.clone())),
+        };
+        Err(refusal.into())
+    })
+}
+
+fn pending(server: &Server, id: &NodeId) -> Pending {
+    let (key_fingerprint, message) = server.store.read(|state| {
+        state.nodes.get(id).map(|node| (node.identity.key.to_string(), node.message.to_string())).unwrap_or_default()
+    });
+    Pending { node_id: id.to_string(), key_fingerprint, message }
+}
+
+fn issued(server: &Server, id: &NodeId, certificate: Certificate) -> Issued {
+    let generation = server.store.read(|state| state.nodes.get(id).map_or(1, |node| node.identity.generation));
+    let (urls, anchors) = (server.urls(), server.anchors.get());
+    Issued {
+        node_id: id.to_string(),
+        fleet: server.fleet.to_string(),
+        certificate_chain: certificate.chain.into_iter().map(|der| der.0).collect(),
+        fleet_root: anchors.root().to_vec(),
+        previous_root: anchors.former().map(|former| former.root().to_vec()).unwrap_or_default(),
+        node_urls: urls.nodes,
+        generation,
+        enrolment_urls: urls.enrolment,
+    }
+}
+
+fn refused(reason: Reason, message: String, retryable: bool) -> Refused {
+    Refused { reason: reason.into(), message, retryable }
+}
+
+fn answer(message: ResponseMessage) -> EnrolResponse {
+    EnrolResponse { message: Some(message) }
+}

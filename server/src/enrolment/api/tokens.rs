@@ -1,0 +1,184 @@
+//! RPCs for enrolment and bootstrap tokens, and for plain `kubeadm join` commands.
+
+use muster_proto::admin::v1::{
+    CreateJoinCommandRequest, CreateTokenRequest, JoinCommand, ListTokensRequest, RenewTokenRequest,
+    RevokeTokenRequest, Token, TokenList,
+};
+use muster_state::{
+    ClusterId, State, TokenId,
+    command::{RenewEnrolmentToken, RevokeToken},
+    record::Role,
+};
+use tonic::{Request, Response};
+
+use crate::api::admin::{
+    RpcResult,
+    call::{read_mutation, read_request},
+    resolve,
+};
+use crate::{
+    api::{
+        status::{operation_status, propose_status},
+        wire::time::timestamp,
+    },
+    clusters::wire::parse_node_name,
+    context::{OperationError, Server},
+    enrolment::wire::token,
+    join::join_command as join,
+};
+
+/// The default lifetime of a join command.
+const JOIN_TTL_DEFAULT_MS: u64 = 2 * 3600 * 1000;
+/// The maximum lifetime of a join command, equal to kubeadm's default token TTL. It is limited
+/// because anyone who sees the terminal can use the command.
+const JOIN_TTL_MAX_MS: u64 = 24 * 3600 * 1000;
+
+pub(crate) async fn create(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
+    let (request, body) = read_mutation(server, request)?;
+    let cluster = cluster_id(server, &body.cluster).map_err(operation_status)?;
+    let command = token::parse_create(body, cluster).map_err(operation_status)?;
+    let id = command.id.clone();
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    Ok(Response::new(view(server, &id)))
+}
+
+pub(crate) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
+    let ListTokensRequest { cluster } = read_request(request)?;
+    let cluster = (!cluster.is_empty()).then(|| cluster_id(server, &cluster)).transpose().map_err(operation_status)?;
+    let ids = server.store.read(|state| ids(state, cluster.as_ref()));
+    Ok(Response::new(TokenList { items: ids.iter().filter_map(|id| find(server, id)).collect() }))
+}
+
+/// Returns the ids of a cluster's tokens, or of all tokens if `cluster` is `None`.
+pub(crate) fn ids(state: &State, cluster: Option<&ClusterId>) -> Vec<TokenId> {
+    let of_cluster = |id: &ClusterId| cluster.is_none_or(|cluster| cluster == id);
+    let enrolment = state.enrolment_tokens.values().filter(|token| of_cluster(&token.cluster));
+    let bootstrap = state.bootstrap_tokens.values().filter(|token| of_cluster(&token.cluster));
+    let tokens = enrolment.map(|token| &token.id).chain(bootstrap.map(|token| &token.id));
+    // Server tokens do not belong to a cluster.
+    let servers = state.server_tokens.keys().filter(|_| cluster.is_none());
+    tokens.chain(servers).cloned().collect()
+}
+
+pub(crate) async fn revoke(server: &Server, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
+    let (request, body) = read_mutation(server, request)?;
+    let id = TokenId(body.id);
+    server.store.propose_for(request, RevokeToken { id: id.clone() }).await.map_err(propose_status)?;
+    Ok(Response::new(view(server, &id)))
+}
+
+pub(crate) async fn renew(server: &Server, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
+    let (request, body) = read_mutation(server, request)?;
+    let id = TokenId(body.id);
+    let ttl_ms = token::parse_ttl(body.ttl_seconds).map_err(operation_status)?;
+    let bootstrap = server.store.read(|state| state.bootstrap_tokens.contains_key(&id));
+    if bootstrap {
+        let why = format!(
+            "{id} is a bootstrap token and cannot be renewed: Muster creates one when a node needs it; for a \
+             machine without an agent, run `muster join-command`"
+        );
+        return Err(operation_status(OperationError::FailedPrecondition(why)));
+    }
+    server.store.propose_for(request, RenewEnrolmentToken { id: id.clone(), ttl_ms }).await.map_err(propose_status)?;
+    Ok(Response::new(view(server, &id)))
+}
+
+/// Creates a join command. A retry rebuilds the command from the first call's token, because
+/// replies that contain secrets are not stored.
+pub(crate) async fn join_command(
+    server: &Server,
+    request: Request<CreateJoinCommandRequest>,
+) -> RpcResult<JoinCommand> {
+    let (request, body) = read_mutation(server, request)?;
+    let parsed = cluster_id(server, &body.cluster).and_then(|id| Ok((id, join_params(&body, request.caller)?)));
+    let (id, params) = parsed.map_err(operation_status)?;
+    let line = join::run(server, &id, params).await.map_err(operation_status)?;
+    Ok(Response::new(JoinCommand {
+        line: line.text.expose().to_owned(),
+        expires: line.expires_ms.and_then(timestamp),
+        token_id: line.token.to_string(),
+        approval: line.approval.to_string(),
+        ttl_seconds: line.ttl_ms / 1000,
+        embeds_root_ca: line.embeds_root_ca,
+        replaced_token_ids: line.replaced.iter().map(ToString::to_string).collect(),
+    }))
+}
+
+fn join_params(body: &CreateJoinCommandRequest, caller: String) -> Result<join::JoinCommandParams, OperationError> {
+    let name = |text: &str| parse_node_name("node_name", text);
+    Ok(join::JoinCommandParams {
+        role: join_role(&body.role)?,
+        node_name: (!body.node_name.is_empty()).then(|| name(&body.node_name)).transpose()?,
+        discovery: join_discovery(&body.discovery)?,
+        ttl_ms: join_ttl(body.ttl_seconds)?,
+        caller,
+    })
+}
+
+fn join_role(text: &str) -> Result<Option<Role>, OperationError> {
+    let parse = || text.parse().map_err(|err| OperationError::invalid("role", err));
+    (!text.is_empty()).then(parse).transpose()
+}
+
+fn join_discovery(text: &str) -> Result<join::Discovery, OperationError> {
+    match text {
+        "" | "token" => Ok(join::Discovery::Token),
+        "https" => Ok(join::Discovery::Https),
+        "https-embedded" => Ok(join::Discovery::HttpsEmbedded),
+        _ => Err(OperationError::invalid("discovery", format!("{text:?} is not one of token, https, https-embedded"))),
+    }
+}
+
+fn join_ttl(seconds: u64) -> Result<u64, OperationError> {
+    token::bounded_ttl(seconds, JOIN_TTL_DEFAULT_MS, JOIN_TTL_MAX_MS)
+}
+
+fn cluster_id(server: &Server, text: &str) -> Result<ClusterId, OperationError> {
+    server.store.read(|state| resolve::cluster(state, "cluster", text).map(|cluster| cluster.id.clone()))
+}
+
+/// Renders the token's current state, or only its id if the token no longer exists.
+fn view(server: &Server, id: &TokenId) -> Token {
+    find(server, id).unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })
+}
+
+/// Renders the token with this id, if it exists. Each token uses its own short read, because there
+/// may be 100,000 of them.
+pub(crate) fn find(server: &Server, id: &TokenId) -> Option<Token> {
+    let now_ms = server.store.now_ms();
+    server.store.read(|state| {
+        let enrolment = state.enrolment_tokens.get(id).map(|found| token::enrolment(state, found, now_ms));
+        let bootstrap = || Some(token::bootstrap(state, state.bootstrap_tokens.get(id)?, now_ms));
+        let server = || Some(token::server(state.server_tokens.get(id)?, now_ms));
+        enrolment.or_else(bootstrap).or_else(server)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::join::join_command;
+
+    #[test]
+    fn join_role_is_optional_and_validated() {
+        assert_eq!(join_role("").unwrap(), None);
+        assert_eq!(join_role("control-plane").unwrap(), Some(Role::ControlPlane));
+        assert!(join_role("master").unwrap_err().to_string().contains("control-plane, worker"));
+    }
+
+    #[test]
+    fn join_discovery_defaults_to_token() {
+        assert_eq!(join_discovery("").unwrap(), join_command::Discovery::Token);
+        assert_eq!(join_discovery("https-embedded").unwrap(), join_command::Discovery::HttpsEmbedded);
+        assert!(join_discovery("http").unwrap_err().to_string().contains("token, https, https-embedded"));
+    }
+
+    #[test]
+    fn join_ttl_defaults_to_2_hours_and_is_capped_at_24() {
+        assert_eq!(join_ttl(0).unwrap(), 2 * 3600 * 1000);
+        assert_eq!(join_ttl(24 * 3600).unwrap(), 24 * 3600 * 1000);
+        for long in [24 * 3600 + 1, u64::MAX] {
+            assert!(join_ttl(long).unwrap_err().to_string().starts_with("ttl_seconds: "), "{long}");
+        }
+    }
+}

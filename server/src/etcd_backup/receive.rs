@@ -1,0 +1,78 @@
+//! Receives the chunks of an etcd snapshot from a control plane.
+
+use muster_state::{Bytes, ClusterId, Digest, NodeId, State, command::RecordSnapshot, record::SnapshotContent};
+
+use super::verify::Verifier;
+use crate::{
+    context::{Server, sealed_secret::Secret},
+    peers::backend::SignError,
+};
+
+/// One chunk of an encrypted etcd snapshot, uploaded by an agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SnapshotChunk {
+    /// The control plane that took the snapshot.
+    pub node: NodeId,
+    /// Fingerprint of the identity key that the node presented.
+    pub key: Digest,
+    /// ID of the snapshot's key.
+    pub id: String,
+    /// Byte offset of this chunk in the snapshot.
+    pub offset: u64,
+    /// Total size of the snapshot, in bytes.
+    pub total_bytes: u64,
+    /// The chunk's encrypted bytes.
+    pub data: Bytes,
+    /// The etcd revision of the snapshot.
+    pub revision: u64,
+    /// Whether the snapshot is a fake one from a simulated machine.
+    pub simulated: bool,
+}
+
+/// Writes one chunk of an etcd snapshot. After the last chunk, the snapshot is on this server's
+/// disk and recorded in the state.
+///
+/// # Errors
+/// Returns a [`SignError`] if the snapshot was not requested, does not fit, arrives out of order,
+/// or cannot be decrypted.
+pub async fn receive(server: &Server, chunk: SnapshotChunk) -> Result<(), SignError> {
+    server.keys()?;
+    let SnapshotChunk { node, key, id, offset, total_bytes: bytes, data, revision, simulated } = chunk;
+    let (store, ceiling_bytes) = (&server.snapshots, server.snapshots.ceiling_bytes());
+    let check = |state: &State| {
+        let cluster = state.check_snapshot(&node, &id, bytes, ceiling_bytes)?.cluster.clone();
+        state
+            .node(&node)?
+            .identity
+            .request_of(&key)
+            .map(|_| cluster)
+            .ok_or_else(|| muster_state::Refusal::not_found("key", key))
+    };
+    // The server that sent the machine its instruction may be ahead of this one.
+    if server.store.read(check).is_err() {
+        server.store.confirm().await.map_err(|error| SignError::Unavailable(error.to_string()))?;
+    }
+    let cluster = server.store.read(check)?;
+    let verifier = (offset == 0).then(|| verifier(server, &cluster, &id)).transpose()?;
+    let unstored = |error: std::io::Error| SignError::Request(format!("server {}: {error}", server.id));
+    let name = id.clone();
+    let written = store.work(move |disk| disk.append_verified(&name, (offset, bytes), &data.0, verifier)).await;
+    let Some(whole) = written.map_err(unstored)? else { return Ok(()) };
+    let (bytes, sha256) = (whole.bytes, whole.sha256);
+    // A simulated machine has no PKI.
+    let verified = whole.verifier.as_ref().filter(|_| !simulated);
+    let stale_pki = server.store.read(|state| Some(verified?.stale_pki(state.clusters.get(&cluster)?)));
+    store.work(move |disk| disk.keep(whole)).await.map_err(unstored)?;
+    let content = SnapshotContent { bytes, sha256, revision, simulated, stale_pki: stale_pki.unwrap_or_default() };
+    Ok(server.store.propose(RecordSnapshot { node, id, content, server: server.id, ceiling_bytes }).await?)
+}
+
+/// Unseals the key of the cluster's pending snapshot `id`, and returns a verifier for it.
+fn verifier(server: &Server, cluster: &ClusterId, id: &str) -> Result<Verifier, SignError> {
+    let pending = server.store.read(|state| state.clusters.get(cluster)?.snapshots.pending.clone());
+    let (keys, sealed) = (server.keys()?, pending.ok_or(SignError::Moved)?.secret);
+    let private = Secret::SnapshotKey(cluster, id).open(&keys.sealer, &sealed).ok();
+    private
+        .and_then(|key| Verifier::new(&key))
+        .ok_or_else(|| SignError::Request(format!("server {} cannot unseal the snapshot's key", server.id)))
+}

@@ -1,0 +1,204 @@
+//! Reconciles the etcd snapshots on this server's disk with the state. Fetches missing snapshots,
+//! deletes those that are unneeded or leave too little space for the Raft log, and reports which
+//! ones this server has.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::{Duration, Instant},
+};
+
+use anyhow::anyhow;
+use muster_state::{Change, State, command::RecordSnapshotCopies, etcd_backup::COPIES, record::Snapshot};
+use tokio::time::{sleep, timeout};
+
+use super::source::{Source, other_holders, verify_local_copy};
+use crate::context::Server;
+
+/// Interval between reconciliations while the state is unchanged.
+const RESYNC_INTERVAL: Duration = Duration::from_secs(15);
+/// Minimum delay between reads of the state, because clusters change often while machines join.
+const DEBOUNCE: Duration = Duration::from_millis(200);
+/// Interval between checksum verifications of all local copies, to detect disk corruption.
+const VERIFY_EVERY: Duration = Duration::from_secs(24 * 3_600);
+
+/// A snapshot that this server should store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Wanted {
+    /// Number of newer snapshots of the same cluster that some server holds.
+    rank: usize,
+    snapshot: Snapshot,
+}
+
+/// Reconciles this server's etcd snapshot copies with the state until the server stops.
+pub async fn keep(server: Server) {
+    // Wait for this server's record: after a restore from a backup, its snapshots exist before the
+    // record does.
+    let is_known = |state: &State| state.servers.get(&server.id).map(drop);
+    if server.store.until(|change| matches!(change, Change::Server(_)), is_known).await.is_err() {
+        return;
+    }
+    let mut watch = server.store.watch(|change| matches!(change, Change::Cluster(_) | Change::Server(_)));
+    let (mut last, mut last_resync, mut verified) = (None, Instant::now(), Instant::now());
+    let mut problem = String::new();
+    loop {
+        let now = server.store.read(|state| wanted(state, server.id));
+        if verified.elapsed() >= VERIFY_EVERY {
+            for it in &now {
+                verify_local_copy(&server, &it.snapshot).await;
+            }
+            verified = Instant::now();
+        }
+        if last.as_ref() != Some(&now) || last_resync.elapsed() >= RESYNC_INTERVAL {
+            let found =
+                Box::pin(reconcile_once(&server, &now)).await.err().map(|err| format!("{err:#}")).unwrap_or_default();
+            if !found.is_empty() && found != problem {
+                tracing::warn!(err = found, "failed to sync etcd snapshots to this server; retrying");
+            }
+            (last, last_resync, problem) = (Some(now), Instant::now(), found);
+        }
+        if let Ok(Err(_stopped)) = timeout(RESYNC_INTERVAL, watch.changed()).await {
+            return;
+        }
+        sleep(DEBOUNCE).await;
+    }
+}
+
+/// Returns the snapshots that this server should store, with the newest of each cluster first. A
+/// server that is no longer a snapshot keeper retains its copies until enough other servers have
+/// one.
+fn wanted(state: &State, own: u64) -> Vec<Wanted> {
+    let (is_keeper, mut all) = (state.snapshot_keepers().contains(&own), Vec::new());
+    for cluster in state.clusters.values() {
+        let mut rank = 0;
+        for snapshot in cluster.snapshots.kept.iter().rev() {
+            let copies = state.holders(snapshot).count();
+            if is_keeper || (snapshot.servers.contains(&own) && copies <= COPIES) {
+                all.push(Wanted { rank, snapshot: snapshot.clone() });
+            }
+            rank += usize::from(copies > 0);
+        }
+    }
+    all.sort_by_key(|it| it.rank);
+    all
+}
+
+/// Returns the wanted snapshots that fit on the disk, given `available` free bytes in addition to the
+/// snapshots already `local`. The newest of each cluster is always included, and space is reserved
+/// for its successor.
+fn fitting<'a>(wanted: &'a [Wanted], local: &BTreeSet<String>, available: i128) -> Vec<&'a Snapshot> {
+    let bytes = |it: &Wanted| i128::from(it.snapshot.content.bytes);
+    let used: i128 = wanted.iter().filter(|it| local.contains(&it.snapshot.key.id)).map(bytes).sum();
+    let next = wanted.iter().filter(|it| it.rank == 0).map(bytes).max().unwrap_or_default();
+    let mut budget = available + used - 2 * next;
+    let fits = wanted.iter().filter(|it| {
+        // A skipped snapshot must not use up space that smaller snapshots of other clusters could
+        // have.
+        let should_keep = it.rank == 0 || budget >= bytes(it);
+        if should_keep {
+            budget -= bytes(it);
+        }
+        should_keep
+    });
+    fits.map(|it| &it.snapshot).collect()
+}
+
+async fn reconcile_once(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()> {
+    let store = &server.snapshots;
+    let (local, incoming, available) =
+        store.work(|disk| Ok((disk.list()?, disk.incoming(), disk.available_bytes()?))).await?;
+    let fitting = fitting(wanted, &local, available);
+    // Read the state after the disk, so that it includes every snapshot that has started to arrive.
+    let (pending, now) = server.store.read(|state| {
+        let pending = state.clusters.values().filter_map(|cluster| cluster.snapshots.pending.as_ref());
+        (pending.map(|key| key.id.clone()).collect::<BTreeSet<_>>(), self::wanted(state, server.id))
+    });
+    let is_in = |all: &[Wanted], id: &String| all.iter().any(|it| it.snapshot.key.id == *id);
+    let should_keep = |id: &String| {
+        pending.contains(id) || fitting.iter().any(|it| it.key.id == *id) || (is_in(&now, id) && !is_in(wanted, id))
+    };
+    let obsolete: Vec<String> = local.iter().chain(&incoming).filter(|id| !should_keep(id)).cloned().collect();
+    store.work(move |disk| obsolete.iter().try_for_each(|id| disk.remove(id))).await?;
+    report_copies(server).await?;
+    let mut outcome = Ok(());
+    for snapshot in fitting.into_iter().filter(|snapshot| !local.contains(&snapshot.key.id)) {
+        outcome = outcome.and(fetch(server, snapshot).await);
+        report_copies(server).await?;
+    }
+    outcome
+}
+
+/// Commits corrections to the state's record of which copies this server has.
+async fn report_copies(server: &Server) -> anyhow::Result<()> {
+    // Read the state before the disk, because a file exists before the state lists it.
+    let mut copies: BTreeMap<String, bool> = server.store.read(|state| {
+        let all = state.clusters.values().flat_map(|cluster| &cluster.snapshots.kept);
+        all.map(|it| (it.key.id.clone(), !it.servers.contains(&server.id))).collect()
+    });
+    let local = server.snapshots.work(super::store::Disk::list).await?;
+    copies.retain(|id, has| *has == local.contains(id));
+    if !copies.is_empty() {
+        server.store.propose(RecordSnapshotCopies { server: server.id, copies }).await?;
+    }
+    Ok(())
+}
+
+/// Copies a snapshot from the first server that has an intact copy.
+async fn fetch(server: &Server, snapshot: &Snapshot) -> anyhow::Result<()> {
+    let mut outcome = Err(anyhow!("no other server has snapshot {}", snapshot.number));
+    for holder in other_holders(server, snapshot) {
+        outcome = copy(server, &snapshot.key.id, Source::at(server, snapshot, holder)).await;
+        if outcome.is_ok() {
+            break;
+        }
+    }
+    outcome
+}
+
+async fn copy(server: &Server, id: &str, mut source: Source) -> anyhow::Result<()> {
+    let (mut offset, bytes) = (0, source.bytes());
+    while !source.is_finished() {
+        let (chunk, id) = (source.next_chunk().await, id.to_owned());
+        let next = offset + chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
+        let written = server.snapshots.work(move |disk| match chunk {
+            Ok(chunk) => disk.append(&id, (offset, bytes), &chunk)?.map_or(Ok(()), |whole| disk.keep(whole)),
+            Err(error) => disk.remove(&id).and(Err(std::io::Error::other(format!("{error:#}")))),
+        });
+        written.await?;
+        offset = next;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_state::{
+        Bytes, Digest, NodeName, Sealed,
+        record::{SealedSecret, SnapshotContent, SnapshotKey},
+    };
+
+    use super::*;
+
+    fn mk_wanted(rank: usize) -> Wanted {
+        let secret = SealedSecret { revision: 1, sealed: Sealed { epoch: 1, format: 1, bytes: Bytes::default() } };
+        let content = SnapshotContent {
+            bytes: 10,
+            sha256: Digest([0; 32]),
+            revision: 1,
+            simulated: false,
+            stale_pki: Vec::new(),
+        };
+        let (key, node) = (SnapshotKey { id: rank.to_string(), secret }, NodeName::parse("cp1").unwrap());
+        Wanted { rank, snapshot: Snapshot { number: 1, key, taken_ms: 0, node, content, servers: BTreeSet::new() } }
+    }
+
+    #[test]
+    fn low_disk_space_evicts_older_snapshots_but_keeps_newest() {
+        let (wanted, local) = ([0, 1, 2].map(mk_wanted), ["0", "1", "2"].map(str::to_owned).into());
+        let kept = [20, 19, 0, -1_000].map(|available| fitting(&wanted, &local, available).len());
+        assert_eq!(kept, [3, 2, 1, 1]);
+        assert_eq!(fitting(&wanted, &BTreeSet::new(), 40).len(), 2);
+        let mut uneven = wanted.clone();
+        uneven[1].snapshot.content.bytes = 1_000;
+        assert_eq!(fitting(&uneven, &BTreeSet::new(), 40), [&uneven[0].snapshot, &uneven[2].snapshot]);
+    }
+}

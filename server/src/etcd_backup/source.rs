@@ -1,0 +1,111 @@
+//! Reads an encrypted etcd snapshot in chunks, from this server's disk or from another server.
+
+use anyhow::{Context as _, bail, ensure};
+use muster_state::{Bytes, Digest, record::Snapshot};
+use sha2::{Digest as _, Sha256};
+use tokio::time::Duration;
+
+use crate::{
+    context::Server,
+    peers::backend::{SignError, SnapshotRequest},
+};
+
+/// Timeout for reading one chunk from another server.
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A chunked reader of an encrypted etcd snapshot.
+pub struct Source {
+    server: Server,
+    snapshot: Snapshot,
+    /// ID of the server whose copy is read.
+    holder: u64,
+    offset: u64,
+    hash: Sha256,
+}
+
+impl Source {
+    /// Opens the local copy if it is intact, or else the copy on a reachable server. Returns `None`
+    /// if there is neither.
+    pub async fn open(server: &Server, snapshot: &Snapshot) -> Option<Self> {
+        if verify_local_copy(server, snapshot).await {
+            return Some(Self::at(server, snapshot, server.id));
+        }
+        for holder in other_holders(server, snapshot) {
+            let source = Self::at(server, snapshot, holder);
+            if source.read().await.is_ok() {
+                return Some(source);
+            }
+        }
+        None
+    }
+
+    pub(super) fn at(server: &Server, snapshot: &Snapshot, holder: u64) -> Self {
+        Self { server: server.clone(), snapshot: snapshot.clone(), holder, offset: 0, hash: Sha256::new() }
+    }
+
+    /// Returns the size of the encrypted snapshot, in bytes.
+    pub const fn bytes(&self) -> u64 {
+        self.snapshot.content.bytes
+    }
+
+    /// Checks whether the last chunk has been read.
+    pub const fn is_finished(&self) -> bool {
+        self.offset >= self.bytes()
+    }
+
+    /// Returns the next chunk. The last chunk is returned only if the whole snapshot matches the
+    /// SHA-256 recorded in the state.
+    ///
+    /// # Errors
+    /// Returns an error if the copy cannot be read or is corrupt.
+    pub async fn next_chunk(&mut self) -> anyhow::Result<Vec<u8>> {
+        let (number, holder) = (self.snapshot.number, self.holder);
+        let chunk = self.read().await.with_context(|| format!("reading snapshot {number} from server {holder}"))?;
+        self.offset += chunk.len() as u64;
+        self.hash.update(&chunk);
+        let is_wrong = self.is_finished() && Digest(self.hash.finalize_reset().into()) != self.snapshot.content.sha256;
+        ensure!(!is_wrong && !chunk.is_empty(), "the copy of snapshot {number} on server {holder} is damaged");
+        Ok(chunk)
+    }
+
+    async fn read(&self) -> anyhow::Result<Vec<u8>> {
+        let (server, id, offset) = (&self.server, self.snapshot.key.id.clone(), self.offset);
+        if self.holder == server.id {
+            return Ok(server.snapshots.work(move |disk| disk.read(&id, offset)).await?);
+        }
+        let peer = server.store.status().members.get(&self.holder).map(|member| member.peer.clone());
+        let Some(peer) = peer else { bail!("the server is not a member of the fleet") };
+        let request = SnapshotRequest::Read { id, offset };
+        Ok(server.peers.read_snapshot(self.holder, &peer, request, CHUNK_TIMEOUT).await??.0)
+    }
+}
+
+/// Returns the other servers that have a copy of `snapshot`.
+pub(super) fn other_holders(server: &Server, snapshot: &Snapshot) -> Vec<u64> {
+    server.store.read(|state| state.holders(snapshot).filter(|id| *id != server.id).collect())
+}
+
+/// Checks whether the local copy is intact. A corrupt copy is deleted, so that it is fetched again.
+pub(super) async fn verify_local_copy(server: &Server, snapshot: &Snapshot) -> bool {
+    let (id, sha256) = (snapshot.key.id.clone(), snapshot.content.sha256);
+    let verification = server.snapshots.work(move |disk| {
+        if !disk.is_intact(&id, sha256)? {
+            tracing::error!(id, "deleting this server's damaged copy of an etcd snapshot; check its disk");
+            return disk.remove(&id).map(|()| false);
+        }
+        Ok(true)
+    });
+    verification.await.unwrap_or_default()
+}
+
+/// Reads one chunk of the local copy on behalf of server `from`.
+///
+/// # Errors
+/// Returns an error if `from` is not a snapshot keeper, or the copy cannot be read.
+pub async fn read_for(server: &Server, from: u64, id: String, offset: u64) -> Result<Bytes, SignError> {
+    if !server.store.read(|state| state.snapshot_keepers().contains(&from)) {
+        return Err(SignError::Request(format!("server {from} keeps no snapshots")));
+    }
+    let chunk = server.snapshots.work(move |disk| disk.read(&id, offset)).await;
+    chunk.map(Bytes).map_err(|error| SignError::Unavailable(error.to_string()))
+}

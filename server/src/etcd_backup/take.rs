@@ -1,0 +1,117 @@
+//! Requests etcd snapshots from control planes, hourly or on demand.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use muster_state::{
+    Change, ClusterId, NodeId, Refusal, State,
+    command::BeginSnapshot,
+    etcd_backup::COPIES,
+    record::{Cluster, Snapshot, SnapshotKey},
+};
+use muster_trust::sealing::SealingPrivateKey;
+use tokio::time::{sleep, timeout};
+
+use crate::{
+    context::{OperationError, Server, sealed_secret::Secret},
+    store::ProposeError,
+};
+
+/// Interval between checks for snapshots that are due or have timed out.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// Maximum number of concurrent hourly snapshots, however many clusters are due.
+const MAX_CONCURRENT: usize = 4;
+/// Timeout for an on-demand snapshot to be replicated to a second server.
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Starts the hourly etcd snapshots that are due, while this server is the leader.
+pub async fn hourly(server: Server) {
+    let lead = async |server: Server| {
+        loop {
+            sleep(POLL_INTERVAL).await;
+            let now_ms = server.store.now_ms();
+            for (cluster, node) in server.store.read(|state| due(state, now_ms)) {
+                match begin(&server, &cluster, node).await {
+                    // The state has changed, or this server is no longer the leader.
+                    Ok(_) | Err(OperationError::Propose(_) | OperationError::NotAVoter(_)) => {}
+                    Err(err) => tracing::warn!(%cluster, err = %format!("{err:#}"), "failed to start an etcd snapshot"),
+                }
+            }
+        }
+    };
+    server.store.while_leading(|store| lead(Server { store, ..server.clone() })).await;
+}
+
+/// Returns the clusters whose snapshots should start now, each with the control plane that takes
+/// it. The least recently requested comes first.
+fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
+    let in_progress = state.clusters.values().filter_map(|cluster| state.snapshot_in_progress(cluster, now_ms)).count();
+    let mut due: Vec<&Cluster> = state.clusters.values().filter(|it| state.is_snapshot_due(it, now_ms)).collect();
+    due.sort_by_key(|cluster| cluster.snapshots.asked_ms);
+    let able = due.into_iter().filter_map(|it| Some((it.id.clone(), state.snapshot_taker(it).ok()?.id.clone())));
+    able.take(MAX_CONCURRENT.saturating_sub(in_progress)).collect()
+}
+
+/// Requests an etcd snapshot from `node`, and returns the ID of the snapshot's key.
+///
+/// # Errors
+/// Returns an error if this server has no keys, or the command is refused.
+pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result<String, OperationError> {
+    let private = SealingPrivateKey::generate().context("generating the snapshot's key")?;
+    let id = hex::encode(private.public().as_bytes());
+    let secret = Secret::SnapshotKey(cluster, &id).seal(&server.keys()?.sealer, 1, private.to_bytes().as_slice())?;
+    let key = SnapshotKey { id: id.clone(), secret };
+    server.store.propose(BeginSnapshot { cluster: cluster.clone(), node, key }).await?;
+    Ok(id)
+}
+
+/// Takes an etcd snapshot on demand, after any that is in progress. Returns once it has enough
+/// copies, or the wait for them times out.
+///
+/// # Errors
+/// Returns [`OperationError::FailedPrecondition`] with the reason if no snapshot could be taken.
+pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, OperationError> {
+    let not_now = |why: &str| OperationError::FailedPrecondition(format!("no snapshot was taken: {why}"));
+    let id = loop {
+        let taker = until(server, cluster, |state, cluster, now_ms| {
+            let is_free = state.snapshot_in_progress(cluster, now_ms).is_none();
+            is_free.then(|| state.snapshot_taker(cluster).map(|node| node.id.clone()))
+        });
+        match begin(server, cluster, taker.await?.map_err(not_now)?).await {
+            Err(OperationError::Propose(ProposeError::Refused(Refusal::Exists { .. }))) => sleep(POLL_INTERVAL).await,
+            started => break started?,
+        }
+    };
+    let find = |cluster: &Cluster| cluster.snapshots.kept.iter().find(|it| it.key.id == id).cloned();
+    let stored = until(server, cluster, |state, cluster, now_ms| {
+        if cluster.snapshots.pending.as_ref().is_none_or(|key| key.id != id) {
+            return Some(find(cluster).ok_or_else(|| cluster.snapshots.problem.to_string()));
+        }
+        let is_lost = state.snapshot_in_progress(cluster, now_ms).is_none();
+        is_lost.then(|| Err("the control plane's agent disconnected or timed out".to_owned()))
+    });
+    let stored = stored.await?.map_err(|why| not_now(&why))?;
+    let copied = until(server, cluster, |state, cluster, _| {
+        find(cluster).filter(|it| state.holders(it).count() >= state.snapshot_keepers().len().min(COPIES))
+    });
+    timeout(REPLICATION_TIMEOUT, copied).await.unwrap_or(Ok(stored))
+}
+
+/// Waits until `check` returns `Some` for a cluster. Its last argument is the current time in
+/// milliseconds, at most [`POLL_INTERVAL`] old.
+async fn until<T>(
+    server: &Server,
+    id: &ClusterId,
+    check: impl Fn(&State, &Cluster, u64) -> Option<T>,
+) -> Result<T, OperationError> {
+    loop {
+        // `now_ms` takes the state lock, so calling it inside `check` could deadlock.
+        let now_ms = server.store.now_ms();
+        let check = |state: &State| state.cluster(id).map(|cluster| check(state, cluster, now_ms)).transpose();
+        let found = server.store.until(|change| matches!(change, Change::Cluster(_)), &check);
+        if let Ok(found) = timeout(POLL_INTERVAL, found).await {
+            let found = found.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
+            return Ok(found.map_err(ProposeError::Refused)?);
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Parses etcd snapshot uploads and renders snapshot metadata.
+
+use muster_proto::{
+    admin::v1::{EtcdSnapshot, EtcdSnapshots},
+    join::v1::SnapshotChunk as WirePiece,
+};
+use muster_state::{
+    Bytes, State,
+    record::{Cluster, Snapshot},
+};
+
+use super::SnapshotChunk;
+use crate::api::caller::NodeCaller;
+use crate::api::wire::time::timestamp;
+
+/// Converts an uploaded snapshot piece, adding the identity of the node that sent it.
+pub fn parse_piece(NodeCaller { id: node, key }: NodeCaller, wire: WirePiece) -> SnapshotChunk {
+    let WirePiece { id, offset, total_bytes, data, revision, simulated } = wire;
+    let data = Bytes(data);
+    SnapshotChunk { node, key, id, offset, total_bytes, data, revision, simulated }
+}
+
+/// Renders an etcd snapshot's metadata, without its key.
+pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
+    EtcdSnapshot {
+        number: snapshot.number,
+        taken: timestamp(snapshot.taken_ms),
+        node_name: snapshot.node.to_string(),
+        revision: snapshot.content.revision,
+        bytes: snapshot.content.bytes,
+        servers: state.holders(snapshot).collect(),
+        simulated: snapshot.content.simulated,
+        stale_pki: snapshot.content.stale_pki.clone(),
+    }
+}
+
+/// Renders a cluster's etcd snapshots, or returns `None` if the cluster is not initialised yet.
+pub fn render_all(state: &State, cluster: &Cluster) -> Option<EtcdSnapshots> {
+    let last_problem = cluster.snapshots.problem.to_string();
+    let problem = match state.snapshot_taker(cluster) {
+        _ if cluster.spec.etcd_snapshots == Some(false) => "switched off by etcdSnapshots: false",
+        Err(why) => why,
+        Ok(_) => &last_problem,
+    };
+    cluster.initialised.then(|| EtcdSnapshots {
+        items: cluster.snapshots.kept.iter().map(|snapshot| render(state, snapshot)).collect(),
+        pending_since: state.snapshot_pending_since(cluster).and_then(timestamp),
+        problem: problem.to_owned(),
+    })
+}

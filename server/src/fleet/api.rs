@@ -1,0 +1,148 @@
+//! Builds the fleet overview for `muster status`. The overview contains no secrets.
+
+pub(crate) mod ca;
+pub(crate) mod seal;
+
+use std::collections::BTreeMap;
+
+use muster_common::program;
+use muster_proto::admin::v1::{
+    BootFile, BootRelease, CertificateExpiry, GetStatusRequest, PhaseCount, Status as Overview,
+};
+use muster_secrets::pki::{certificates_to_pem, not_after_ms};
+use muster_state::{
+    Phase, State,
+    record::{Node, Role, TokenStatus, UserRole},
+};
+use rustls_pki_types::CertificateDer;
+use tonic::{Request, Response, Status};
+
+use crate::{
+    api::admin::{RpcResult, call::role},
+    users::api::wire_role,
+};
+use crate::{
+    api::{caller, status::read_status, wire::time::timestamp},
+    context::Server,
+    releases::{Release, ReleaseFile},
+    servers::wire::{self as wire, ServerSelection},
+    store::Status as Group,
+};
+use crate::{nodes, servers::raft_group};
+
+/// The maximum number of networks with a full approval queue to report. A flood may come from
+/// thousands of networks.
+const LISTED_FULL_NETWORKS_MAX: usize = 16;
+
+pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
+    caller::user(request)?;
+    let (seen, confirmed) = raft_group::best_effort_status(server).await;
+    if let Err(error) = &confirmed
+        && request.get_ref().confirmed
+    {
+        return Err(read_status(error));
+    }
+    render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, role(server, request)).map(Response::new)
+}
+
+/// Renders the overview for a user with `role`. `seen` is the last observed Raft status, and
+/// `stale` is true if no quorum confirmed it.
+pub(crate) fn render(
+    server: &Server,
+    (seen, stale): (&Group, bool),
+    cluster: &str,
+    role: UserRole,
+) -> Result<Overview, Status> {
+    let (raft, now_ms) = (server.store.status(), server.store.now_ms());
+    let pin = server.anchors.get().pin();
+    let (of_state, servers) = server
+        .store
+        .read(|state| (from_state(state, now_ms, cluster), wire::items(state, seen, ServerSelection::Present)));
+    Ok(Overview {
+        fleet: server.fleet.to_string(),
+        server_id: raft.id,
+        leader_id: raft.leader.unwrap_or_default(),
+        stale,
+        raft_term: raft.term,
+        applied_index: raft.applied_index.unwrap_or_default(),
+        root_pin: pin.to_string(),
+        root_certificate: certificates_to_pem(std::slice::from_ref(server.anchors.get().root())),
+        enrolment_urls: server.urls().enrolment,
+        boot_urls: server.boot_urls(),
+        boot: server.releases.find("current").map(boot_release),
+        servers,
+        role: wire_role(role).into(),
+        server_time: timestamp(server.store.clock_ms()),
+        ..of_state
+    })
+}
+
+fn boot_release(release: &Release) -> BootRelease {
+    let file = |file: &ReleaseFile| BootFile { name: file.name.clone(), sha256: file.sha256.clone() };
+    BootRelease { name: release.name.clone(), files: release.files.iter().map(file).collect() }
+}
+
+/// Builds the part of the overview that comes from the replicated state. `sealed` is always false,
+/// because a sealed server does not serve this RPC.
+pub(crate) fn from_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
+    Overview {
+        version: program::version(),
+        sealed: false,
+        server_time: timestamp(now_ms),
+        nodes: nodes_by_phase(state, cluster),
+        connected_agents: count(state.nodes.values().filter(|node| node.attached.is_some()).count()),
+        tokens_live: tokens_live(state, now_ms),
+        certificates: certificates(state),
+        state_version: state.version.0.into(),
+        rollback: state.rollback_warning(now_ms).unwrap_or_default().to_string(),
+        full_networks: state.full_networks().take(LISTED_FULL_NETWORKS_MAX).map(str::to_owned).collect(),
+        upgrade: wire::upgrade(state),
+        ..Overview::default()
+    }
+}
+
+/// Counts nodes by role and phase, in one cluster or in all if `cluster` is empty. Unapproved
+/// machines have no role.
+fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
+    let only = state.clusters.values().find(|one| one.spec.name == cluster).map(|one| &one.id);
+    let is_in_scope = |node: &&Node| {
+        cluster.is_empty() || (only.is_some() && node.placement().map(|placement| &placement.cluster) == only)
+    };
+    let mut counts: BTreeMap<(Option<Role>, Phase, bool), usize> = BTreeMap::new();
+    for node in state.nodes.values().filter(is_in_scope) {
+        *counts
+            .entry((node.placement().map(|placement| placement.role), node.phase, node.disconnection().is_some()))
+            .or_default() += 1;
+    }
+    let line = |((role, phase, disconnected), total): ((Option<Role>, Phase, bool), usize)| PhaseCount {
+        role: role.map(|role| role.to_string()).unwrap_or_default(),
+        phase: nodes::wire::phase(phase).into(),
+        count: count(total),
+        disconnected,
+    };
+    counts.into_iter().map(line).collect()
+}
+
+/// Counts the enrolment and bootstrap tokens that are currently valid.
+fn tokens_live(state: &State, now_ms: u64) -> u32 {
+    let enrolment = state.enrolment_tokens.values().filter(|token| token.approval_status(now_ms) == TokenStatus::Live);
+    let bootstrap = state.bootstrap_tokens.values().filter(|token| token.is_live(now_ms));
+    count(enrolment.count() + bootstrap.count())
+}
+
+/// Returns the expiry times of the fleet's CAs and of each cluster's CAs.
+fn certificates(state: &State) -> Vec<CertificateExpiry> {
+    let expiry = |name: String, ms: Option<u64>| CertificateExpiry { name, not_after: ms.and_then(timestamp) };
+    let of_der = |name: String, der: &[u8]| expiry(name, not_after_ms(&CertificateDer::from(der)).ok());
+    let root = state.fleet.iter().map(|fleet| of_der("fleet/root".into(), &fleet.root.0));
+    let intermediates = state.fleet.iter().flat_map(|fleet| &fleet.intermediates);
+    let intermediates = intermediates.map(|(role, der)| of_der(format!("fleet/{role}"), &der.0));
+    let clusters = state.clusters.values().flat_map(|cluster| cluster.certificates.iter().map(move |ca| (cluster, ca)));
+    let clusters =
+        clusters.map(|(cluster, ca)| expiry(format!("{}/{}", cluster.spec.name, ca.name), Some(ca.not_after_ms)));
+    root.chain(intermediates).chain(clusters).collect()
+}
+
+fn count(total: usize) -> u32 {
+    u32::try_from(total).unwrap_or(u32::MAX)
+}

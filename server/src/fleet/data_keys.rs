@@ -1,0 +1,46 @@
+//! Starts a new data key epoch, after a server was removed or at an administrator's request. New
+//! secrets use the new key; existing ones are re-encrypted separately.
+
+pub mod distribute;
+pub mod reseal;
+
+use std::collections::BTreeMap;
+
+use muster_secrets::seal::DataKey;
+use muster_state::{Request, command::StartEpoch};
+
+use crate::context::{OperationError, Server};
+use distribute::{Recipient, recipient};
+
+/// Generates a data key, seals it to every voter that has the current one, and proposes it. Returns
+/// the new epoch. If the voters change concurrently, the command is refused and may be retried.
+/// With a `request`, a retry does not start a second epoch.
+///
+/// # Errors
+/// Returns [`OperationError::NotAVoter`] if this server has no data keys, and
+/// [`OperationError::FailedPrecondition`] if it is being removed. In both cases it must not learn the new key.
+pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, OperationError> {
+    server.keys()?;
+    let (present, holders) =
+        server.store.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), state.epoch_holders()));
+    // The server that generates the key has seen it, so it must be a holder. If it is removed after
+    // this check, the command is refused because the holders have changed.
+    if !holders.contains(&server.store.status().id) {
+        let why = "this server will no longer hold data keys; another voter must start the new epoch";
+        return Err(OperationError::FailedPrecondition(why.into()));
+    }
+    let epoch = present
+        .checked_add(1)
+        .ok_or_else(|| OperationError::FailedPrecondition("the data key epoch counter has overflowed".into()))?;
+    let key = DataKey::generate(epoch).map_err(anyhow::Error::from)?;
+    let seal =
+        |id: u64| recipient(server, id).and_then(|to: Recipient| Ok((id, to.seal(server.fleet.as_str(), &key)?)));
+    let keys = holders.into_iter().map(seal).collect::<Result<BTreeMap<_, _>, _>>()?;
+    let start = StartEpoch { epoch, keys };
+    match request {
+        Some(request) => server.store.propose_for(request, start).await?,
+        None => server.store.propose(start).await?,
+    }
+    // After a retry, the current epoch may be lower than the one just generated.
+    Ok(server.store.read(|state| state.fleet.as_ref().map_or(epoch, |fleet| fleet.epoch)))
+}

@@ -1,0 +1,52 @@
+//! Distributes the data keys of all epochs to a server that is being promoted to voter. Each is
+//! sealed to the key that an administrator approved.
+
+use std::collections::BTreeMap;
+
+use anyhow::Context as _;
+use muster_secrets::seal::{DataKey, StoredDataKey, WrapContext, seal_for_voter};
+use muster_state::{Bytes, Refusal, command::DistributeDataKeys};
+use muster_trust::sealing::SealingPublicKey;
+
+use crate::context::{OperationError, Server};
+
+/// Seals all data keys to server `to` and commits them. The state machine accepts them only for a
+/// server that is being promoted to voter.
+///
+/// # Errors
+/// Returns [`OperationError::NotAVoter`] if this server has no data keys.
+pub async fn run(server: &Server, to: u64) -> Result<(), OperationError> {
+    let keys = server.keys()?;
+    let recipient = recipient(server, to)?;
+    let mut sealed = BTreeMap::new();
+    for epoch in keys.sealer.epochs() {
+        let key = keys.sealer.data_key(epoch).context("the sealer has no data key for one of its epochs")?;
+        sealed.insert(epoch, recipient.seal(server.fleet.as_str(), key)?);
+    }
+    server.store.propose(DistributeDataKeys { server: to, keys: sealed }).await?;
+    Ok(())
+}
+
+/// A server to which data keys are sealed.
+pub(crate) struct Recipient {
+    name: String,
+    sealing_key: SealingPublicKey,
+}
+
+/// Looks up the sealing key of server `id` in the state.
+pub(crate) fn recipient(server: &Server, id: u64) -> Result<Recipient, OperationError> {
+    let known = server.store.read(|state| state.servers.get(&id).map(|record| record.sealing_key.clone()));
+    let Some(sealing_key) = known else { return Err(OperationError::Propose(Refusal::not_found("server", id).into())) };
+    let sealing_key = SealingPublicKey::from_bytes(&sealing_key.0)
+        .map_err(|_| OperationError::FailedPrecondition(format!("server {id} has not reported its sealing key yet")))?;
+    Ok(Recipient { name: id.to_string(), sealing_key })
+}
+
+impl Recipient {
+    /// Seals `key` to this recipient, in the form stored in the state.
+    pub(crate) fn seal(&self, fleet: &str, key: &DataKey) -> Result<Bytes, OperationError> {
+        let context = WrapContext { fleet, server: &self.name };
+        let sealed = seal_for_voter(key, &context, &self.sealing_key).map_err(anyhow::Error::from)?;
+        Ok(Bytes(StoredDataKey::HandedOver(sealed).to_bytes()))
+    }
+}

@@ -1,0 +1,101 @@
+//! RPCs that create, list and cancel jobs, and force-release locks.
+
+use muster_proto::admin::v1::{
+    CancelJobRequest, Job, JobList, ListJobsRequest, ReleaseLockRequest, ReleaseLockResponse, SubmitJobRequest,
+};
+use muster_state::{
+    JobId, NodeId, State,
+    command::{CancelJob, ReleaseLock, SubmitJob},
+    record::{self, JobKind, Node},
+};
+use tonic::{Request, Response, Status};
+
+use super::wire::lock;
+use crate::api::admin::{
+    RpcResult,
+    call::{read_mutation, read_request, workers_only},
+    resolve,
+};
+use crate::clusters::wire::etcd;
+use crate::{
+    api::status::{operation_status, propose_status},
+    context::{OperationError, Server},
+};
+
+/// The maximum number of jobs in a list. The jobs and their evidence must fit in one gRPC message.
+const LISTED_MAX: usize = 1_000;
+
+pub(crate) async fn order(server: &Server, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
+    let by_administrator = !workers_only(server, &request);
+    let (request, SubmitJobRequest { node, kind, argument, after, .. }) = read_mutation(server, request)?;
+    let node = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
+    let kind: JobKind = kind.parse().map_err(|_| invalid("kind", "is not known to this server"))?;
+    let after = (!after.is_empty()).then_some(JobId(after));
+    let command = SubmitJob { node, kind, argument, after, by_administrator };
+    let number = server.store.propose_for(request, command).await.map_err(propose_status)?;
+    Ok(view(server, &JobId::numbered(number)))
+}
+
+pub(crate) async fn cancel(server: &Server, request: Request<CancelJobRequest>) -> RpcResult<Job> {
+    let by_administrator = !workers_only(server, &request);
+    let (request, body) = read_mutation(server, request)?;
+    let job = JobId(body.job);
+    server
+        .store
+        .propose_for(request, CancelJob { job: job.clone(), by_administrator })
+        .await
+        .map_err(propose_status)?;
+    Ok(view(server, &job))
+}
+
+/// Renders the job's current state, or only its id if the job has been pruned.
+fn view(server: &Server, id: &JobId) -> Response<Job> {
+    let found = server.store.read(|state| state.job(id).map(|job| super::wire::render(state, job)));
+    Response::new(found.unwrap_or_else(|| Job { id: id.to_string(), ..Job::default() }))
+}
+
+pub(crate) fn list(server: &Server, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
+    let list_request = read_request(request)?;
+    let items = server.store.read(|state| matching_jobs(state, &list_request)).map_err(operation_status)?;
+    Ok(Response::new(JobList { items }))
+}
+
+fn matching_jobs(state: &State, list_request: &ListJobsRequest) -> Result<Vec<Job>, OperationError> {
+    let nodes: Vec<&Node> = match (list_request.node.as_str(), list_request.cluster.as_str()) {
+        ("", "") => state.nodes.values().collect(),
+        ("", cluster) => state.nodes_of(&resolve::cluster(state, "cluster", cluster)?.id).collect(),
+        (node, _) => vec![resolve::node(state, "node", node)?],
+    };
+    let steps = nodes.iter().filter(|_| !list_request.node.is_empty()).flat_map(|node| &node.steps);
+    let mut jobs: Vec<&record::Job> = steps.chain(nodes.iter().flat_map(|node| &node.jobs)).collect();
+    jobs.sort_by_key(|job| job.created_ms);
+    let too_old = jobs.len().saturating_sub(LISTED_MAX);
+    Ok(jobs.into_iter().skip(too_old).map(|job| super::wire::render(state, job)).collect())
+}
+
+pub(crate) async fn release_lock(
+    server: &Server,
+    request: Request<ReleaseLockRequest>,
+) -> RpcResult<ReleaseLockResponse> {
+    let (request, ReleaseLockRequest { cluster, kind, holder, reason, dry_run, .. }) = read_mutation(server, request)?;
+    let kind = kind.parse().map_err(|_| invalid("kind", "must be init, etcd-join or control-plane"))?;
+    let (command, before) = server.store.read(|state| {
+        let cluster = resolve::cluster(state, "cluster", &cluster).map_err(operation_status)?;
+        let holder = if dry_run { state.lock(cluster, kind).holder } else { Some(NodeId::from(holder)) };
+        let holder = holder.ok_or_else(|| invalid("kind", "that lock is not held"))?;
+        let command = ReleaseLock { cluster: cluster.id.clone(), kind, holder, reason };
+        if dry_run {
+            command.check(state).map_err(|refusal| propose_status(refusal.into()))?;
+        }
+        let lock = Some(lock::render(state, cluster, kind));
+        Ok::<_, Status>((command, ReleaseLockResponse { lock, etcd: etcd::last_seen(state, cluster) }))
+    })?;
+    if !dry_run {
+        server.store.propose_for(request, command).await.map_err(propose_status)?;
+    }
+    Ok(Response::new(before))
+}
+
+fn invalid(field: &str, problem: &str) -> Status {
+    operation_status(OperationError::invalid(field, problem))
+}

@@ -1,0 +1,149 @@
+//! The node API, which sends instructions to agents and receives their reports.
+
+mod instruction;
+mod stream;
+
+use std::{pin::Pin, sync::Arc, time::Duration};
+
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use muster_proto::join::v1::{
+    AgentMessage, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest,
+    RenewResponse, ServerMessage, SnapshotChunk, TunnelFrame, agent_message::Message as FromAgent,
+    join_service_server::JoinService,
+};
+use muster_proto::tunnel::{self, Tunnel};
+use muster_state::{Refusal, State};
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::timeout,
+};
+use tokio_stream::{Stream, wrappers::ReceiverStream};
+use tonic::{Request, Response, Status, Streaming};
+
+use super::kubelet_certificate::{self, KubeletCertificateParams};
+use crate::api::{
+    caller,
+    listener::{Connection, LastActivity},
+    status,
+};
+use crate::{
+    context::Server,
+    enrolment::signing::{self, Renewal},
+    peers::backend::SignError,
+};
+use crate::{enrolment, etcd_backup};
+
+/// The timeout for an agent's hello. It is the first message, but can take seconds on a slow
+/// network.
+const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
+/// The capacity of the queue of messages to one agent. Instructions are built from the latest
+/// state, so a slow agent skips intermediate ones.
+const SEND_QUEUE_CAPACITY: usize = 8;
+
+/// The implementation of the `JoinService` gRPC service.
+pub struct Join {
+    /// The server state, shared by all streams.
+    pub server: Arc<Server>,
+}
+
+impl Join {
+    /// Identifies the calling node. A learner rejects the call, so that the agent tries another
+    /// server.
+    fn caller<T>(&self, request: &Request<T>) -> Result<caller::NodeCaller, Status> {
+        self.server.require_voter().map_err(|error| status::operation_status(error.into()))?;
+        caller::node(request)
+    }
+}
+
+#[tonic::async_trait]
+impl JoinService for Join {
+    type AttachStream = Pin<Box<dyn Stream<Item = Result<ServerMessage, Status>> + Send>>;
+
+    type TunnelStream = Pin<Box<dyn Stream<Item = Result<TunnelFrame, Status>> + Send>>;
+
+    async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
+        let (caller, server) = (self.caller(&request)?, Arc::clone(&self.server));
+        let (id, mut watch) = (caller.id.clone(), server.store.watch_node(&caller.id));
+        let is_allowed = move |state: &State| {
+            state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key))
+        };
+        if !server.store.read(&is_allowed) {
+            return Err(Status::failed_precondition("only a joined, unlocked control plane may offer a tunnel"));
+        }
+        let revoked = async move {
+            let allowed = async { while server.store.read(&is_allowed) && watch.changed().await.is_ok() {} };
+            server.stopping.run_until_cancelled(allowed).await;
+        };
+        let (revoked, (sender, frames)) = (futures_util::FutureExt::shared(revoked), tunnel::channel());
+        self.server.sessions.offer_tunnel(&id, Tunnel::new(sender, request.into_inner().take_until(revoked.clone())));
+        Ok(Response::new(Box::pin(frames.map(Ok).take_until(revoked))))
+    }
+
+    async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
+        let node = self.caller(&request)?;
+        let last_activity =
+            request.extensions().get::<Connection>().map_or_else(LastActivity::now, |it| it.last_activity.clone());
+        let mut from_agent = request.into_inner();
+        let first = tokio::select! {
+            () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
+            first = timeout(HELLO_TIMEOUT, from_agent.message()) => {
+                first.map_err(|_| Status::deadline_exceeded("timed out waiting for Hello"))??
+            }
+        };
+        let Some(AgentMessage { message: Some(FromAgent::Hello(hello)) }) = first else {
+            return Err(Status::invalid_argument("the first message must be Hello"));
+        };
+        let (out, queued) = mpsc::channel(SEND_QUEUE_CAPACITY);
+        let session = self.server.sessions.open(&node.id);
+        let (server, instance) = (self.server.clone(), hello.instance);
+        let line = stream::NodeStream { server, node, session, out, instance, last_activity, sent_index: 0.into() };
+        let (attached_tx, attached_rx) = oneshot::channel();
+        // Run in a separate task, because this future is cancelled when the client disconnects.
+        // Once a connection is recorded, its end must be recorded too.
+        tokio::spawn(stream::run(line, hello, from_agent, attached_tx));
+        attached_rx.await.map_err(|_| Status::internal("the stream ended during setup"))??;
+        Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
+    }
+
+    async fn put_snapshot(&self, request: Request<SnapshotChunk>) -> Result<Response<PutSnapshotResponse>, Status> {
+        let piece = etcd_backup::wire::parse_piece(self.caller(&request)?, request.into_inner());
+        etcd_backup::receive(&self.server, piece).await.map_err(status::signing_status)?;
+        Ok(Response::new(PutSnapshotResponse {}))
+    }
+
+    async fn issue_kubelet_certificate(
+        &self,
+        request: Request<IssueKubeletCertificateRequest>,
+    ) -> Result<Response<IssueKubeletCertificateResponse>, Status> {
+        let node = self.caller(&request)?;
+        let IssueKubeletCertificateRequest { attempt, csr_der } = request.into_inner();
+        let params = KubeletCertificateParams { node: node.id, key: node.key, attempt, csr: csr_der.into() };
+        let certificate = kubelet_certificate::issue(&self.server, params).await.map_err(status::signing_status)?;
+        Ok(Response::new(IssueKubeletCertificateResponse { certificate_der: certificate.0 }))
+    }
+
+    async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
+        let node = self.caller(&request)?;
+        let RenewRequest { csr_der, generation, device_key } = request.into_inner();
+        let device_key = device_key.map(enrolment::wire::device_key_proof);
+        let renewal = Some(Renewal { key: node.key, generation, csr: csr_der.into(), device_key });
+        let renewed = signing::certify(&self.server, node.id, renewal).await;
+        let (generation, certificate) = renewed.map_err(identity_status)?;
+        let certificate_chain = certificate.chain.into_iter().map(|der| der.0).collect();
+        Ok(Response::new(RenewResponse { certificate_chain, generation }))
+    }
+}
+
+/// Converts a signing error to a status. A removed node gets `PERMISSION_DENIED`, which makes its
+/// agent enrol again.
+fn identity_status(error: SignError) -> Status {
+    match error {
+        SignError::Refused(Refusal::NotFound { .. }) => {
+            Status::permission_denied("this identity is no longer accepted: the node was removed")
+        }
+        error => status::signing_status(error),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,75 @@
+//! Builds a node's instruction on a voter, including the payloads of its open steps, sealed to the
+//! node's key.
+
+use muster_proto::join::v1::{Instruction as WireInstruction, Sealed};
+use muster_state::{Bytes, Digest, NodeId, State, command::Release};
+use muster_trust::sealing::SealedToNode;
+
+use crate::join::{self, payload};
+use crate::{
+    context::Server,
+    join::instruction::{self, Instruction, InstructionJob},
+    peers::backend::SignError,
+    store::ProposeError,
+};
+
+/// A node's current instruction, and the data needed to build its wire message.
+pub(super) struct CurrentInstruction {
+    pub(super) instruction: Instruction,
+    revision: u64,
+    sealing_key: Bytes,
+}
+
+/// Returns the node's current instruction, or `None` if `key` does not belong to the node or the
+/// node is not approved.
+pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<CurrentInstruction> {
+    // After a renewal, the old key no longer belongs to the node.
+    let node = state.nodes.get(id).filter(|node| node.owns_key(key) && node.placement().is_some())?;
+    let (revision, sealing_key) = (node.revision, node.identity.sealing_key.clone());
+    Some(CurrentInstruction { instruction: instruction::for_node(state, id)?, revision, sealing_key })
+}
+
+/// Builds the wire message for an instruction, with sealed payloads.
+///
+/// A step whose payload cannot be built has failed and is sent as closed. The other steps are still
+/// sent, and reports are still accepted.
+///
+/// # Errors
+/// Returns [`SignError::Moved`] if the state changed in the meantime, or [`SignError::Unavailable`]
+/// if the request cannot be served now.
+pub(super) async fn finish(
+    server: &Server,
+    (node, key): (&NodeId, Digest),
+    current: &CurrentInstruction,
+) -> Result<WireInstruction, SignError> {
+    let CurrentInstruction { instruction: now, revision, sealing_key } = current;
+    let mut message: WireInstruction = join::wire::render(now, *revision);
+    for (step, wire_step) in now.jobs.iter().zip(&mut message.steps) {
+        if step.needs_payload() && !now.hold {
+            match release_payload(server, (node, key), (now.attempt, step), sealing_key).await? {
+                Some(SealedToNode { enc, ciphertext }) => wire_step.payload = Some(Sealed { enc, ciphertext }),
+                None => wire_step.open = false,
+            }
+        }
+    }
+    Ok(message)
+}
+
+/// Commits the release of a step's payload, and only then decrypts the payload and seals it to the
+/// node's key.
+async fn release_payload(
+    server: &Server,
+    (node, key): (&NodeId, Digest),
+    (attempt, step): (u32, &InstructionJob),
+    sealing_key: &Bytes,
+) -> Result<Option<SealedToNode>, SignError> {
+    let release = Release { node: node.clone(), attempt, job: step.id.clone(), key, caller: server.spiffe.clone() };
+    match server.store.propose(release).await {
+        Ok(()) => payload(server, node, (attempt, step), sealing_key).await,
+        Err(ProposeError::Refused(refusal)) => {
+            tracing::info!(%node, step = %step.id, why = %refusal, "payload release refused");
+            Err(SignError::Moved)
+        }
+        Err(other) => Err(other.into()),
+    }
+}

@@ -1,0 +1,58 @@
+//! Detects server faults from agent data: an agent's log position reveals a rollback of the
+//! servers' data, and its clock reveals a jump of the servers' clock.
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use muster_state::command::RecordLostEntries;
+use tonic::Status;
+
+use super::{NodeStream, ToAgent, last_hello};
+use crate::{api::status, join::log_position};
+
+/// How long this server may take to catch up with a log position that an agent presents.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
+/// The smallest change in clock offset that is recorded, in milliseconds. The state compares
+/// offsets in whole minutes, rounded towards zero, so it might ignore a smaller change.
+const OFFSET_STEP_MS: u64 = 120_000;
+
+/// Sends the agent this server's log position if it has changed.
+pub(super) async fn send_position(stream: &NodeStream) -> Result<(), Status> {
+    let position = stream.server.store.position();
+    if stream.sent_index.swap(position.index, Ordering::Relaxed) == position.index {
+        return Ok(());
+    }
+    match log_position::seal(&stream.server, &stream.node.id, position) {
+        Some(sealed) => stream.send(ToAgent::LogPosition(sealed)).await,
+        None => Ok(()),
+    }
+}
+
+/// Records a rollback if the Raft log lacks the position in an agent's hello. A position that
+/// cannot be unsealed is ignored.
+///
+/// Must be called before the agent receives an instruction.
+pub(super) async fn check_position(stream: &NodeStream, presented: &[u8]) -> Result<(), Status> {
+    let (server, node) = (&stream.server, &stream.node.id);
+    let Some((position, issued_ms)) = log_position::open(server, node, presented) else { return Ok(()) };
+    let is_lost = server.store.has_lost(position, CATCH_UP_TIMEOUT).await;
+    let command = RecordLostEntries { node: node.clone(), issued_ms };
+    if is_lost.map_err(|error| Status::unavailable(error.to_string()))? && server.store.read(|it| command.is_new(it)) {
+        tracing::error!(%node, index = position.index, "the fleet's data was rolled back: all clusters are paused");
+        server.store.propose(command).await.map_err(status::propose_status)?;
+    }
+    Ok(())
+}
+
+/// Records the offset of the agent's clock if it has changed, and refreshes its log position.
+pub(super) async fn compare_clock(stream: &NodeStream, agent_unix_ms: u64) -> Result<(), Status> {
+    let store = &stream.server.store;
+    let offset_ms = i64::try_from(i128::from(agent_unix_ms) - i128::from(store.clock_ms())).unwrap_or(i64::MAX);
+    let recorded_ms = store.read(|state| Some(state.nodes.get(&stream.node.id)?.preflight.as_ref()?.clock_offset_ms));
+    if recorded_ms.is_some_and(|recorded_ms| recorded_ms.abs_diff(offset_ms) >= OFFSET_STEP_MS)
+        && let Some(mut hello) = last_hello(stream)
+    {
+        hello.preflight.clock_offset_ms = offset_ms;
+        store.propose(hello).await.map_err(status::propose_status)?;
+    }
+    send_position(stream).await
+}

@@ -1,0 +1,84 @@
+//! Plans tokens and instructions for nodes that are waiting to join a running cluster. Nodes join
+//! in parallel; only the etcd step is serialized.
+
+pub(crate) mod init;
+pub(crate) mod locks;
+pub(crate) mod preflight;
+
+use muster_state::{
+    command::Instruct,
+    facts::Preflight,
+    record::{Certificates, Cluster, JobKind, Node, Role},
+};
+
+use crate::controller::plan::{PlanInput, PlannedAction};
+
+/// The `kubeadm join` phase that must run on one node at a time. If kubeadm can run it separately,
+/// the rest of the join needs no lock.
+const ETCD_PHASE: &str = "etcd-join";
+/// The kubeadm feature gate without which the `etcd-join` phase does nothing (kubeadm
+/// cmd/phases/join/controlplanejoin.go).
+const ETCD_PHASE_GATE: &str = "ControlPlaneKubeletLocalMode";
+
+pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
+    let has_link = cluster.link.is_some();
+    if !cluster.initialised || !has_link {
+        return Vec::new();
+    }
+    let waiting = view.state.nodes_of(&cluster.id).filter(|node| node.may_begin() && !node.has_name_conflict());
+    waiting.filter_map(|node| next(view, cluster, node)).collect()
+}
+
+fn next(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAction> {
+    if node.is_control_plane() && cluster.maintenance.changes_control_planes() {
+        return None;
+    }
+    let Some(token) = view.state.next_attempt_token(node) else {
+        // A disconnected machine gets its token when it reconnects, because tokens are created just
+        // in time.
+        return (view.is_attached)(node)
+            .then(|| PlannedAction::Mint { cluster: cluster.id.clone(), node: node.id.clone() });
+    };
+    if !token.is_live(view.now_ms) {
+        return None;
+    }
+    let role = node.placement()?.role;
+    if role == Role::ControlPlane && !certificates_are_available(view, cluster, node) {
+        return None;
+    }
+    let steps = match role {
+        Role::Worker => vec![JobKind::JoinWorker, JobKind::WaitReady],
+        Role::ControlPlane if joins_etcd_separately(cluster, node) => {
+            vec![JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady]
+        }
+        Role::ControlPlane => vec![JobKind::JoinWhole, JobKind::WaitReady],
+    };
+    let (token, certify_kubelet) =
+        (Some(token.id.clone()), cluster.issues_certificates() && uses_issued_certificate(cluster));
+    Some(PlannedAction::propose(Instruct { node: node.id.clone(), steps, token, certify_kubelet }))
+}
+
+/// Checks whether the `kubeadm-certs` Secret will still exist when the node reads it, or the node
+/// does not need it.
+pub(super) fn certificates_are_available(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> bool {
+    let direct = node
+        .placement()
+        .and_then(|placement| cluster.spec.pool(&placement.pool))
+        .is_some_and(|pool| pool.certificates == Certificates::Direct);
+    direct || cluster.has_certificates(view.now_ms)
+}
+
+/// Checks whether a kubelet would use a certificate that is already in its default directory.
+/// Without rotation it always submits a CSR (kubelet `certificate/bootstrap.LoadClientCert`).
+fn uses_issued_certificate(cluster: &Cluster) -> bool {
+    let flag =
+        |name| muster_kubeadm::config::flag(&cluster.spec.kubeadm.join["nodeRegistration"]["kubeletExtraArgs"], name);
+    flag("cert-dir").is_none() && flag("rotate-certificates").is_none_or(|value| value == "true")
+}
+
+/// Checks whether the node's kubeadm can run the etcd phase separately and its feature gate is not
+/// disabled.
+fn joins_etcd_separately(cluster: &Cluster, node: &Node) -> bool {
+    let has_phase = |report: &Preflight| report.join_phases.iter().any(|phase| phase == ETCD_PHASE);
+    node.preflight.as_ref().is_some_and(has_phase) && cluster.spec.kubeadm.feature_gate(ETCD_PHASE_GATE) != Some(false)
+}

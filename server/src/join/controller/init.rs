@@ -1,0 +1,48 @@
+//! Selects a cluster's first control-plane node and starts `kubeadm init` on it. Each cluster is
+//! initialised only once.
+
+use muster_state::{
+    PauseReason,
+    command::{GrantLock, Instruct},
+    record::{Cluster, JobKind, LockKind, Node, Origin, Role},
+};
+
+use crate::controller::plan::{PlanInput, PlannedAction};
+
+pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedAction> {
+    if cluster.initialised || cluster.origin == Origin::Imported || cluster.is_paused_for(PauseReason::MayExist) {
+        return None;
+    }
+    let lock = cluster.lock(LockKind::Init);
+    let Some(holder) = &lock.holder else {
+        let node = candidate(view, cluster)?.id.clone();
+        return Some(PlannedAction::propose(GrantLock { cluster: cluster.id.clone(), kind: LockKind::Init, node }));
+    };
+    let node = view.state.nodes.get(holder).filter(|node| node.may_begin())?;
+    if lock.attempt != node.attempt + 1 {
+        // A user requested a retry: grant the lock to the same holder for the new attempt.
+        let node = node.id.clone();
+        return Some(PlannedAction::propose(GrantLock { cluster: cluster.id.clone(), kind: LockKind::Init, node }));
+    }
+    let steps = vec![JobKind::Init, JobKind::WaitReady];
+    Some(PlannedAction::propose(Instruct { node: node.id.clone(), steps, token: None, certify_kubelet: false }))
+}
+
+/// Selects the first control-plane node.
+///
+/// If the cluster file names a node with the endpoint's address, waits for that node. Otherwise
+/// prefers a node that reports that address, and then the connected node with the lowest id, so
+/// that a freed lock does not return to a dead machine.
+fn candidate<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
+    let ready = || view.state.control_planes(&cluster.id).filter(|node| node.may_begin());
+    let named = |name: &muster_state::NodeName| {
+        ready().find(|node| node.placement().is_some_and(|placement| placement.name == *name))
+    };
+    let host = cluster.spec.endpoint_host();
+    let pools = cluster.spec.pools.iter().filter(|pool| pool.role == Role::ControlPlane);
+    if let Some(owner) = pools.flat_map(|pool| &pool.nodes).find(|node| node.has_address(host)) {
+        return named(&owner.name);
+    }
+    let owner = ready().find(|node| node.facts.addresses.iter().any(|address| address == host));
+    owner.or_else(|| ready().find(|node| (view.is_attached)(node)))
+}

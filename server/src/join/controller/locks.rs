@@ -1,0 +1,85 @@
+//! Grants the `etcd-join` lock to the next node. After a holder fails, a newer etcd member list
+//! is required first.
+
+use muster_cluster::Cause;
+use muster_state::{
+    command::{DropEtcdLearner, GrantLock},
+    etcd::{left_behind, reuses_abandoned_address},
+    record::{Cluster, ClusterLock, JobState, LockKind, Node},
+};
+
+use crate::clusters::client_identity;
+use crate::controller::plan::{PlanInput, PlannedAction};
+
+pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedAction> {
+    let lock = cluster.lock(LockKind::EtcdJoin);
+    let Some(holder) = lock.holder.clone() else {
+        return next_holder(view, cluster).map(|node| grant(cluster, node));
+    };
+    let node = view.state.nodes.get(&holder);
+    if let Some(node) =
+        node.filter(|node| needs_lock(node) && lock.attempt < node.attempt && !is_blocked(view, cluster, node))
+    {
+        // The holder is retrying, and no other node may take the lock in between.
+        return Some(grant(cluster, node));
+    }
+    if !lock.etcd_check_requested {
+        return None;
+    }
+    let seen = cluster.etcd.as_ref().filter(|seen| seen.is_current() && client_identity::has_etcd_key(cluster))?;
+    drop_learner(cluster, &lock).filter(|left| seen.removal(&left.member).is_none()).map(PlannedAction::propose)
+}
+
+/// Returns the command that removes an etcd learner which the holder left behind and which blocks
+/// the lock.
+fn drop_learner(cluster: &Cluster, lock: &ClusterLock) -> Option<DropEtcdLearner> {
+    let left = &left_behind(cluster, lock)?.member;
+    let peer_url = left.peer_urls.first()?.clone();
+    Some(DropEtcdLearner { cluster: cluster.id.clone(), member: left.id.clone(), peer_url })
+}
+
+fn grant(cluster: &Cluster, node: &Node) -> PlannedAction {
+    PlannedAction::propose(GrantLock { cluster: cluster.id.clone(), kind: LockKind::EtcdJoin, node: node.id.clone() })
+}
+
+/// Checks whether the node is currently blocked from joining etcd.
+fn is_blocked(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> bool {
+    view.state.etcd_join_blocker(&cluster.id, node).is_some()
+}
+
+/// Selects the next lock holder among the nodes that can proceed.
+///
+/// Prefers a node at the previous holder's address, since that holder may have left a learner in
+/// etcd. Ties are broken by a connected agent, then the longest wait, then the lowest id.
+fn next_holder<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
+    let is_next = |node: &&Node| {
+        node.locked.is_none() && node.has_verified_key() && needs_lock(node) && !is_blocked(view, cluster, node)
+    };
+    let waiting = view.state.control_planes(&cluster.id).filter(is_next);
+    let lock = cluster.lock(LockKind::EtcdJoin);
+    let priority = |node: &&Node| {
+        let since = node.timeline.last().map_or(0, |entry| entry.at_ms);
+        (!reuses_abandoned_address(cluster, &lock, node), !(view.is_attached)(node), since, node.id.clone())
+    };
+    waiting.min_by_key(priority)
+}
+
+/// Checks whether the node's current step is waiting for the `etcd-join` lock. A step that is
+/// still running after its lock was freed does not qualify.
+fn needs_lock(node: &Node) -> bool {
+    let step = node.current_step().filter(|step| step.state == JobState::Waiting);
+    step.is_some_and(|step| step.kind.lock() == Some(LockKind::EtcdJoin))
+}
+
+/// Fails each attempt whose lock a user freed while its step was running, because that step could
+/// never continue. The agent then resumes the join, or resets the machine if that is safe.
+pub(crate) fn fail_steps_without_lock(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
+    // Only control planes hold locks.
+    let control_planes = view.state.clusters.keys().flat_map(|cluster| view.state.control_planes(cluster));
+    control_planes.filter(|node| node.locked.is_none() && node.has_verified_key()).filter_map(move |node| {
+        let step = node.current_step().filter(|step| step.state == JobState::Running)?;
+        let why = "nothing, since it was disconnected when its lock was freed; the join is retried when it reconnects";
+        (!view.state.may_run(node, step.kind))
+            .then(|| PlannedAction::fail_job(step, node.attempt, Cause::Interrupted, why))
+    })
+}

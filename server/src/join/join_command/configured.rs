@@ -1,0 +1,101 @@
+//! Join commands that embed a full kubeadm configuration. They are used for a node with settings
+//! that have no kubeadm flag, and for a cluster whose first control plane is not up yet. In that
+//! case the CA and token already exist, so a machine can run the command early and join when the
+//! cluster comes up.
+
+use std::time::Duration;
+
+use anyhow::anyhow;
+use muster_kubeadm::{
+    config::{
+        DEFAULT_CERTIFICATES_DIR, Discovery as Found, JoinControlPlane, JoinInputs, Taints, Timeouts,
+        render_join_command,
+    },
+    pin::pins_of_pem,
+    version::KubernetesVersion,
+};
+use muster_secrets::seal::SecretText;
+use muster_state::record::{BootstrapToken, Cluster, Role};
+
+use super::{Discovery, JoinCommandParams};
+use crate::{
+    context::{OperationError, Server},
+    join::payload::{NodeSettings, open_certificate_key, open_token},
+};
+
+/// Discovery timeout of a join command that waits for its cluster. kubeadm's default of 5 minutes
+/// assumes a running cluster.
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+
+/// Checks that the requested join command can wait for an uninitialised cluster.
+pub(super) fn check(cluster: &Cluster, params: &JoinCommandParams) -> Result<(), OperationError> {
+    let why = if params.node_name.is_none() {
+        "a join command that waits for one must name its node: use --node-name"
+    } else if params.discovery != Discovery::Token {
+        "waiting for one requires --discovery token"
+    } else if cluster.spec.has_closed_cluster_info() {
+        "its cluster-info will not be public (clusterInfo: closed), so only a machine with an agent can wait for one"
+    } else {
+        return Ok(());
+    };
+    Err(OperationError::FailedPrecondition(format!(
+        "cluster {} has no control plane yet, and {why}",
+        cluster.spec.name
+    )))
+}
+
+/// Returns the settings and role of a named join command's node. Its pool is the one that lists it,
+/// or else the only pool with its role.
+fn node_settings<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSettings<'a>, Role)> {
+    let spec = &cluster.spec;
+    let (name, role) = record.purpose.join_command_name().zip(record.purpose.join_command_role())?;
+    let mut of_role = spec.pools.iter().filter(|pool| pool.role == role);
+    let only = of_role.next().filter(|_| of_role.next().is_none());
+    let pool = spec.named_node(name).map(|(pool, _)| pool).or(only);
+    Some((NodeSettings { spec, pool, name, machine: None }, role))
+}
+
+/// Checks whether the cluster file has settings for this node beyond its name.
+pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
+    node_settings(cluster, record).is_some_and(|(settings, _)| {
+        let node = settings.node_inputs();
+        !node.kubelet_args.is_empty() || node.taints != Taints::Default || !cluster.spec.kubeadm.join.is_null()
+    })
+}
+
+/// Renders the join command. Before the cluster is up, it also sets the discovery timeout, which
+/// has no kubeadm flag.
+pub(super) fn render(
+    server: &Server,
+    cluster: &Cluster,
+    record: &BootstrapToken,
+) -> Result<SecretText, OperationError> {
+    let spec = &cluster.spec;
+    let (settings, role) = node_settings(cluster, record)
+        .ok_or_else(|| anyhow!("token {} does not belong to a named join command", record.id))?;
+    let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
+    let control_plane = match role {
+        Role::ControlPlane => Some(JoinControlPlane {
+            local_api: settings.local_api(),
+            certificate_key: Some(open_certificate_key(server, &cluster.id, cluster)?),
+        }),
+        Role::Worker => None,
+    };
+    let inputs = JoinInputs {
+        version: KubernetesVersion::parse(&spec.kubernetes.version).map_err(|err| anyhow!(err))?,
+        node: settings.node_inputs(),
+        discovery: Found::Token {
+            token: open_token(server, record)?,
+            endpoint: spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("stored endpoint: {err}"))?,
+            pins: pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?,
+            unsafe_skip: false,
+        },
+        tls_bootstrap_token: None,
+        control_plane,
+        certificates_dir: DEFAULT_CERTIFICATES_DIR.into(),
+        skip_phases: Vec::new(),
+        timeouts: Timeouts { discovery: (!cluster.initialised).then_some(DISCOVERY_TIMEOUT), ..Timeouts::default() },
+        extra: spec.kubeadm.clone(),
+    };
+    Ok(render_join_command(&inputs).map_err(|err| anyhow!(err))?)
+}

@@ -1,0 +1,73 @@
+//! Issues a kubelet's client certificate before its node joins, so that a started join does not
+//! wait for a CSR approval.
+
+use std::time::Duration;
+
+use muster_kubeadm::config::{parse_signing_duration, signing_duration};
+use muster_secrets::pki::{CertificateRequest, ClientTerms, file, issue_for_request};
+use muster_state::{
+    Bytes, Digest, NodeId, Refusal, State,
+    command::IssueKubeletCertificate,
+    csr::{NODE_USER, NODES},
+    record::Cluster,
+};
+
+use crate::clusters::client_identity;
+use crate::context::{Server, sealed_secret::Secret};
+use crate::peers::backend::SignError;
+
+/// A node's request for its kubelet's client certificate.
+pub struct KubeletCertificateParams {
+    /// The requesting node's ID.
+    pub node: NodeId,
+    /// Fingerprint of the identity key that the node presented in TLS.
+    pub key: Digest,
+    /// Number of the join attempt.
+    pub attempt: u32,
+    /// Certificate signing request for the kubelet's key, in PKCS#10 DER.
+    pub csr: Bytes,
+}
+
+/// Verifies the node's request, commits an audit record, then signs the kubelet's client
+/// certificate. Returns it in DER. Only the public key is taken from the request: the subject comes
+/// from the node's record.
+///
+/// # Errors
+/// Returns [`SignError::Refused`] unless the node is starting a join under a name that no Ready
+/// Node has.
+pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<Bytes, SignError> {
+    let keys = server.keys()?;
+    let KubeletCertificateParams { node, key, attempt, csr } = params;
+    let (cluster, lifetime) = server.store.read(|state| {
+        let record = state.node(&node)?;
+        record.identity.request_of(&key).ok_or_else(|| Refusal::not_found("key", key))?;
+        let placement = record.placement().ok_or_else(|| Refusal::not_found("approved node", &node))?;
+        let cluster = state.cluster(&placement.cluster)?;
+        Ok::<_, Refusal>((cluster.clone(), lifetime(state, cluster)))
+    })?;
+    let invalid = |error: &dyn std::fmt::Display| SignError::Request(error.to_string());
+    let request = CertificateRequest::parse(&csr.0).map_err(|error| invalid(&error))?;
+    let ca = client_identity::ca(&cluster).zip(cluster.keys.get(file::CA_KEY));
+    let (ca, sealed) = ca.ok_or_else(|| invalid(&"Muster does not have the key of this cluster's CA"))?;
+    let now_ms = server.store.clock_ms();
+    let not_after_ms = now_ms.saturating_add(u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
+    let (kubelet_key, caller) = (Digest(*request.pin().as_bytes()), server.spiffe.clone());
+    let command = IssueKubeletCertificate { node, attempt, identity_key: key, kubelet_key, not_after_ms, caller };
+    let user = format!("{NODE_USER}{}", server.store.propose(command).await?);
+    let sign = || {
+        let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;
+        let terms = ClientTerms { user: &user, group: NODES };
+        anyhow::Ok(issue_for_request((ca, ca_key.as_slice()), &request, terms, now_ms, not_after_ms)?)
+    };
+    let certificate = sign().map_err(|error| SignError::Request(format!("cannot sign the certificate: {error:#}")))?;
+    Ok(Bytes(certificate.to_vec()))
+}
+
+/// Returns the shortest certificate lifetime that the cluster's own signer may use. Patches and
+/// manual edits can override the cluster file, so the values that the control planes report are
+/// included.
+fn lifetime(state: &State, cluster: &Cluster) -> Duration {
+    let reports = state.control_planes(&cluster.id).filter_map(|node| node.preflight.as_ref());
+    let observed = reports.filter_map(|report| parse_signing_duration(&report.signing_duration));
+    observed.fold(signing_duration(&cluster.spec.kubeadm), Duration::min)
+}

@@ -1,0 +1,125 @@
+//! Builds a job's payload: the files and configuration that it needs on the machine. A payload is
+//! built only after a `Release` has been committed, and is sent only sealed to the node's own key.
+
+mod init;
+mod join;
+mod node_inputs;
+mod pki_files;
+pub(crate) mod restore;
+
+use anyhow::{Context as _, anyhow};
+use muster_kubeadm::{certificate_key::CertificateKey, endpoint::Endpoint, token, version::KubernetesVersion};
+use muster_state::{
+    ClusterId, JobId, NodeId, TokenId,
+    record::{BootstrapToken, Cluster, Job, JobKind, Node, Placement},
+};
+use zeroize::Zeroizing;
+
+pub(crate) use node_inputs::NodeSettings;
+
+use crate::context::{Server, sealed_secret::Secret};
+
+/// Directory for Muster's temporary files during a join. `/run` is memory-backed.
+const RUN_DIR: &str = "/run/muster";
+
+/// The files and settings that a job needs on its machine. The whole payload is secret.
+#[derive(Default)]
+pub struct Payload {
+    /// The files to write on the machine.
+    pub files: Vec<File>,
+    /// Path of the kubeadm configuration file among `files`.
+    pub config_path: String,
+    /// Secret values to redact from the job's output.
+    pub scrub: Vec<Zeroizing<String>>,
+    /// Whether the agent must request the kubelet's client certificate first.
+    pub needs_kubelet_certificate: bool,
+}
+
+/// A file to write on a machine.
+pub struct File {
+    /// Absolute path on the machine.
+    pub path: String,
+    /// Unix permission bits.
+    pub mode: u32,
+    /// The file's content.
+    pub content: Zeroizing<Vec<u8>>,
+    /// Whether the file is deleted when the join attempt ends.
+    pub transient: bool,
+}
+
+impl File {
+    fn transient(name: &str, content: &str) -> Self {
+        let content = Zeroizing::new(content.as_bytes().to_vec());
+        Self { path: format!("{RUN_DIR}/{name}"), mode: 0o600, content, transient: true }
+    }
+}
+
+/// The records that a payload is built from, copied in one consistent read of the state.
+struct Records {
+    cluster: Cluster,
+    node: Node,
+    placement: Placement,
+    tokens: Vec<BootstrapToken>,
+    job: Job,
+}
+
+/// Checks whether jobs of this kind have a payload.
+pub(super) fn is_needed(kind: JobKind) -> bool {
+    kind.is_join_call() || kind == JobKind::Adopt
+}
+
+/// Builds the payload for one job of a node.
+pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Payload> {
+    let records = records(server, node, job)?;
+    match records.job.kind {
+        JobKind::Init => init::render(server, &records),
+        JobKind::Adopt => Ok(restore::adopt(&records.cluster)),
+        kind if kind.is_join_call() => join::render(server, &records, kind),
+        _ => Ok(Payload::default()),
+    }
+}
+
+fn records(server: &Server, id: &NodeId, job: &JobId) -> anyhow::Result<Records> {
+    server.store.read(|state| {
+        let node = state.node(id)?.clone();
+        let placement = node.placement().cloned().ok_or_else(|| anyhow!("node {id} has not been admitted"))?;
+        let cluster = state.cluster(&placement.cluster)?.clone();
+        let job = node.job(job).cloned().ok_or_else(|| anyhow!("node {id} has no job {job}"))?;
+        let wanted = node.bootstrap_token.iter().chain(&cluster.first_token);
+        let tokens = wanted.filter_map(|id| state.bootstrap_tokens.get(id)).cloned().collect();
+        Ok(Records { cluster, node, placement, tokens, job })
+    })
+}
+
+impl Records {
+    fn version(&self) -> anyhow::Result<KubernetesVersion> {
+        Ok(KubernetesVersion::parse(&self.cluster.spec.kubernetes.version)?)
+    }
+
+    fn endpoint(&self) -> anyhow::Result<Endpoint> {
+        Ok(self.cluster.spec.kubernetes.endpoint.parse()?)
+    }
+
+    fn token(&self, id: Option<&TokenId>) -> anyhow::Result<&BootstrapToken> {
+        let found = id.and_then(|id| self.tokens.iter().find(|token| token.id == *id));
+        found.ok_or_else(|| anyhow!("node {} has no bootstrap token", self.node.id))
+    }
+}
+
+/// Decrypts a stored bootstrap token into kubeadm's format.
+pub(super) fn open_token(server: &Server, record: &BootstrapToken) -> anyhow::Result<token::BootstrapToken> {
+    let keys = server.keys()?;
+    let secret = Secret::BootstrapToken(&record.cluster, &record.id).open_text(&keys.sealer, &record.secret)?;
+    let whole = Zeroizing::new(format!("{}.{}", record.id, *secret));
+    token::BootstrapToken::parse(&whole).context("a stored bootstrap token is malformed")
+}
+
+/// Decrypts the certificate key of the cluster's current join window.
+pub(super) fn open_certificate_key(
+    server: &Server,
+    id: &ClusterId,
+    cluster: &Cluster,
+) -> anyhow::Result<CertificateKey> {
+    let text = Secret::CertificateKey(id).open_text(&server.keys()?.sealer, &cluster.certificate_key)?;
+    CertificateKey::parse(&text).context("a stored certificate key is malformed")
+}

@@ -1,0 +1,132 @@
+//! Builds the node-specific parts of the kubeadm configuration.
+
+use std::net::IpAddr;
+
+use muster_cluster::{ClusterSpec, Labelling, ProviderId};
+use muster_kubeadm::{
+    config::{LocalApi, NodeInputs, Taint, Taints, api_port, has_cloud_provider},
+    subnets,
+};
+use muster_state::{
+    NodeName,
+    record::{NamedNode, Node, Pool, Role},
+};
+
+use super::Records;
+
+/// The inputs that determine a node's kubeadm settings.
+pub(crate) struct NodeSettings<'a> {
+    /// The spec of the node's cluster.
+    pub spec: &'a ClusterSpec,
+    /// The node's pool, if any.
+    pub pool: Option<&'a Pool>,
+    /// The node's name.
+    pub name: &'a NodeName,
+    /// The machine's record, or `None` if it is unknown, as for a join command.
+    pub machine: Option<&'a Node>,
+}
+
+impl Records {
+    /// Returns the settings of the node that this payload is for.
+    pub(super) fn node_settings(&self) -> NodeSettings<'_> {
+        let spec = &self.cluster.spec;
+        NodeSettings { spec, pool: spec.pool(&self.place.pool), name: &self.place.name, machine: Some(&self.node) }
+    }
+}
+
+impl NodeSettings<'_> {
+    /// Returns the node registration settings for kubeadm.
+    pub(crate) fn node_inputs(&self) -> NodeInputs {
+        let mut kubelet_args = Vec::new();
+        if let Some(id) = self.provider_id() {
+            kubelet_args.push(("provider-id".to_owned(), id));
+        }
+        if let Some(named) = self.named().filter(|named| !named.address.is_empty()) {
+            kubelet_args.push(("node-ip".to_owned(), named.address.clone()));
+        }
+        let labels = self.pool.into_iter().flat_map(|pool| Labelling::at_registration(pool).labels);
+        let labels: Vec<String> = labels.map(|(key, value)| format!("{key}={value}")).collect();
+        if !labels.is_empty() {
+            kubelet_args.push(("node-labels".to_owned(), labels.join(",")));
+        }
+        // kubeadm omits this flag if the hostname equals the node name. DHCP or cloud-init may
+        // change the hostname at the next boot, and the kubelet would then be rejected as a
+        // different node.
+        if self.machine.is_some() {
+            kubelet_args.push(("hostname-override".to_owned(), self.name.to_string()));
+        }
+        let socket = self.machine.and_then(|node| node.preflight.as_ref()).map(|report| report.cri_socket.clone());
+        NodeInputs {
+            name: self.name.to_string(),
+            cri_socket: socket.filter(|socket| !socket.is_empty()).map(with_scheme),
+            taints: taints(self.pool),
+            kubelet_args,
+            ignore_preflight_errors: Vec::new(),
+            image_pull_policy: None,
+        }
+    }
+
+    /// Returns the node registration settings for a kubeadm run by the agent. A control plane with
+    /// several addresses also gets `node-ip` set to its API server's address, because the kubelet
+    /// might otherwise pick a virtual IP. This is only a default: a flag on the machine overrides
+    /// it.
+    pub(crate) fn own_inputs(&self) -> NodeInputs {
+        let mut inputs = self.node_inputs();
+        let fields = &self.spec.kubeadm;
+        let is_configured = inputs.kubelet_args.iter().any(|(name, _)| name == "node-ip")
+            || [&fields.init, &fields.join].iter().any(|tree| tree.to_string().contains("node-ip"))
+            || has_cloud_provider(fields);
+        let is_control_plane = self.pool.is_some_and(|pool| pool.role == Role::ControlPlane);
+        let has_choice = self.machine.is_some_and(|node| node.facts.addresses.len() > 1);
+        let address = self.local_api().advertise_address.filter(|_| is_control_plane && has_choice && !is_configured);
+        inputs.kubelet_args.extend(address.map(|address| ("node-ip".to_owned(), address.to_string())));
+        inputs
+    }
+
+    /// Returns the address and port of the node's API server. Addresses in the cluster file take
+    /// precedence over those that the machine reports. The first address in the IP family of the
+    /// first service subnet is preferred, because the API server requires the same family. Without
+    /// an address, kubeadm uses that of the default route.
+    pub(crate) fn local_api(&self) -> LocalApi {
+        let is_ipv6 = subnets::service_subnets(self.spec).split(',').next().is_some_and(|first| first.contains(':'));
+        let named: Vec<IpAddr> = self.named().into_iter().flat_map(NamedNode::addresses).collect();
+        let claimed = self.machine.into_iter().flat_map(|node| &node.facts.addresses);
+        let claimed = claimed.filter_map(|address| address.parse().ok()).collect();
+        let addresses = if named.is_empty() { claimed } else { named };
+        let fitting = addresses.iter().find(|address| address.is_ipv6() == is_ipv6).or(addresses.first());
+        LocalApi { advertise_address: fitting.copied(), bind_port: api_port(&self.spec.kubeadm) }
+    }
+
+    fn named(&self) -> Option<&NamedNode> {
+        self.spec.named_node(self.name).map(|(_, node)| node)
+    }
+
+    /// Returns the node's `providerID`: the value set for the node, or else according to its pool.
+    /// Muster's own uses the node ID, not the hardware UUID, which vendors sometimes reuse.
+    fn provider_id(&self) -> Option<String> {
+        if let Some(named) = self.named().filter(|named| !named.provider_id.is_empty()) {
+            return Some(named.provider_id.clone());
+        }
+        let is_musters = match self.pool.and_then(|pool| pool.provider_id) {
+            Some(who) => who == ProviderId::Muster,
+            // A cloud controller manager sets its own `providerID`, and could not replace Muster's.
+            None => !has_cloud_provider(&self.spec.kubeadm),
+        };
+        self.machine.filter(|_| is_musters).map(|node| format!("muster://{}", node.id))
+    }
+}
+
+/// Returns the pool's taints combined with kubeadm's default taints.
+fn taints(pool: Option<&Pool>) -> Taints {
+    let Some(pool) = pool.filter(|pool| !pool.taints.is_empty()) else { return Taints::Default };
+    let kubeadms = (pool.role == Role::ControlPlane).then(Taint::control_plane_default);
+    // Invalid taints were rejected when the cluster file was applied.
+    let own: Vec<Taint> = pool.taints.iter().filter_map(|text| text.parse().ok()).collect();
+    // The API server rejects a Node with two taints of the same key and effect.
+    let kubeadms = kubeadms.filter(|it| !own.iter().any(|taint| taint.key == it.key && taint.effect == it.effect));
+    Taints::Exactly(kubeadms.into_iter().chain(own).collect())
+}
+
+fn with_scheme(socket: String) -> String {
+    if socket.contains("://") { socket } else { format!("unix://{socket}") }
+}

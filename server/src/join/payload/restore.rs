@@ -1,0 +1,45 @@
+//! Payloads for a control plane that is restored manually from an etcd snapshot.
+
+use muster_kubeadm::config::{DEFAULT_CERTIFICATES_DIR, InitInputs, render_init};
+use muster_secrets::pki::file::CA_CRT;
+use muster_state::{
+    NodeName,
+    record::{Cluster, Role},
+};
+use zeroize::Zeroizing;
+
+use super::{File, NodeSettings, Payload, init, pki_files};
+use crate::{context::Server, maintenance::cluster_version};
+
+/// The `kubeadm init` phases to skip. Their objects are in the etcd snapshot, and may have been
+/// modified since the cluster was created.
+const SKIPPED: [&str; 5] = ["upload-config", "upload-certs", "bootstrap-token", "addon", "show-join-command"];
+
+/// Returns the cluster's PKI and the kubeadm configuration for the control plane `name`. Call only
+/// after the release has been committed.
+pub(crate) fn render(
+    server: &Server,
+    cluster: &Cluster,
+    name: &NodeName,
+) -> anyhow::Result<(Vec<File>, Zeroizing<String>)> {
+    let spec = &cluster.spec;
+    let pool = spec.named_node(name).map(|(pool, _)| pool);
+    let pool = pool.or_else(|| spec.pools.iter().find(|pool| pool.role == Role::ControlPlane));
+    let inputs = init::inputs(&NodeSettings { spec, pool, name, machine: None })?;
+    let running = cluster_version::observed(cluster);
+    let inputs = InitInputs { version: running.unwrap_or(inputs.version), ..inputs };
+    let rendered = render_init(&InitInputs { skip_phases: SKIPPED.map(str::to_owned).to_vec(), ..inputs })?;
+    Ok((pki_files::render(server, cluster)?, Zeroizing::new(rendered.file.expose().to_owned())))
+}
+
+/// Returns a payload with the CA certificate that an adopted control plane must have. The agent
+/// only compares it and writes nothing.
+pub(super) fn adopt(cluster: &Cluster) -> Payload {
+    let files = cluster.certificates.iter().filter(|ca| ca.name == CA_CRT).map(|ca| File {
+        path: format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}"),
+        mode: 0o644,
+        content: Zeroizing::new(ca.pem.clone().into_bytes()),
+        transient: false,
+    });
+    Payload { files: files.collect(), ..Payload::default() }
+}

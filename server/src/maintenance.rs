@@ -1,0 +1,8 @@
+//! Kubernetes upgrades, drains and reboots. The scheduling rules are in [`muster_state::maintenance`].
+
+pub(crate) mod api;
+pub mod cluster_version;
+pub(crate) mod controller;
+pub(crate) mod kubernetes;
+pub mod upgrade_plan;
+pub mod wire;

@@ -1,0 +1,53 @@
+//! Runs the drain rounds and cluster surveys that maintenance requires, and records their results.
+//! A failure is recorded and does not end the link.
+
+pub(crate) mod drain;
+pub(crate) mod preflight;
+
+use std::{convert::Infallible, time::Duration};
+
+use kube::Client;
+use muster_state::{
+    ClusterId,
+    command::{RecordDrain, RecordSurvey},
+};
+use tokio::time::{sleep, timeout};
+
+use crate::context::Server;
+use crate::kubernetes::{cluster_change_filter, error::LinkError, etcd::Observer};
+
+/// The polling interval during maintenance. Planning reads every node, so it does not run on every
+/// state change.
+const BUSY_INTERVAL: Duration = Duration::from_millis(100);
+/// The polling interval outside maintenance, which detects machines that newly need a reboot.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Runs the cluster's drain rounds and surveys until a result cannot be committed.
+pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
+    let store = &server.store;
+    let (mut watch, mut etcd) = (store.watch(cluster_change_filter(id)), Observer::new(server, id));
+    loop {
+        let started_ms = store.now_ms();
+        let due = store.read(|state| {
+            let cluster = state.clusters.get(id)?;
+            let plan = state.plan_maintenance(cluster, started_ms)?.plan;
+            Some((plan.round.then(|| state.drain_round(cluster, started_ms)), plan.survey))
+        });
+        let Some((round, surveys)) = due else {
+            etcd = Observer::new(server, id);
+            let _ = timeout(IDLE_INTERVAL, watch.changed()).await;
+            sleep(BUSY_INTERVAL).await;
+            continue;
+        };
+        if let Some(round) = round {
+            let result = Box::pin(drain::round(client, &round)).await.map_err(|error| error.to_string());
+            store.propose(RecordDrain { cluster: id.clone(), round, started_ms, result }).await?;
+        }
+        if surveys {
+            let started_ms = store.now_ms();
+            let result = Box::pin(preflight::survey(client, &mut etcd)).await.map_err(|error| error.to_string());
+            store.propose(RecordSurvey { cluster: id.clone(), started_ms, result }).await?;
+        }
+        sleep(BUSY_INTERVAL).await;
+    }
+}

@@ -1,0 +1,90 @@
+//! Determines who owns a Node's cordon, and builds the patch that sets or removes Muster's cordon.
+//! Performs no I/O.
+
+use muster_cluster::maintenance::drain::CORDONED_BY;
+use serde_json::{Value, json};
+
+use crate::kubernetes::http_calls::{items, text};
+
+/// The field manager name under which Muster's cordon appears in `managedFields`.
+pub(super) const MANAGER: &str = "muster-drain";
+
+pub(super) fn is_cordoned(node: &Value) -> bool {
+    node["spec"]["unschedulable"] == true
+}
+
+fn is_marked(node: &Value) -> bool {
+    node["metadata"]["annotations"][CORDONED_BY].is_string()
+}
+
+/// Returns the `managedFields` entries that own `spec.unschedulable`.
+fn setters(node: &Value) -> impl Iterator<Item = &Value> {
+    let entries = items(&node["metadata"]["managedFields"]).iter();
+    entries.filter(|entry| entry["fieldsV1"]["f:spec"]["f:unschedulable"].is_object())
+}
+
+/// Checks whether Muster set a Node's cordon. The annotation alone is not enough, because it
+/// remains if someone else uncordons the Node and cordons it again.
+pub(super) fn is_owned_by_muster(node: &Value) -> bool {
+    is_marked(node) && setters(node).all(|entry| entry["manager"] == MANAGER)
+}
+
+/// Returns the RFC 3339 time at which the Node was cordoned, or an empty string if it is unknown.
+pub(super) fn since(node: &Value) -> &str {
+    setters(node).map(|entry| text(&entry["time"])).max().unwrap_or_default()
+}
+
+/// Builds the merge patch that cordons a Node with the reason `why`, or removes Muster's cordon if
+/// `why` is `None`. Returns `None` if no change is needed. The patch is conditional on the Node's
+/// resourceVersion.
+pub(super) fn patch(node: &Value, why: Option<&str>) -> Option<Value> {
+    let is_ours = is_cordoned(node) && is_owned_by_muster(node);
+    let (mark, spec) = match why {
+        Some(why) if !is_cordoned(node) => (json!(why), json!({ "unschedulable": true })),
+        Some(_) if is_ours => return None,
+        None if is_ours => (Value::Null, json!({ "unschedulable": null })),
+        _ if is_marked(node) => (Value::Null, json!({})),
+        _ => return None,
+    };
+    let version = &node["metadata"]["resourceVersion"];
+    Some(json!({ "metadata": { "resourceVersion": version, "annotations": { CORDONED_BY: mark } }, "spec": spec }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mk_node(cordoned_by: Option<&str>, is_marked: bool) -> Value {
+        let mut node = json!({ "metadata": { "resourceVersion": "7" } });
+        if let Some(manager) = cordoned_by {
+            node["spec"]["unschedulable"] = true.into();
+            let fields = json!({ "f:spec": { "f:unschedulable": {} } });
+            node["metadata"]["managedFields"] = json!([{ "manager": manager, "fieldsV1": fields }]);
+        }
+        if is_marked {
+            node["metadata"]["annotations"][CORDONED_BY] = "earlier".into();
+        }
+        node
+    }
+
+    fn mk_patch(mark: Value, spec: Value) -> Option<Value> {
+        Some(json!({ "metadata": { "resourceVersion": "7", "annotations": { CORDONED_BY: mark } }, "spec": spec }))
+    }
+
+    #[test]
+    fn cordon_and_annotation_change_in_one_conditional_patch() {
+        let (free, ours) = (mk_node(None, false), mk_node(Some(MANAGER), true));
+        assert_eq!(patch(&free, Some("reboot")), mk_patch("reboot".into(), json!({ "unschedulable": true })));
+        assert_eq!(patch(&ours, None), mk_patch(Value::Null, json!({ "unschedulable": null })));
+        assert_eq!((patch(&ours, Some("reboot")), patch(&free, None)), (None, None));
+    }
+
+    #[test]
+    fn foreign_cordon_is_not_annotated_or_removed() {
+        for why in [Some("reboot"), None] {
+            assert_eq!(patch(&mk_node(Some("kubectl"), false), why), None);
+            assert_eq!(patch(&mk_node(Some(MANAGER), false), why), None, "somebody has taken it over");
+            assert_eq!(patch(&mk_node(Some("kubectl"), true), why), mk_patch(Value::Null, json!({})));
+        }
+    }
+}

@@ -1,0 +1,255 @@
+//! Inspects a cluster for problems that would block an upgrade. All requests are read-only.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::join_all;
+use http::Method;
+use kube::Client;
+use muster_cluster::claim::{clip_to, word};
+use muster_cluster::maintenance::upgrade::{DeprecatedApi, EtcdStatus, Kubelets, Survey, Webhook};
+use muster_state::{ClusterId, command::RecordSurvey, record::Cluster};
+use serde_json::Value;
+
+use super::drain::NAMES_MAX;
+use crate::context::Server;
+use crate::kubernetes::{
+    access::{self, Access, Identity},
+    error::LinkError,
+    etcd::Observer,
+    http_calls::{METADATA, NodeRow, endpoint_slices, find, full_name, items, list, list_as, node_rows, raw, text},
+    route::{Destination, Target},
+};
+
+/// The maximum number of entries in each list of a survey, except the list of NotReady Nodes.
+const ENTRIES_MAX: usize = 50;
+/// The maximum number of example names in one entry.
+const EXAMPLES_MAX: usize = 5;
+/// The maximum number of API servers whose metrics are read. They are read concurrently.
+const SERVERS_MAX: usize = 9;
+/// The maximum number of webhook Services to inspect.
+const SERVICES_MAX: usize = 200;
+/// The length limit for a client's name in `managedFields`, which the client chooses freely.
+const CLIENT_BYTES_MAX: usize = 64;
+
+/// An API group, version and resource name.
+type Resource = [String; 3];
+
+/// Deprecated API usage, parsed from an API server's metrics.
+#[derive(Default)]
+struct Metrics {
+    /// The Kubernetes minor version that removes each deprecated resource.
+    removed_in: BTreeMap<Resource, String>,
+    requests: BTreeMap<Resource, u64>,
+}
+
+impl Metrics {
+    fn read(&mut self, line: &str) {
+        let Some((name, rest)) = line.split_once('{') else { return };
+        let Some((labels, value)) = rest.rsplit_once("} ") else { return };
+        let label = |name: &str| {
+            let value = labels.split(',').find_map(|label| label.strip_prefix(name)?.strip_prefix('='));
+            value.unwrap_or_default().trim_matches('"').chars().take(CLIENT_BYTES_MAX).collect::<String>()
+        };
+        let resource = || ["group", "version", "resource"].map(label);
+        if name == "apiserver_request_total" {
+            // Values of 1,000,000 and above use exponent notation.
+            *self.requests.entry(resource()).or_default() += value.parse::<f64>().unwrap_or_default() as u64;
+        } else if name == "apiserver_requested_deprecated_apis" && !label("removed_release").is_empty() {
+            self.removed_in.insert(resource(), label("removed_release"));
+        }
+    }
+}
+
+/// Runs all upgrade preflight checks on a cluster with administrator credentials, and records the
+/// result.
+///
+/// # Errors
+/// Returns a message if the cluster is unknown or cannot be inspected, or if the result cannot be
+/// committed.
+pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String> {
+    let started_ms = server.store.now_ms();
+    let cluster = server.store.read(|state| state.cluster(id).cloned().map(Box::new)).map_err(|it| it.to_string())?;
+    let survey = Box::pin(full_survey(server, &cluster)).await.map_err(|error| error.to_string())?;
+    let command = RecordSurvey { cluster: id.clone(), started_ms, result: Ok(survey) };
+    server.store.propose(command).await.map_err(|err| err.to_string())
+}
+
+/// Fetches the current etcd members and Nodes, which is all that maintenance needs between steps.
+pub(crate) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Survey, LinkError> {
+    let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
+    let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);
+    let etcd = members.map(|it| EtcdStatus {
+        name: word(&it.name),
+        version: it.status.map(version).unwrap_or_default(),
+        learner: it.learner,
+    });
+    let nodes = node_rows(api).await?;
+    let names = |wanted: fn(&NodeRow) -> bool, max| {
+        nodes.iter().filter(|node| wanted(node)).take(max).map(|node| node.name.clone()).collect()
+    };
+    Ok(Survey {
+        etcd: etcd.collect(),
+        kubelets: kubelets(&nodes),
+        control_planes: names(|node| node.control_plane, ENTRIES_MAX),
+        not_ready: names(|node| !node.ready, NAMES_MAX),
+        ..Survey::default()
+    })
+}
+
+async fn full_survey(server: &Server, cluster: &Cluster) -> Result<Survey, LinkError> {
+    let access = Access::new(server, cluster, Identity::Administrator("planning an upgrade"))?;
+    let known = server.store.read(|state| access::destinations(state, cluster));
+    let api = &access.connect(known.clone()).await?.api.client;
+    let survey = survey(api, &mut Observer::new(server, &cluster.id)).await?;
+    // Each API server counts only its own requests.
+    let servers = api_servers(api, known).await?;
+    let clients: Vec<Client> = servers.into_iter().filter_map(|it| Some(access.client(it).ok()?.client)).collect();
+    let mut responses: Vec<Metrics> = join_all(clients.iter().map(metrics)).await.into_iter().flatten().collect();
+    if responses.is_empty() {
+        responses.extend(metrics(api).await);
+    }
+    let budgets = list(api, "/apis/policy/v1/poddisruptionbudgets").await?;
+    let allows_none = |it: &&Value| it["status"]["disruptionsAllowed"] == 0 && it["status"]["expectedPods"] != 0;
+    let budgets = budgets.iter().filter(allows_none).take(ENTRIES_MAX).map(full_name).collect();
+    Ok(Survey {
+        deprecated: deprecated(api, &responses).await?,
+        webhooks: webhooks(api).await?,
+        budgets,
+        unread_api_servers: u32::try_from(clients.len().max(1) - responses.len()).unwrap_or(u32::MAX),
+        ..survey
+    })
+}
+
+/// Reads the metrics of one API server, or returns `None` if the request fails.
+async fn metrics(api: &Client) -> Option<Metrics> {
+    let mut metrics = Metrics::default();
+    raw(api, Method::GET, "/metrics", None).await.ok()?.lines().for_each(|line| metrics.read(line));
+    Some(metrics)
+}
+
+/// Lists the API servers on Muster's control planes, and any others in the endpoints of the
+/// `kubernetes` Service.
+async fn api_servers(api: &Client, mut known: Vec<Destination>) -> Result<Vec<Destination>, LinkError> {
+    known.retain(|destination| !destination.node_name.is_empty());
+    for slice in endpoint_slices(api, "default", "kubernetes").await? {
+        let port = slice["ports"][0]["port"].as_u64().and_then(|port| port.try_into().ok()).unwrap_or(6443);
+        for endpoint in items(&slice["endpoints"]).iter().take(SERVERS_MAX) {
+            let target = Target { host: text(&endpoint["addresses"][0]).to_owned(), port };
+            if !known.iter().any(|destination| destination.direct.contains(&target)) {
+                known.push(Destination::at(target));
+            }
+        }
+    }
+    known.truncate(SERVERS_MAX);
+    Ok(known)
+}
+
+async fn deprecated(api: &Client, servers: &[Metrics]) -> Result<Vec<DeprecatedApi>, LinkError> {
+    let all: BTreeMap<&Resource, &String> = servers.iter().flat_map(|server| &server.removed_in).collect();
+    let mut found = Vec::new();
+    for (key, removed_in) in all.into_iter().take(ENTRIES_MAX) {
+        let [group, version, resource] = key;
+        let form = if group.is_empty() { version.clone() } else { format!("{group}/{version}") };
+        // Use the preferred version, so that this request does not count as a use of the deprecated
+        // one.
+        let served = if group.is_empty() { None } else { find(api, &format!("/apis/{group}")).await? };
+        let preferred = served.as_ref().and_then(|group| group["preferredVersion"]["groupVersion"].as_str());
+        let mut clients = BTreeSet::new();
+        if let Some(preferred) = preferred {
+            // Some resources can't be listed.
+            let objects = list_as(api, &format!("/apis/{preferred}/{resource}?limit=500"), METADATA).await;
+            let objects = objects.unwrap_or_default();
+            let writers = objects.iter().flat_map(|object| items(&object["metadata"]["managedFields"]));
+            let writers = writers.filter(|writer| writer["apiVersion"] == *form);
+            clients.extend(writers.map(|writer| clip_to(text(&writer["manager"]), CLIENT_BYTES_MAX)));
+        }
+        found.push(DeprecatedApi {
+            api: format!("{form} {resource}"),
+            removed_in: removed_in.clone(),
+            requests: servers.iter().filter_map(|server| server.requests.get(key)).sum(),
+            clients: clients.into_iter().take(EXAMPLES_MAX).collect(),
+        });
+    }
+    Ok(found)
+}
+
+async fn webhooks(api: &Client) -> Result<Vec<Webhook>, LinkError> {
+    let mut by_service: BTreeMap<[String; 2], BTreeSet<String>> = BTreeMap::new();
+    for kind in ["mutating", "validating"] {
+        for all in list(api, &format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations")).await? {
+            for hook in items(&all["webhooks"]).iter().filter(|hook| hook["failurePolicy"] != "Ignore") {
+                let service = ["namespace", "name"].map(|it| text(&hook["clientConfig"]["service"][it]).to_owned());
+                // The API server does not validate these names.
+                if service.iter().all(|word| muster_cluster::NodeName::parse(word).is_ok()) {
+                    by_service.entry(service).or_default().insert(clip_to(text(&hook["name"]), 253));
+                }
+            }
+        }
+    }
+    let mut found = Vec::new();
+    for ([namespace, service], names) in by_service.into_iter().take(SERVICES_MAX) {
+        let object = find(api, &format!("/api/v1/namespaces/{namespace}/services/{service}")).await?;
+        if object.is_some_and(|object| object["spec"]["type"] == "ExternalName") {
+            continue;
+        }
+        if let Some(node) = only_node(&endpoint_slices(api, &namespace, &service).await?) {
+            found.extend(names.into_iter().map(|name| Webhook { name, node: clip_to(&node, 253) }));
+        }
+    }
+    found.truncate(ENTRIES_MAX);
+    Ok(found)
+}
+
+/// Returns the Node that hosts all ready endpoints of a Service, or an empty name if there are no
+/// ready endpoints. Returns `None` if the Service survives the drain of any single Node.
+fn only_node(slices: &[Value]) -> Option<String> {
+    let ready = slices.iter().flat_map(|it| items(&it["endpoints"])).filter(|it| it["conditions"]["ready"] != false);
+    let nodes: Option<BTreeSet<&str>> = ready.map(|endpoint| endpoint["nodeName"].as_str()).collect();
+    nodes.filter(|nodes| nodes.len() < 2).map(|nodes| nodes.into_iter().collect())
+}
+
+fn kubelets(nodes: &[NodeRow]) -> Vec<Kubelets> {
+    let mut all: BTreeMap<&str, Kubelets> = BTreeMap::new();
+    for node in nodes {
+        let of_version = all.entry(&node.version).or_default();
+        of_version.version = node.version.clone();
+        of_version.count += 1;
+        of_version.nodes.extend((of_version.nodes.len() < EXAMPLES_MAX).then(|| node.name.clone()));
+    }
+    all.into_values().take(ENTRIES_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn metrics_track_apis_with_removal_release_and_sum_requests() {
+        let mut metrics = Metrics::default();
+        for line in [
+            "# HELP apiserver_request_total [STABLE] Counter",
+            r#"apiserver_request_total{code="200",group="a.io",resource="bs",subresource="",verb="LIST",version="v1beta3"} 1.5e+06"#,
+            r#"apiserver_request_total{code="404",group="a.io",resource="bs",subresource="status",version="v1beta3"} 2"#,
+            r#"apiserver_request_total{code="200",group="a.io",resource="bs",subresource="",version="v1"} 9"#,
+            r#"apiserver_requested_deprecated_apis{group="a.io",removed_release="1.32",resource="bs",version="v1beta3"} 1"#,
+            r#"apiserver_requested_deprecated_apis{group="",removed_release="",resource="endpoints",version="v1"} 1"#,
+        ] {
+            metrics.read(line);
+        }
+        let old = ["a.io", "v1beta3", "bs"].map(str::to_owned);
+        assert_eq!(metrics.requests[&old], 1_500_002);
+        assert_eq!(metrics.removed_in, [(old, "1.32".to_owned())].into());
+    }
+
+    #[test]
+    fn webhook_is_at_risk_unless_replicated_or_external() {
+        let on = |node: &str, ready| json!({ "nodeName": node, "conditions": { "ready": ready } });
+        let of = |endpoints: Value| only_node(&[json!({ "endpoints": endpoints })]);
+        assert_eq!(of(json!([on("a", true), on("a", true), on("b", false)])).as_deref(), Some("a"));
+        assert_eq!(of(json!(null)).as_deref(), Some(""));
+        assert_eq!(of(json!([on("a", true), on("b", true)])), None);
+        assert_eq!(of(json!([{ "addresses": ["192.0.2.9"] }])), None);
+    }
+}

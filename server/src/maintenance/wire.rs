@@ -1,0 +1,294 @@
+//! Renders the status of upgrades, drains and reboots, and describes what the planner is waiting
+//! for.
+
+use muster_cluster::release::{EtcdVerdict, VersionNumbers};
+use muster_proto::admin::v1::{
+    ClusterMaintenance, ClusterUpgrade as WireUpgrade, NodeMaintenance, SafetyPause,
+    cluster_upgrade::Stage as WireStage, node_maintenance::Step as WireStep,
+};
+use muster_state::{
+    PauseReason, State,
+    maintenance::{
+        Machine, MaintenancePlan, Wait,
+        record::{ClusterUpgrade, Purpose, StageEntry, Step},
+    },
+    record::{Cluster, JobKind, Node},
+};
+
+use crate::api::wire::time::timestamp;
+
+/// The maximum number of wait reasons shown for a cluster. `LISTED_NAMES_MAX` limits the node names in
+/// each.
+const LISTED_WAITS_MAX: usize = 8;
+const LISTED_NAMES_MAX: usize = 3;
+
+/// Renders a cluster's maintenance status, or returns `None` if there is nothing to report.
+pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<ClusterMaintenance> {
+    let (record, maintenance_plan) = (&cluster.maintenance, state.plan_maintenance(cluster, now_ms));
+    let machines = maintenance_plan.as_ref().map_or(&[][..], |maintenance_plan| &maintenance_plan.view.machines);
+    let mut rendered = ClusterMaintenance {
+        paused: record.paused,
+        safety_pauses: safety_pauses(state, cluster),
+        upgrade: record.upgrade.as_ref().map(|it| upgrade(it, machines)),
+        cordoned: count(machines, |machine| machine.turn.is_some()),
+        ..ClusterMaintenance::default()
+    };
+    if let Some(maintenance_plan) = &maintenance_plan {
+        let (formatter, waits) = (WaitFormatter { state, cluster, maintenance_plan }, &maintenance_plan.plan.waits);
+        let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.to_string());
+        // Omit control planes that only wait for each other, which is expected.
+        let is_plane_busy = machines.iter().any(|it| it.control_plane && it.is_in_turn());
+        let is_relevant =
+            |wait: &&Wait| !matches!(wait, Wait::Hindered(at) if is_plane_busy && !machines[*at].is_in_turn());
+        let descriptions =
+            waits.iter().filter(is_relevant).take(LISTED_WAITS_MAX).map(|wait| formatter.describe(*wait));
+        rendered.waits = problem.into_iter().chain(descriptions).collect();
+        rendered.moved = maintenance_plan.expects_progress().then_some(record.moved_ms).and_then(timestamp);
+        if let Some(wait) = maintenance_plan.blocking_wait(cluster) {
+            (rendered.stopped, rendered.next) = (formatter.describe(wait), formatter.suggested_command(wait));
+        }
+    }
+    (rendered != ClusterMaintenance::default()).then_some(rendered)
+}
+
+fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
+    let resume = format!("muster cluster resume {}", cluster.spec.name);
+    let render = |reason: &PauseReason| {
+        let next = match reason {
+            PauseReason::MayExist => format!(
+                "if it is running, approve one of its control planes, then: muster node adopt NAME; only if it was never created: {resume}"
+            ),
+            PauseReason::RolledBack => {
+                format!(
+                    "follow \"Server data was rolled back\" in docs/troubleshooting/disaster-recovery.md, apply the \
+                     current cluster file, then: {resume}"
+                )
+            }
+            PauseReason::Restored => {
+                format!(
+                    "apply the current cluster file: muster cluster apply -f FILE; if the backup is current: {resume}"
+                )
+            }
+            PauseReason::ClockMismatch => {
+                format!("correct the wrong clock, which ends the pause; to continue with the servers' clock: {resume}")
+            }
+            PauseReason::ClockMovedBackwards => format!(
+                "check the servers' clock; if it is correct now: {resume}; otherwise correct it. Without either, the pause ends in {} h",
+                // The state's time runs at half speed until the clock has caught up.
+                state.clock_lead_ms.saturating_mul(2).div_ceil(3_600_000)
+            ),
+        };
+        SafetyPause { reason: reason.to_string(), message: format!("{}; {}", reason.cause(), reason.effect()), next }
+    };
+    // Show only this reason. The others suggest a resume, which would also allow `kubeadm init`.
+    let rendered = if cluster.is_paused_for(PauseReason::MayExist) { 1 } else { usize::MAX };
+    cluster.maintenance.safety_pauses.iter().take(rendered).map(render).collect()
+}
+
+/// Returns a warning if the last upgrade skipped nodes that still run an older version.
+pub fn skipped(state: &State, cluster: &Cluster) -> Option<String> {
+    let upgrade = cluster.maintenance.upgrade.as_ref()?;
+    let is_behind = |node: &&Node| {
+        node.maintenance.skipped_in == upgrade.number && !node.runs_at_least(VersionNumbers::of(upgrade.to()))
+    };
+    let names: Vec<String> = state.nodes_of(&cluster.id).filter(is_behind).map(Node::label).collect();
+    let some = names[..names.len().min(LISTED_NAMES_MAX)].join(", ");
+    (!names.is_empty()).then(|| format!("{} skipped machines do not run {}, such as {some}", names.len(), upgrade.to()))
+}
+
+fn count(machines: &[Machine], counts: impl Fn(&Machine) -> bool) -> u32 {
+    u32::try_from(machines.iter().filter(|machine| counts(machine)).count()).unwrap_or(u32::MAX)
+}
+
+fn upgrade(upgrade: &ClusterUpgrade, machines: &[Machine]) -> WireUpgrade {
+    let stage = |entry: &StageEntry| WireStage {
+        version: entry.version.clone(),
+        name: entry.stage.to_string(),
+        began: timestamp(entry.at_ms),
+    };
+    WireUpgrade {
+        from: upgrade.from.clone(),
+        to: upgrade.to().to_owned(),
+        stages: upgrade.stages.iter().map(stage).collect(),
+        began: timestamp(upgrade.began_ms),
+        ended: timestamp(upgrade.ended_ms),
+        cancelled: upgrade.cancelled,
+        machines: count(machines, |machine| machine.upgraded || machine.needs.kubelet),
+        machines_done: count(machines, |machine| machine.upgraded),
+    }
+}
+
+struct WaitFormatter<'a> {
+    state: &'a State,
+    cluster: &'a Cluster,
+    maintenance_plan: &'a MaintenancePlan<'a>,
+}
+
+impl WaitFormatter<'_> {
+    fn describe(&self, wait: Wait) -> String {
+        let Self { state, cluster, maintenance_plan } = *self;
+        let (name, pool) = (&cluster.spec.name, |at: usize| &cluster.spec.pools[at].name);
+        match wait {
+            Wait::Pods(at) if !cluster.is_connected() => format!(
+                "{} cannot be drained while the cluster's API is unavailable; if a reboot is the repair, reboot it by hand",
+                maintenance_plan.nodes[at].label()
+            ),
+            Wait::Failed(at) | Wait::Pods(at) | Wait::Return(at) | Wait::Job(at) | Wait::Uncordon(at) => {
+                format!("{}: {}", maintenance_plan.nodes[at].label(), current_activity(maintenance_plan.nodes[at]))
+            }
+            Wait::Unable(at) => {
+                let node = maintenance_plan.nodes[at];
+                let may_skip = !node.is_control_plane() && maintenance_plan.view.stage.is_some() && node.has_joined();
+                let skip = may_skip.then(|| format!("; to skip it, run `muster node skip {}`", node.label()));
+                format!(
+                    "waiting for {}: {}{}",
+                    node.label(),
+                    node.why_unable().unwrap_or_default(),
+                    skip.unwrap_or_default()
+                )
+            }
+            Wait::Hindered(at) => {
+                let blocker = state.blocker(maintenance_plan.nodes[at], JobKind::UpgradeControlPlane, false);
+                let why = blocker.map_or("control planes are maintained one at a time".to_owned(), |it| it.to_string());
+                format!("{} waits: {why}", maintenance_plan.nodes[at].label())
+            }
+            Wait::Budget(at) => self.budget(at),
+            Wait::First(at) => format!("pool {} waits until its first machine runs the new version", pool(at)),
+            Wait::Paused => match cluster.safety_pause() {
+                Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
+                None => format!("the cluster is paused; to continue, run `muster cluster resume {name}`"),
+            },
+            Wait::Hours => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
+            Wait::Etcd | Wait::EtcdTooOld => match cluster.etcd_verdict() {
+                Some(EtcdVerdict::TooOld(why) | EtcdVerdict::Unhealthy(why)) => why,
+                Some(EtcdVerdict::Old(members)) => {
+                    format!(
+                        "after their upgrade, these etcd members still report a version below 3.5.26: {}",
+                        members.join(", ")
+                    )
+                }
+                Some(EtcdVerdict::Fit) | None => {
+                    let problem = cluster.survey_since(cluster.maintenance.moved_ms).and_then(|it| it.etcd_problem());
+                    problem.unwrap_or_else(|| self.through_link("querying the etcd members"))
+                }
+            },
+            Wait::Snapshot => {
+                match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem.to_string()) {
+                    "" => "taking an etcd snapshot".to_owned(),
+                    why => format!("no etcd snapshot yet: {why}"),
+                }
+            }
+            Wait::Settings => self.through_link("the API servers must report the version, and settings are reconciled"),
+            Wait::Unhealthy(at) => self.unhealthy(at),
+            Wait::Round => self.through_link("checking which Nodes are unavailable"),
+        }
+    }
+
+    fn through_link(&self, what: &str) -> String {
+        match self.cluster.link.as_ref().filter(|_| !self.cluster.is_connected()) {
+            None => what.to_owned(),
+            Some(link) => format!("{what}, but the leader cannot use the cluster's API: {}", link.message),
+        }
+    }
+
+    fn unhealthy(&self, at: usize) -> String {
+        let name = self.maintenance_plan.nodes[at].label();
+        let why = self.cluster.blocking_condition(&name, true).map(|kind| {
+            let condition = self.cluster.condition(kind);
+            format!(": {kind} is {}: {}", condition.status, condition.message)
+        });
+        format!("{name} waits until the cluster is healthy{}", why.unwrap_or_default())
+    }
+
+    /// Describes a pool that has reached `maxUnavailable`. Names the nodes that are down for
+    /// reasons other than ongoing maintenance, because they may not come back.
+    fn budget(&self, pool: usize) -> String {
+        let MaintenancePlan { nodes, view, .. } = self.maintenance_plan;
+        let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.counts_as_down());
+        let others =
+            down().filter(|(_, machine)| !machine.is_in_turn()).take(LISTED_NAMES_MAX).map(|(node, machine)| {
+                let why = match (node.disconnection(), machine.turn) {
+                    (_, Some(_)) => "drained",
+                    (Some(_), None) => "disconnected",
+                    (None, None) => "not Ready, or cordoned by somebody else",
+                };
+                format!("; {} is {why}", node.label())
+            });
+        let (name, budget) = (&self.cluster.spec.pools[pool].name, view.budgets[pool]);
+        format!("pool {name} has {} down, and maxUnavailable is {budget}{}", down().count(), others.collect::<String>())
+    }
+
+    /// Returns the suggested command for maintenance that has stopped because of `wait`.
+    fn suggested_command(&self, wait: Wait) -> String {
+        let cancel = format!("muster cluster upgrade {} --cancel", self.cluster.spec.name);
+        match wait {
+            Wait::Failed(at) => {
+                let node = self.maintenance_plan.nodes[at].label();
+                format!("muster logs {node}, and once it is fixed: muster node retry {node}")
+            }
+            Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
+            _ => format!("upgrade those members by hand, or: {cancel}"),
+        }
+    }
+}
+
+/// Describes a node's current maintenance activity, or returns an empty string if there is none.
+fn current_activity(node: &Node) -> String {
+    let own = &node.maintenance;
+    if let Some(why) = &own.failure {
+        return why.to_string();
+    }
+    if let Some(job) = node.maintenance_job() {
+        return match (node.attached, job.phase.as_str()) {
+            (None, _) if job.kind == JobKind::Reboot => "it is rebooting".to_owned(),
+            (None, _) => format!("its agent disconnected during {}, which continues when it reconnects", job.kind),
+            (Some(_), "") => format!("{} is running", job.kind),
+            (Some(_), phase) => format!("{} is running ({})", job.kind, muster_cluster::claim::word(phase)),
+        };
+    }
+    let Some(turn) = &own.turn else {
+        return own.asked.map(|requested| format!("its {} has not begun yet", requested.purpose)).unwrap_or_default();
+    };
+    match turn.step {
+        Step::Draining if !turn.waits_for.is_empty() => return turn.waits_for.to_string(),
+        Step::Draining => "it is being drained",
+        Step::Drained | Step::Working => "it is drained, and waits for its job",
+        Step::Returning if node.is_control_plane() => {
+            "it has rebooted; its static Pods and all etcd members must be healthy"
+        }
+        Step::Returning => "it has rebooted, and is not Ready yet",
+        Step::Uncordoning => "it is being uncordoned",
+        Step::Held => "it is cordoned until `muster node uncordon`",
+    }
+    .to_owned()
+}
+
+/// Renders a node's maintenance status, or returns `None` if it has never had any maintenance.
+pub fn of_node(node: &Node) -> Option<NodeMaintenance> {
+    let (own, job) = (&node.maintenance, node.maintenance_job());
+    let turn = own.turn.as_ref();
+    let step = match turn.map(|turn| turn.step) {
+        _ if own.failure.is_some() => WireStep::Failed,
+        _ if job.is_some() => WireStep::Working,
+        None | Some(Step::Held) if own.asked.is_some() => WireStep::Queued,
+        None => own.last.as_ref().map(|_| WireStep::Idle)?,
+        Some(Step::Draining) => WireStep::Draining,
+        Some(Step::Drained | Step::Working) => WireStep::Working,
+        Some(Step::Returning) => WireStep::Returning,
+        Some(Step::Uncordoning) => WireStep::Uncordoning,
+        Some(Step::Held) => WireStep::Drained,
+    };
+    let last = own.last.as_ref().filter(|_| step == WireStep::Idle);
+    let requested = own.asked.map(|requested| requested.purpose).filter(|_| step == WireStep::Queued);
+    let rendered = turn.or(last);
+    Some(NodeMaintenance {
+        // Only an upgrade runs jobs outside a maintenance turn.
+        purpose: requested.or(rendered.map(|turn| turn.purpose)).unwrap_or(Purpose::Upgrade).to_string(),
+        step: step.into(),
+        message: current_activity(node),
+        began: rendered.and_then(|turn| timestamp(turn.began_ms)),
+        drained: rendered.and_then(|turn| timestamp(turn.drained_ms)),
+        ended: last.and_then(|turn| timestamp(turn.round_ms)),
+        reconnect_deadline: node.reconnect_deadline_ms().and_then(timestamp),
+    })
+}

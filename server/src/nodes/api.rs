@@ -1,0 +1,183 @@
+//! RPCs that list, deny, retry, remove, lock, unlock and adopt nodes.
+
+pub(crate) mod approval;
+pub(crate) mod logs;
+
+use muster_proto::admin::v1::{
+    ListNodesRequest, Node, NodeList, NodeRequest, RemovePendingNodesRequest, RemovePendingNodesResponse,
+};
+use muster_proto::enrolment::v1::Phase;
+use muster_state::{
+    ClusterId, NodeId, Refusal, State,
+    command::{DenyNode, LockNode, RemoveNode, RemovePendingNodes, RetryNode, UnlockNode},
+    record::{Node as Record, Role},
+};
+use tonic::{Request, Response};
+
+use crate::api::admin::{
+    RpcResult,
+    call::{read_mutation, read_request, workers_only},
+    resolve::{self, NodeSelector},
+};
+use crate::{
+    api::status::{operation_status, propose_status},
+    context::{OperationError, Server},
+};
+
+/// An action that a user takes on a single node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NodeOperation {
+    Deny,
+    Retry,
+    Remove,
+    Lock,
+    Unlock,
+    Adopt,
+}
+
+pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decision: NodeOperation) -> RpcResult<Node> {
+    let workers_only = workers_only(server, &request);
+    let (request, NodeRequest { node, reason, force, .. }) = read_mutation(server, request)?;
+    let id = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
+    let may_go = matches!(decision, NodeOperation::Deny | NodeOperation::Remove);
+    let before = may_go.then(|| Filter::default().view(server, &id)).flatten();
+    let (node, store) = (id.clone(), &server.store);
+    let decided = match decision {
+        NodeOperation::Deny => store.propose_for(request, DenyNode { node, reason }).await,
+        NodeOperation::Retry if workers_only && may_stop_control_plane(server, &id).await => {
+            Err(Refusal::NeedsAdministrator("the upgrade or reboot of a control plane would run again".into()).into())
+        }
+        NodeOperation::Retry => store.propose_for(request, RetryNode { node, automatic: false }).await,
+        NodeOperation::Remove => store.propose_for(request, RemoveNode { node, reason, force }).await,
+        NodeOperation::Adopt => store.propose_for(request, muster_state::command::AdoptNode { node }).await,
+        NodeOperation::Lock if workers_only && !is_confirmed_worker(server, &id).await => {
+            Err(Refusal::NeedsAdministrator("a locked control plane cannot take etcd snapshots or serve joins".into())
+                .into())
+        }
+        NodeOperation::Lock => store.propose_for(request, LockNode { node, reason }).await,
+        // The node may be locked because its key was copied.
+        NodeOperation::Unlock if workers_only && !is_confirmed_worker(server, &id).await => {
+            Err(Refusal::NeedsAdministrator("an unlocked control plane receives its cluster's secrets".into()).into())
+        }
+        NodeOperation::Unlock => store.propose_for(request, UnlockNode { node }).await,
+    };
+    decided.map_err(propose_status)?;
+    Ok(Response::new(render_node(server, &id, before, workers_only)))
+}
+
+/// Checks whether a retry could stop a joined control-plane node. Returns `true` if the
+/// linearizable read fails.
+async fn may_stop_control_plane(server: &Server, id: &NodeId) -> bool {
+    let is_joined = |node: &Record| node.is_control_plane() && node.has_joined() && node.failure.is_none();
+    server.store.linearizable_read(|state: &State| state.nodes.get(id).is_some_and(is_joined)).await.unwrap_or(true)
+}
+
+/// Checks with a linearizable read that the node is not a control-plane node. Returns `false` if
+/// the read fails.
+async fn is_confirmed_worker(server: &Server, id: &NodeId) -> bool {
+    let is_worker = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
+    server.store.linearizable_read(is_worker).await.unwrap_or_default()
+}
+
+pub(crate) async fn remove_pending_nodes(
+    server: &Server,
+    request: Request<RemovePendingNodesRequest>,
+) -> RpcResult<RemovePendingNodesResponse> {
+    let (request, body) = read_mutation(server, request)?;
+    let command = RemovePendingNodes { nodes: body.nodes.into_iter().map(NodeId::from).collect() };
+    let removed = server.store.propose_for(request, command).await.map_err(propose_status)?;
+    Ok(Response::new(RemovePendingNodesResponse { removed }))
+}
+
+/// Renders the node's current state. If the node no longer exists, returns `before`, or only the id
+/// if `before` is `None`.
+pub(super) fn render_node(server: &Server, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
+    let removed_node = || Node { id: id.to_string(), ..Node::default() };
+    // A removed node has no suggested next command.
+    let was = || Node { next: String::new(), ..before.unwrap_or_else(removed_node) };
+    Filter { workers_only, ..Filter::default() }.view(server, id).unwrap_or_else(was)
+}
+
+pub(crate) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
+    let (workers_only, list_request) = (workers_only(server, &request), read_request(request)?);
+    let filter = server.store.read(|state| Filter::of(state, list_request, workers_only)).map_err(operation_status)?;
+    let ids = filter.ids(server);
+    Ok(Response::new(NodeList { items: ids.iter().filter_map(|id| filter.view(server, id)).collect() }))
+}
+
+/// The node filter of a list or watch request. The default matches all nodes.
+#[derive(Debug, Default)]
+pub(crate) struct Filter {
+    selector: Option<NodeSelector>,
+    cluster: Option<ClusterId>,
+    phase: Phase,
+    pool: String,
+    role: Option<Role>,
+    /// The cluster and pool for which to suggest node names.
+    suggest_name_for: Option<(ClusterId, String)>,
+    /// Whether the caller lacks the administrator role.
+    workers_only: bool,
+}
+
+impl Filter {
+    /// Parses a filter. An ambiguous id prefix is rejected. An unknown name or id is accepted,
+    /// because that node may appear later.
+    pub(crate) fn of(
+        state: &State,
+        list_request: ListNodesRequest,
+        workers_only: bool,
+    ) -> Result<Self, OperationError> {
+        let ListNodesRequest { node, cluster, phase, pool, role, suggest_name_for } = list_request;
+        let resolve_pool = |(cluster, pool): (&str, &str)| {
+            resolve::cluster(state, "suggest_name_for", cluster).map(|cluster| (cluster.id.clone(), pool.to_owned()))
+        };
+        let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
+        Ok(Self {
+            selector: NodeSelector::parse(state, "node", &node)?,
+            cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
+            phase: Phase::try_from(phase).map_err(|err| OperationError::invalid("phase", err))?,
+            pool,
+            suggest_name_for: suggest_name_for.split_once('/').map(resolve_pool).transpose()?,
+            workers_only,
+            role: (!role.is_empty())
+                .then(|| role.parse().map_err(|err| OperationError::invalid("role", err)))
+                .transpose()?,
+        })
+    }
+
+    /// Returns the ids of the nodes that may match the filter.
+    pub(crate) fn ids(&self, server: &Server) -> Vec<NodeId> {
+        match &self.selector {
+            Some(NodeSelector::Known(ids)) => ids.clone(),
+            Some(NodeSelector::Unknown(_)) | None => server.store.read(|state| state.nodes.keys().cloned().collect()),
+        }
+    }
+
+    /// Renders the node if it matches the filter.
+    ///
+    /// Each node uses its own short read, because reads block the state machine and a list may have
+    /// 10,000 nodes.
+    pub(crate) fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
+        server.store.read(|state| {
+            let node = state.nodes.get(id).filter(|node| self.matches(state, node))?;
+            let mut rendered = super::wire::render(state, node);
+            if let Some((cluster, pool)) = self.suggest_name_for.as_ref().filter(|_| rendered.offer.is_some()) {
+                rendered.offer =
+                    state.clusters.get(cluster).map(|it| super::wire::offer(state, node, Some((it, pool))));
+            }
+            Some(if self.workers_only { super::wire::for_non_administrator(rendered, node) } else { rendered })
+        })
+    }
+
+    fn matches(&self, state: &State, node: &Record) -> bool {
+        let is_selected = self.selector.as_ref().is_none_or(|selector| selector.matches_node(node));
+        let (pool, role) = super::wire::place_of(state, node);
+        let is_placed = (self.pool.is_empty() || self.pool == pool) && (self.role.is_none() || self.role == role);
+        let in_cluster = self.cluster.as_ref().is_none_or(|cluster| super::wire::cluster_of(node) == Some(cluster));
+        let in_phase = self.phase == Phase::Unspecified || self.phase == super::wire::phase(node.phase);
+        is_selected && is_placed && in_cluster && in_phase
+    }
+}
+
+#[cfg(test)]
+mod tests;

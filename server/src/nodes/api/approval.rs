@@ -1,0 +1,117 @@
+//! Node approval. A request names the key fingerprint and facts revision that the user reviewed, so
+//! only that exact machine is approved.
+
+use muster_proto::admin::v1::{ApproveNodeRequest, Node};
+use muster_state::{State, command::ApproveNode};
+use tonic::{Request, Response};
+
+use super::render_node;
+use crate::api::admin::{
+    RpcResult,
+    call::{read_mutation, workers_only},
+    resolve,
+};
+use crate::{
+    api::status::{operation_status, propose_status},
+    clusters::wire::parse_node_name,
+    context::{OperationError, Server},
+    nodes::wire::parse_fingerprint,
+};
+
+pub(crate) async fn approve(server: &Server, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
+    let workers_only = workers_only(server, &request);
+    let (request, body) = read_mutation(server, request)?;
+    let command = server.store.read(|state| parse(state, body)).map_err(operation_status)?;
+    let (id, key) = (command.node.clone(), command.key);
+    server.store.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(propose_status)?;
+    // A machine that is known from a restored backup keeps its previous id.
+    let id = server.store.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
+    Ok(Response::new(render_node(server, &id, None, workers_only)))
+}
+
+fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, OperationError> {
+    let ApproveNodeRequest {
+        request_id: _,
+        node,
+        key_fingerprint,
+        facts_revision,
+        cluster,
+        pool,
+        name,
+        replace,
+        alongside,
+        undo,
+        force,
+    } = body;
+    if key_fingerprint.is_empty() {
+        let problem =
+            "is required: check the fingerprint in `muster describe node` against the machine's console, then send it";
+        return Err(OperationError::invalid("key_fingerprint", problem));
+    }
+    if facts_revision == 0 {
+        let problem = "is required: send the facts revision from `muster describe node`, so that the approval is rejected if \
+             the facts have changed since";
+        return Err(OperationError::invalid("facts_revision", problem));
+    }
+    let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
+    let node_name = || parse_node_name("name", &name);
+    Ok(ApproveNode {
+        node: resolve::node_id(state, "node", &node)?,
+        key: parse_fingerprint("key_fingerprint", &key_fingerprint)?,
+        facts_revision,
+        cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
+        name: (!name.is_empty()).then(node_name).transpose()?,
+        pool: (!pool.is_empty()).then_some(pool),
+        replace,
+        alongside,
+        undo,
+        force,
+        workers_only: true,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mk_body() -> ApproveNodeRequest {
+        ApproveNodeRequest {
+            node: "6e0f3a51-0000-4000-8000-000000000001".into(),
+            key_fingerprint: format!("sha256:{}", "ab".repeat(32)),
+            facts_revision: 1,
+            ..ApproveNodeRequest::default()
+        }
+    }
+
+    fn refusal(body: ApproveNodeRequest) -> String {
+        parse(&State::default(), body).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn approval_requires_fingerprint_and_facts_revision() {
+        let message = refusal(ApproveNodeRequest { key_fingerprint: String::new(), ..mk_body() });
+        assert!(message.starts_with("key_fingerprint: ") && message.contains("console"), "{message}");
+        let message = refusal(ApproveNodeRequest { facts_revision: 0, ..mk_body() });
+        assert!(message.starts_with("facts_revision: ") && message.contains("describe node"), "{message}");
+    }
+
+    #[test]
+    fn truncated_or_malformed_fingerprint_is_rejected() {
+        for bad in ["sha256:abab", &"ab".repeat(32), &format!("sha256:{}", "zz".repeat(32)), "sha1:abab"] {
+            let message = refusal(ApproveNodeRequest { key_fingerprint: bad.into(), ..mk_body() });
+            assert!(message.starts_with("key_fingerprint: is not a fingerprint"), "{bad}: {message}");
+        }
+        let upper = ApproveNodeRequest { key_fingerprint: format!("sha256:{}", "AB".repeat(32)), ..mk_body() };
+        assert_eq!(parse(&State::default(), upper).unwrap().key, muster_state::Digest([0xab; 32]));
+    }
+
+    #[test]
+    fn placement_fields_are_optional_and_validated() {
+        let command = parse(&State::default(), mk_body()).unwrap();
+        assert_eq!((command.cluster, command.pool, command.name, command.replace), (None, None, None, false));
+        assert!(refusal(ApproveNodeRequest { name: "N1".into(), ..mk_body() }).starts_with("name: "));
+        let long = format!("{}.example", "n".repeat(60));
+        assert!(refusal(ApproveNodeRequest { name: long, ..mk_body() }).contains("allows 63"));
+        assert!(refusal(ApproveNodeRequest { cluster: "prod".into(), ..mk_body() }).contains("no cluster \"prod\""));
+    }
+}

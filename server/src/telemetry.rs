@@ -1,0 +1,8 @@
+//! Prometheus metrics and OpenTelemetry traces.
+
+pub mod fleet;
+pub mod grpc;
+pub mod metrics;
+#[cfg(test)]
+mod tests;
+pub mod traces;

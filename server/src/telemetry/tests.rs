@@ -1,0 +1,4 @@
+//! Tests of the exported metrics.
+
+mod grpc_metrics;
+mod recorded_metrics;

@@ -1,0 +1,161 @@
+//! RPCs that list, add, renew and revoke users, and create dashboard sign-in links.
+
+pub(crate) mod cluster_access;
+
+use muster_proto::admin::v1::{
+    AddUserRequest, CreateDashboardLinkRequest, DashboardLink, Grant as WireGrant, ListUsersRequest, LiveCertificate,
+    RenewUserRequest, RevokeUserRequest, User as WireUser, UserCertificate, UserList, UserRole as WireRole,
+};
+use muster_secrets::pki::IssuedCertificate;
+use muster_state::{
+    Refusal,
+    command::RevokeUser,
+    record::{User, UserRole},
+    users::grants::Grant,
+};
+use tonic::{Request, Response};
+
+use super::{certificate, lockout_check};
+use crate::api::admin::call;
+use crate::api::admin::{
+    RpcResult,
+    call::{read_mutation, read_request},
+};
+use crate::{
+    api::{
+        caller,
+        status::{operation_status, propose_status},
+        wire::time::timestamp,
+    },
+    context::{OperationError, Server},
+    sign_in::{CODE_TTL, SignInLinkError},
+};
+
+pub(crate) fn list(server: &Server, request: Request<ListUsersRequest>) -> RpcResult<UserList> {
+    let caller_name = caller::user(&request)?.name;
+    let ListUsersRequest { grants_of } = read_request(request)?;
+    let mut items: Vec<WireUser> =
+        server.store.read(|state| state.users.iter().map(|(name, known)| render_user(name, known)).collect());
+    if let Some(selected) = items.iter_mut().find(|user| user.name == grants_of) {
+        selected.grants = grants(server, &grants_of, &caller_name);
+        selected.cluster_certificates = live_certificates(server, &grants_of);
+    }
+    Ok(Response::new(UserList { items }))
+}
+
+pub(crate) async fn add(server: &Server, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
+    let (request, AddUserRequest { request_id: _, name, role, csr_der }) = read_mutation(server, request)?;
+    let role = match WireRole::try_from(role) {
+        Ok(WireRole::Viewer) => UserRole::Viewer,
+        Ok(WireRole::Approver) => UserRole::Approver,
+        Ok(WireRole::Admin) => UserRole::Admin,
+        Ok(WireRole::Unspecified) | Err(_) => {
+            return Err(operation_status(OperationError::invalid("role", "is required: viewer, approver or admin")));
+        }
+    };
+    certificate::add(server, request, (name, role), &csr_der).await.map(certificate).map_err(operation_status)
+}
+
+pub(crate) async fn renew(server: &Server, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
+    let name = caller::user(&request)?.name;
+    call::limit_rate(server, &request)?;
+    let (request, RenewUserRequest { request_id: _, csr_der }) = read_mutation(server, request)?;
+    certificate::renew(server, request, name, &csr_der).await.map(certificate).map_err(operation_status)
+}
+
+pub(crate) async fn revoke(server: &Server, request: Request<RevokeUserRequest>) -> RpcResult<WireUser> {
+    let caller_name = caller::user(&request)?.name;
+    let (request, RevokeUserRequest { request_id: _, name, with_grants, force }) = read_mutation(server, request)?;
+    if !force {
+        server.store.read(|state| lockout_check::check(state, &caller_name, &name)).map_err(operation_status)?;
+    }
+    let command = RevokeUser { name: name.clone(), with_all_but: with_grants.then(|| caller_name.clone()) };
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    let found = server.store.read(|state| state.users.get(&name).map(|known| render_user(&name, known)));
+    let (grants, cluster_certificates) = (grants(server, &name, &caller_name), live_certificates(server, &name));
+    let found = found.map(|found| WireUser { grants, cluster_certificates, ..found });
+    found.map(Response::new).ok_or_else(|| propose_status(Refusal::not_found("user", name).into()))
+}
+
+pub(crate) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
+    let caller = caller::user_peer(&request)?.clone();
+    let CreateDashboardLinkRequest {} = read_request(request)?;
+    // Require a voter. A non-voter never proposes a user's commands, so its dashboard could not
+    // change anything.
+    server.keys().map_err(|not| operation_status(not.into()))?;
+    let sign_in = server.sign_in.as_ref().ok_or_else(|| {
+        let why = "does not serve the web dashboard: enable it with [dashboard] in its settings (see \
+             docs/admin/dashboard.md)";
+        operation_status(OperationError::FailedPrecondition(format!("server {} {why}", server.id)))
+    })?;
+    let url = sign_in.link(&caller).map_err(|error| match error {
+        SignInLinkError::CertificateExpired(why) => {
+            operation_status(OperationError::FailedPrecondition(format!("server {}: {why}", server.id)))
+        }
+        SignInLinkError::NoRandomness(none) => operation_status(OperationError::Internal(none.into())),
+    })?;
+    let ttl_ms = u64::try_from(CODE_TTL.as_millis()).unwrap_or(u64::MAX);
+    Ok(Response::new(DashboardLink { url, expires: timestamp(server.store.clock_ms().saturating_add(ttl_ms)) }))
+}
+
+fn certificate(certified: IssuedCertificate) -> Response<UserCertificate> {
+    let chain_der = certified.chain.iter().map(|der| der.to_vec()).collect();
+    Response::new(UserCertificate { chain_der, not_after: timestamp(certified.not_after_ms) })
+}
+
+pub(crate) fn render_user(name: &str, known: &User) -> WireUser {
+    WireUser {
+        name: name.to_owned(),
+        role: wire_role(known.role).into(),
+        key_fingerprint: known.key.to_string(),
+        added: timestamp(known.added_ms),
+        revoked: known.revoked_ms.and_then(timestamp),
+        grants: Vec::new(),
+        cluster_certificates: Vec::new(),
+    }
+}
+
+fn grants(server: &Server, name: &str, caller_name: &str) -> Vec<WireGrant> {
+    let now_ms = server.store.now_ms();
+    server.store.read(|state| state.grants_of(name, caller_name, now_ms)).into_iter().map(render_grant).collect()
+}
+
+fn live_certificates(server: &Server, name: &str) -> Vec<LiveCertificate> {
+    let now_ms = server.store.clock_ms();
+    server.store.read(|state| {
+        let live = state.live_certificates(name, now_ms).into_iter().map(|(user, id, end_ms)| LiveCertificate {
+            user: user.to_owned(),
+            // A cluster that was deleted from Muster may still be running.
+            cluster: state.clusters.get(id).map_or_else(|| id.to_string(), |cluster| cluster.spec.name.clone()),
+            not_after: timestamp(end_ms),
+        });
+        live.collect()
+    })
+}
+
+fn render_grant((grant, created_by): (Grant, String)) -> WireGrant {
+    let revocable = !matches!(grant, Grant::Server(_) | Grant::Backups(_));
+    let (kind, id, next) = match grant {
+        Grant::User(name) => ("user", name.clone(), format!("muster user revoke {name}")),
+        Grant::Token(id) => ("token", id.to_string(), format!("muster token revoke {id}")),
+        Grant::ServerToken(id) => ("server-token", id.to_string(), format!("muster token revoke {id}")),
+        Grant::JoinLine(id) => ("join-line", id.to_string(), format!("muster token revoke {id}")),
+        Grant::Server(id) => {
+            ("server", id.to_string(), format!("check who owns the host: muster describe server {id}"))
+        }
+        Grant::Backups(count) => (
+            "backups",
+            count.to_string(),
+            "backups contain all keys: run muster ca rotate and replace the clusters' CAs".into(),
+        ),
+    };
+    WireGrant { kind: kind.into(), id, created_by, next, revocable }
+}
+
+pub(crate) const fn wire_role(role: UserRole) -> WireRole {
+    match role {
+        UserRole::Viewer => WireRole::Viewer,
+        UserRole::Approver => WireRole::Approver,
+        UserRole::Admin => WireRole::Admin,
+    }
+}

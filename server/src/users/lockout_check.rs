@@ -1,0 +1,21 @@
+//! Prevents users from accidentally locking themselves out.
+
+use muster_state::State;
+
+use crate::context::OperationError;
+
+/// Rejects a change that revokes the caller's own access. The last administrator is not checked
+/// here, because the state machine rejects that case.
+///
+/// # Errors
+/// Returns [`OperationError::FailedPrecondition`], with instructions on how to proceed.
+pub fn check(state: &State, caller: &str, revoked: &str) -> Result<(), OperationError> {
+    if caller != revoked || state.is_last_administrator(caller) {
+        return Ok(());
+    }
+    Err(OperationError::FailedPrecondition(format!(
+        "this would revoke your own access as user {caller}. Run it as another administrator: root on another \
+         voter's host, or one that you create with `muster user add NAME --role admin --to FOLDER` and \
+         `muster context add NAME FOLDER`; --force overrides this check"
+    )))
+}

@@ -1,0 +1,41 @@
+//! Messages that name the actors and targets of audit records.
+
+use crate::message::messages;
+
+messages! {
+    machine_with_key(from, key) = "a machine at {from} with key {key}";
+    enrolment_token(token) = "enrolment token {token}";
+    node(id) = "node {id}";
+    node_with_id(name, id) = "node {name} ({id})";
+    fleet(id) = "fleet {id}";
+    cluster(name) = "cluster {name}";
+    manifest_files(files, cluster) = "manifests [{files}] of cluster {cluster}";
+    etcd_member_of_cluster(member, cluster) = "etcd member {member} of cluster {cluster}";
+    for_node(name) = " for node {name}";
+    enrolment_token_of_cluster(id, cluster, name) = "enrolment token {id} of cluster {cluster}{name}";
+    token(id) = "token {id}";
+    with_key(node, key) = "{node} with key {key}";
+    pending_machines(count) = "{count} pending machines";
+    unrecorded_certificate(node, key) = "an unrecorded certificate of {node} for key {key}";
+    lost_log_position(node) = "a lost log position presented by {node}";
+    job_for_node(kind, argument, node) = "job {kind} {argument:?} for {node}";
+    cluster_with_options(name, options) = "cluster {name}{options}";
+    upgrade_target(cluster, releases) = "cluster {cluster} to {releases}";
+    action_on_cluster(action, cluster) = "{action} of cluster {cluster}";
+    held_lock(kind, cluster, holder) = "lock {kind} of cluster {cluster}, held by {holder}";
+    step_secrets(step, attempt, node, key) = "secrets of step {step} (attempt {attempt}) to {node} with key {key}";
+    kubelet_certificate(seconds, key, node) = "a kubelet certificate ({seconds} s) for key {key} of {node}";
+    join_command(role, token) = "a join command ({role}) with token {token}";
+    sealed_backup(key) = "a full backup, sealed to key {key}";
+    snapshot_with_keys(number, cluster) = "etcd snapshot {number} and the keys of cluster {cluster}";
+    server(server) = "server {server}";
+    user_with_role(name, role, key) = "user {name} ({role}) with key {key}";
+    user(name) = "user {name}";
+    server_token(id) = "server token {id}";
+    server_with_key(server, key) = "server {server} with key {key}";
+    data_keys_to_server(count, server) = "{count} data keys to server {server}";
+    data_key(epoch) = "data key {epoch}";
+    fleet_cas() = "the fleet's CAs";
+    state_version() = "the state version";
+    forced() = ", forced";
+}

@@ -1,0 +1,51 @@
+//! The commands of the certificate renewal feature.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, NodeId, Reason, Refusal, State, limits,
+    message::msg,
+    record::{JobKind, Renewal},
+    state::Context,
+};
+
+/// Requests certificate renewal on all joined control planes of a cluster, and resets any backoff.
+/// The controller then runs the renewals one at a time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RenewCertificates {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// Whether to proceed for the next hour even if other control planes are down or joining. The
+    /// renewal of a control plane that disconnected part-way is cancelled, and repeated when it
+    /// reconnects.
+    pub force: bool,
+}
+
+impl RenewCertificates {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        state.cluster(&self.cluster)?;
+        let joined = state.control_planes(&self.cluster).filter(|node| node.has_joined());
+        let joined: Vec<NodeId> = joined.map(|node| node.id.clone()).collect();
+        if joined.is_empty() {
+            let problem = msg::no_control_plane_to_renew();
+            return Err(Refusal::invalid("cluster", problem));
+        }
+        let forced_until_ms = if self.force { context.now_ms.saturating_add(limits::JOB_START_TIMEOUT_MS) } else { 0 };
+        for id in &joined {
+            if let Some(renewal) = state.renewal_mut(id) {
+                *renewal = Renewal { requested: true, forced_until_ms, ..Renewal::default() };
+            }
+            if let Some(node) = state.nodes.get_mut(id).filter(|node| self.force && node.attached.is_none()) {
+                let why = msg::disconnected_during_forced_renewal();
+                node.withdraw_jobs(|job| job.kind == JobKind::RenewCertificates, why, context.now_ms);
+                state.refresh_node(id);
+            }
+        }
+        let how = self.force.then(msg::even_while_down);
+        let text = msg::renewal_requested(&how);
+        state.event(false, Reason::JobSubmitted, text, Some(self.cluster.clone()), None);
+        state.refresh_cluster(&self.cluster);
+        Ok(())
+    }
+}

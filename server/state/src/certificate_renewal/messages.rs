@@ -1,0 +1,28 @@
+//! Messages about CAs and certificate renewal.
+
+use crate::message::messages;
+
+messages! {
+    clock_ahead() = "its clock is ahead, so other nodes would reject its new certificates";
+    renewed_certificates_already_due() =
+        "the new certificates are already due for renewal: the node's clock may be behind";
+    ca_ca_rotation_finished(count) =
+        "certificates of the previous CAs are no longer accepted; {count} machines still had one";
+    cannot_issue_api_certificate() = "is not running, or Muster does not have its CA key";
+    kind_user_with_key() = "user with this key and role";
+    with_role_bindings() = ", and the role bindings for user groups";
+    api_certificate(cluster, role, seconds, key, bindings) =
+        "a certificate for the API of cluster {cluster} ({role}, {seconds} s) for key {key}{bindings}";
+    cas_already_distributed() = "its machines already have the CA certificates";
+    ca_keys_mismatch() = "do not match the cluster's CA keys";
+    cluster_cas_renewed(name) = "the CA certificates of cluster {name} were renewed with the same keys";
+    no_control_plane_to_renew() =
+        "has no control plane that was joined by Muster; on other control planes, run `kubeadm certs renew all`";
+    disconnected_during_forced_renewal() = "the machine was disconnected when a user forced the renewal of the others";
+    even_while_down() = ", even while some are down";
+    renewal_requested(how) = "a user requested certificate renewal on all control planes{how}";
+    no_fleet() = "there is no fleet yet";
+    ca_rotation_in_progress() = "a CA rotation is already in progress; run `muster ca finish` first";
+    cas_changed_concurrently() = "the fleet's CAs changed concurrently; try again";
+    ca_rotation_started() = "the fleet has new CAs; machines, servers and users switch to them when they next connect";
+}

@@ -1,0 +1,371 @@
+//! The commands of the clusters feature.
+
+pub(crate) mod create_cluster;
+pub(crate) mod update_cluster;
+
+use std::mem::discriminant;
+
+use muster_cluster::condition::ConditionStatus;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Change, ClusterId, NodeId, Reason, Refusal, State,
+    command::sweep,
+    enrolment::commands::enrol::correct_queue,
+    limits,
+    message::{Message, msg},
+    record::{
+        CaCertificate, ClusterHealth, Condition, Credentials, JobState, LinkCondition, LinkStatus, Manifests,
+        ManifestsOutcome, Node, Origin, SealedSecret,
+    },
+    state::Context,
+};
+
+/// Deletes a cluster's record with its nodes, locks, tasks, bootstrap tokens, link and CA keys,
+/// and revokes its enrolment tokens. The name becomes available, and the machines can enrol again.
+/// The machines and the running cluster are not changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DeleteCluster {
+    /// The cluster.
+    pub id: ClusterId,
+    /// Whether to delete the cluster even while agents of its nodes are connected.
+    pub force: bool,
+    /// The reason, which is recorded in an event.
+    pub reason: String,
+}
+
+impl DeleteCluster {
+    /// Checks whether the command would be accepted now, without changing the state.
+    pub fn check(&self, state: &State) -> Result<(), Refusal> {
+        let name = state.cluster(&self.id)?.spec.name.clone();
+        let attached: Vec<&Node> = state.nodes_of(&self.id).filter(|node| node.attached.is_some()).collect();
+        match attached.first().filter(|_| !self.force) {
+            Some(first) => Err(Refusal::ClusterInUse { name, node: first.label(), attached: attached.len() as u64 }),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        self.check(state)?;
+        let Self { id, reason, .. } = self;
+        let name = state.cluster(&id)?.spec.name.clone();
+        let nodes: Vec<NodeId> = state.nodes_of(&id).map(|node| node.id.clone()).collect();
+        let reason = Message::user_reason_or(&reason, msg::by_user());
+        let text = msg::cluster_deleted(&name, &nodes.len(), &reason);
+        state.event(true, Reason::ClusterDeleted, text, Some(id.clone()), None);
+        state.clusters.remove(&id);
+        sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);
+        // Revoke instead of deleting, so that a machine with such a token gets a specific error.
+        let tokens = state.enrolment_tokens.values_mut().filter(|token| token.cluster == id);
+        tokens.for_each(|token| token.revoked_ms = token.revoked_ms.or(Some(context.now_ms)));
+        for node in nodes {
+            state.take_node(&node);
+            state.changes.push(Change::Node(node));
+        }
+        correct_queue(state);
+        state.changes.push(Change::Cluster(id));
+        Ok(())
+    }
+}
+
+/// Records the condition of the leader's link to a cluster's API. An unchanged condition has no
+/// effect, so that a varying error message does not fill the log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordApiAccess {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The condition of the link.
+    pub condition: LinkCondition,
+    /// The route of a connected link, or the error.
+    pub message: String,
+    /// Whether `kube-public/cluster-info` is readable without authentication. `None` if that was
+    /// not checked.
+    pub cluster_info_public: Option<bool>,
+}
+
+impl RecordApiAccess {
+    /// Checks whether the command would change the state. Only then is it proposed.
+    pub fn changes_state(&self, state: &State) -> bool {
+        state.clusters.get(&self.cluster).and_then(|cluster| cluster.link.as_ref()).is_none_or(|link| {
+            link.condition != self.condition
+                || self.new_route().is_some_and(|route| route != link.message)
+                || self.cluster_info_public.is_some_and(|public| link.cluster_info_public != Some(public))
+        })
+    }
+
+    /// Returns the message of a connected link, which names its route.
+    fn new_route(&self) -> Option<String> {
+        (self.condition == LinkCondition::Connected && !self.message.is_empty()).then(|| limits::clip(&self.message))
+    }
+
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let Some(cluster) = state.clusters.get_mut(&self.cluster) else {
+            return Err(Refusal::not_found("cluster", &self.cluster));
+        };
+        let known = cluster.link.as_ref();
+        let public = self.cluster_info_public.or(known.and_then(|link| link.cluster_info_public));
+        if let Some(link) = cluster.link.as_mut().filter(|link| link.condition == self.condition) {
+            link.cluster_info_public = public;
+            self.new_route().into_iter().for_each(|route| link.message = route);
+            state.changes.push(Change::Cluster(self.cluster));
+            return Ok(());
+        }
+        let message = limits::clip(&self.message);
+        let text = msg::detail(&self.condition, &message);
+        let (condition, since_ms) = (self.condition, context.now_ms);
+        cluster.link = Some(LinkStatus { condition, message, since_ms, cluster_info_public: public });
+        let (warning, reason) = match self.condition {
+            LinkCondition::Connected => (false, Reason::ApiAvailable),
+            LinkCondition::Unreachable
+            | LinkCondition::Untrusted
+            | LinkCondition::Unauthorized
+            | LinkCondition::Forbidden
+            | LinkCondition::Throttled
+            | LinkCondition::Failing
+            | LinkCondition::NoKey => (true, Reason::ApiUnavailable),
+        };
+        state.event(warning, reason, text, Some(self.cluster.clone()), None);
+        // The messages of waiting nodes and the conditions of joined ones depend on the link.
+        state.refresh_cluster(&self.cluster);
+        let nodes: Vec<_> = state.nodes_of(&self.cluster).map(|node| Change::Node(node.id.clone())).collect();
+        state.changes.extend(nodes);
+        Ok(())
+    }
+}
+
+/// Records that a server has applied objects to a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordApplied {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The set of objects that was applied.
+    pub applied: Applied,
+}
+
+/// The sets of objects that servers apply.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum Applied {
+    /// The RBAC objects for the leader and for joining nodes.
+    Rbac,
+    /// The role bindings for the groups in users' certificates.
+    UserBindings,
+    /// One revision of the cluster's manifests.
+    Manifests {
+        /// The revision. Any revision other than the pending one is ignored.
+        revision: u64,
+        /// The error if the manifests could not be applied, or `None` on success.
+        problem: Option<String>,
+    },
+}
+
+impl RecordApplied {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let id = self.cluster;
+        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        state.changes.push(Change::Cluster(id.clone()));
+        match self.applied {
+            Applied::Rbac => {
+                let again = std::mem::replace(&mut cluster.rbac_installed, true).then(msg::again);
+                let text = msg::rbac_applied(&again);
+                state.event(false, Reason::RbacInstalled, text, Some(id), None);
+            }
+            Applied::UserBindings => cluster.users_bound = true,
+            Applied::Manifests { revision, problem } if cluster.manifests_due() == Some(revision) => {
+                let outcome =
+                    problem.map_or(ManifestsOutcome::Applied, |why| ManifestsOutcome::Failed(limits::clip(&why)));
+                if let Some(manifests) = cluster.manifests.as_mut().filter(|manifests| manifests.outcome != outcome) {
+                    // The error may differ between attempts. Keep the time of the first failure.
+                    if discriminant(&manifests.outcome) != discriminant(&outcome) {
+                        manifests.since_ms = context.now_ms;
+                    }
+                    manifests.outcome = outcome;
+                    // The advice for a node without a network plugin depends on the outcome.
+                    state.touch_cluster(&id);
+                }
+            }
+            Applied::Manifests { .. } => {}
+        }
+        Ok(())
+    }
+}
+
+/// Records the transitions of a cluster's conditions and of its API servers' versions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordHealth {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The observed health. Conditions that are absent are left unchanged, and timestamps are
+    /// ignored.
+    pub health: ClusterHealth,
+}
+
+impl RecordHealth {
+    /// Checks whether the observation contains a transition. Only then is the command proposed.
+    pub fn changes_state(&self, state: &State) -> bool {
+        let health = bounded(&self.health);
+        state.clusters.get(&self.cluster).map(|cluster| &cluster.health).is_some_and(|known| {
+            let is_known = |(kind, new)| known.conditions.get(kind).is_some_and(|old| old.is_equivalent(new));
+            known.api_server_versions != health.api_server_versions || !health.conditions.iter().all(is_known)
+        })
+    }
+
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let (id, health) = (self.cluster, bounded(&self.health));
+        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        cluster.health.api_server_versions = health.api_server_versions;
+        let mut events = Vec::new();
+        for (kind, mut new) in health.conditions {
+            let old = cluster.health.conditions.get(&kind);
+            if old.is_some_and(|old| old.is_equivalent(&new)) {
+                continue;
+            }
+            new.since_ms = old.filter(|old| old.status == new.status).map_or(context.now_ms, |old| old.since_ms);
+            // One outage makes most conditions Unknown, so only its cause gets an event.
+            let was_false = old.is_some_and(|old| old.status == ConditionStatus::False);
+            let is_false = new.status == ConditionStatus::False;
+            if if was_false { new.status.is_healthy() } else { is_false } {
+                events.push((is_false, msg::condition_changed(&kind, &new.status, &new.message)));
+            }
+            cluster.health.conditions.insert(kind, new);
+        }
+        for (is_warning, text) in events {
+            state.event(is_warning, Reason::ConditionChanged, text, Some(id.clone()), None);
+        }
+        // The conditions of control planes follow from those of their cluster.
+        let planes: Vec<_> = state.control_planes(&id).map(|node| Change::Node(node.id.clone())).collect();
+        state.changes.extend(planes.into_iter().chain([Change::Cluster(id)]));
+        Ok(())
+    }
+}
+
+/// Truncates an observation to the storage limits. Rejecting it instead would leave stale
+/// conditions in place.
+fn bounded(health: &ClusterHealth) -> ClusterHealth {
+    let clip = |text: &str| limits::clip_to(text, limits::CLAIM_MAX);
+    let condition = |it: &Condition| Condition::new(it.status, &it.reason, &it.message).on_nodes(&it.nodes);
+    let versions = health.api_server_versions.iter().take(limits::ETCD_MEMBERS_MAX);
+    ClusterHealth {
+        conditions: health.conditions.iter().map(|(kind, it)| (*kind, condition(it))).collect(),
+        api_server_versions: versions.map(|(name, version)| (clip(name), clip(version))).collect(),
+    }
+}
+
+/// Replaces a cluster's CA certificates with new ones for the same keys, before any machine has
+/// received them. This is needed if they were dated by a wrong clock, or were unused for years.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RenewCaCertificates {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The new certificates for all of the cluster's CAs.
+    pub certificates: Vec<CaCertificate>,
+}
+
+impl RenewCaCertificates {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let Self { cluster: id, certificates } = self;
+        let runs = state.nodes_of(&id).any(|node| node.steps.iter().any(|step| step.state == JobState::Running));
+        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        if cluster.initialised || runs {
+            return Err(Refusal::invalid("cluster", msg::cas_already_distributed()));
+        }
+        let keys = |of: &[CaCertificate]| of.iter().map(|one| (one.name.clone(), one.pins.clone())).collect::<Vec<_>>();
+        if keys(&certificates) != keys(&cluster.certificates) {
+            return Err(Refusal::invalid("certificates", msg::ca_keys_mismatch()));
+        }
+        cluster.certificates = certificates;
+        let message = msg::cluster_cas_renewed(&cluster.spec.name);
+        state.event(false, Reason::CaCertificatesRenewed, message, Some(id.clone()), None);
+        state.touch_cluster(&id);
+        Ok(())
+    }
+}
+
+/// Sets or replaces the API credentials of an imported cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetCredentials {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The new credentials. Their secret must have the next revision.
+    pub credentials: Credentials,
+}
+
+impl SetCredentials {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let cluster = state.cluster(&self.cluster)?;
+        if cluster.origin != Origin::Imported {
+            let problem = msg::kubeconfig_not_needed();
+            return Err(Refusal::invalid("kubeconfig", problem));
+        }
+        let now = cluster.credentials.as_ref().map_or(0, |credentials| credentials.secret.revision);
+        if self.credentials.secret.revision != now + 1 {
+            let name = cluster.spec.name.clone();
+            return Err(Refusal::Changed { kind: msg::kind_credentials(), name, now });
+        }
+        state.check_sealed([&self.credentials.secret])?;
+        check_bounds(&self.credentials)?;
+        if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
+            cluster.credentials = Some(self.credentials);
+        }
+        let text = msg::credentials_replaced();
+        state.event(false, Reason::CredentialsReplaced, text, Some(self.cluster.clone()), None);
+        state.touch_cluster(&self.cluster);
+        Ok(())
+    }
+}
+
+/// Checks the size of the credentials, which are untrusted input.
+pub(super) fn check_bounds(credentials: &Credentials) -> Result<(), Refusal> {
+    let texts = [&credentials.server, &credentials.user];
+    if texts.iter().any(|text| text.len() > limits::CLAIM_MAX)
+        || credentials.secret.sealed.bytes.0.len() > limits::CREDENTIALS_MAX
+    {
+        return Err(Refusal::invalid("kubeconfig", msg::kubeconfig_too_large()));
+    }
+    Ok(())
+}
+
+/// Replaces a cluster's manifests. They are applied once the cluster is up.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetManifests {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The names of the manifest files. If empty, nothing is applied any more.
+    pub files: Vec<String>,
+    /// The number of objects in the files.
+    pub objects: u32,
+    /// The sealed objects, with the next revision.
+    pub secret: SealedSecret,
+}
+
+impl SetManifests {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let Self { cluster: id, files, objects, secret } = self;
+        let cluster = state.cluster(&id)?;
+        let now = cluster.manifests.as_ref().map_or(0, |manifests| manifests.secret.revision);
+        if secret.revision != now + 1 {
+            let name = cluster.spec.name.clone();
+            return Err(Refusal::Changed { kind: msg::kind_manifests(), name, now });
+        }
+        state.check_sealed([&secret])?;
+        if files.len() > limits::MANIFEST_FILES_MAX || files.iter().any(|name| name.len() > limits::CLAIM_MAX) {
+            return Err(Refusal::invalid("spec.manifests", msg::manifests_too_large()));
+        }
+        let text = msg::manifests_changed(&objects, &files.len());
+        let manifests =
+            Manifests { files, objects, secret, outcome: ManifestsOutcome::Waiting, since_ms: context.now_ms };
+        if let Some(cluster) = state.clusters.get_mut(&id) {
+            cluster.manifests = Some(manifests);
+        }
+        state.event(false, Reason::ClusterConfigured, text, Some(id.clone()), None);
+        state.touch_cluster(&id);
+        Ok(())
+    }
+}

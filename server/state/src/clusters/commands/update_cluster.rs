@@ -1,0 +1,177 @@
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::enrolment::commands::enrol::correct_queue;
+use crate::{
+    ClusterId, NodeName, NodeTokens, Reason, Refusal, State, limits,
+    message::msg,
+    record::{ClusterSpec, Role, TokenStatus},
+    state::Context,
+};
+
+/// Updates a cluster's spec, and replies with the resulting revision. An identical spec does not
+/// change the revision. Tokens for nodes that the spec no longer names are revoked, and nodes that
+/// failed preflight are evaluated again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UpdateCluster {
+    /// The cluster.
+    pub id: ClusterId,
+    /// The spec revision that the caller read.
+    pub revision: u64,
+    /// The new spec.
+    pub spec: ClusterSpec,
+    /// Enrolment tokens for the nodes that the spec names.
+    pub tokens: NodeTokens,
+    /// Whether the running cluster has confirmed the spec's endpoint. Otherwise the endpoint cannot
+    /// change once the cluster has a control plane.
+    pub endpoint_confirmed: bool,
+}
+
+impl UpdateCluster {
+    /// Creates an update that changes only the spec.
+    #[must_use]
+    pub fn new(id: ClusterId, revision: u64, spec: ClusterSpec) -> Self {
+        Self { id, revision, spec, tokens: NodeTokens::default(), endpoint_confirmed: false }
+    }
+
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
+        self.check(state)?;
+        let Self { id, spec, tokens, .. } = self;
+        let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
+        if cluster.spec != spec {
+            let gone = removed_node_names(&cluster.spec, &spec);
+            cluster.spec = spec;
+            cluster.revision += 1;
+            let text = msg::cluster_updated(&cluster.spec.name, &cluster.revision);
+            state.event(false, Reason::ClusterConfigured, text, Some(id.clone()), None);
+            revoke_tokens(state, &id, &gone, context);
+            let held = state.nodes.values_mut().filter(|node| !node.preflight_passed);
+            let held = held.filter(|node| node.placement().is_some_and(|place| place.cluster == id));
+            held.for_each(|node| node.preflight_judged = 0);
+            correct_queue(state);
+            state.touch_cluster(&id);
+        }
+        state.store_node_tokens(&id, tokens, context);
+        state.end_pause(&id, crate::PauseReason::Restored);
+        Ok(state.cluster(&id)?.revision)
+    }
+
+    /// Checks whether the command would be accepted now, without changing the state.
+    pub fn check(&self, state: &State) -> Result<(), Refusal> {
+        check_spec(&self.spec)?;
+        state.check_node_tokens(&self.spec, &self.tokens)?;
+        let cluster = state.cluster(&self.id)?;
+        if cluster.spec == self.spec {
+            return Ok(());
+        }
+        if cluster.revision != self.revision {
+            let name = cluster.spec.name.clone();
+            return Err(Refusal::Changed { kind: "cluster".into(), name, now: cluster.revision });
+        }
+        check_immutable_fields(&cluster.spec, &self.spec, cluster.initialised)?;
+        if cluster.initialised
+            && cluster.spec.kubernetes.endpoint != self.spec.kubernetes.endpoint
+            && !self.endpoint_confirmed
+        {
+            let problem = msg::endpoint_not_confirmed(&cluster.spec.kubernetes.endpoint);
+            return Err(Refusal::invalid("spec.kubernetes.endpoint", problem));
+        }
+        check_roles(&self.spec, &cluster.workers_only)?;
+        for node in state.nodes_of(&self.id) {
+            let Some(place) = node.placement() else { continue };
+            match self.spec.pool(&place.pool) {
+                None => {
+                    let problem = msg::pool_not_empty(&place.pool, &place.name);
+                    return Err(Refusal::invalid("spec.pools", problem));
+                }
+                Some(pool) if pool.role != place.role => {
+                    let problem = msg::pool_role_in_use(&place.pool, &place.name, &place.role);
+                    return Err(Refusal::invalid("spec.pools", problem));
+                }
+                Some(_) => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+fn removed_node_names(old: &ClusterSpec, new: &ClusterSpec) -> BTreeSet<NodeName> {
+    let names = old.pools.iter().flat_map(|pool| &pool.nodes).map(|node| &node.name);
+    names.filter(|name| new.named_node(name).is_none()).cloned().collect()
+}
+
+/// Revokes the live enrolment tokens that are bound to the given node names, which were removed
+/// from the spec.
+fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeName>, context: Context) {
+    let of_cluster = state.enrolment_tokens.values_mut().filter(|token| token.cluster == *cluster);
+    let mut revoked = Vec::new();
+    for token in of_cluster.filter(|token| token.approval_status(context.now_ms) == TokenStatus::Live) {
+        let Some(name) = token.node_name.as_ref().filter(|name| names.contains(*name)) else { continue };
+        revoked.push(msg::token_revoked_for_unlisted_node(&token.id, &name));
+        token.revoked_ms = Some(context.now_ms);
+    }
+    for text in revoked {
+        state.event(false, Reason::TokenRevoked, text, Some(cluster.clone()), None);
+    }
+}
+
+fn check_immutable_fields(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Result<(), Refusal> {
+    let algorithm = |spec: &ClusterSpec| spec.key_algorithm.unwrap_or_default().to_string();
+    let (was, is) = (&old.kubernetes, &new.kubernetes);
+    // An omitted value is equivalent to kubeadm's default.
+    let or = |text: &String, default: &str| if text.is_empty() { default.to_owned() } else { text.clone() };
+    let [was_services, services] = [was, is].map(|own| or(&own.service_subnet, "10.96.0.0/12"));
+    let [was_domain, domain] = [was, is].map(|own| or(&own.dns_domain, "cluster.local"));
+    let frozen = [
+        ("metadata.name", &old.name, &new.name, true),
+        ("spec.keyAlgorithm", &algorithm(old), &algorithm(new), true),
+        ("spec.kubernetes.podSubnet", &was.pod_subnet, &is.pod_subnet, initialised),
+        ("spec.kubernetes.serviceSubnet", &was_services, &services, initialised),
+        ("spec.kubernetes.dnsDomain", &was_domain, &domain, initialised),
+    ];
+    if initialised && old.csr_approval().is_handled_by_muster() != new.csr_approval().is_handled_by_muster() {
+        let problem = msg::csr_approval_immutable();
+        return Err(Refusal::invalid("spec.kubernetes.csrApproval", problem));
+    }
+    let (was_closed, is_closed) = (old.has_closed_cluster_info(), new.has_closed_cluster_info());
+    if initialised && was_closed && !is_closed {
+        let problem = msg::cluster_info_closed();
+        return Err(Refusal::invalid("spec.kubernetes.clusterInfo", problem));
+    }
+    for (field, was, is, is_frozen) in frozen {
+        if is_frozen && was != is {
+            return Err(Refusal::invalid(field, msg::field_immutable(&was)));
+        }
+    }
+    Ok(())
+}
+
+/// Rejects a control plane pool in a cluster to which only workers can be added.
+pub(super) fn check_roles(spec: &ClusterSpec, workers_only: &str) -> Result<(), Refusal> {
+    match spec.pools.iter().position(|pool| pool.role == Role::ControlPlane) {
+        Some(at) if !workers_only.is_empty() => {
+            Err(Refusal::invalid(&format!("spec.pools[{at}].role"), msg::workers_only(&workers_only)))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Validates the parts of a spec that do not depend on kubeadm.
+pub(super) fn check_spec(spec: &ClusterSpec) -> Result<(), Refusal> {
+    if spec.pools.len() > limits::POOLS_MAX {
+        return Err(Refusal::full("spec.pools", limits::POOLS_MAX));
+    }
+    if let Some(at) = spec.pools.iter().position(|pool| pool.nodes.len() > limits::NAMED_NODES_MAX) {
+        return Err(Refusal::Full {
+            what: format!("spec.pools[{at}].nodes").into(),
+            limit: limits::NAMED_NODES_MAX as u64,
+        });
+    }
+    match spec.faults().into_iter().next() {
+        // The API validates the spec first, and reports the details.
+        Some(fault) => Err(Refusal::invalid(&fault.field, msg::invalid_value())),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,224 @@
+//! Kubernetes clusters and their locks.
+
+pub mod api_access;
+pub mod condition;
+pub mod manifests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use muster_cluster::{ClusterSpec, LockKind};
+use serde::{Deserialize, Serialize};
+
+use crate::maintenance;
+use crate::record::{ClusterHealth, EtcdView, LinkStatus, Manifests, SealedSecret, Snapshots};
+use crate::{ClusterId, NodeId, NodeName, TokenId, message::Message};
+
+/// Whether a cluster and its PKI were created by Muster or imported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum Origin {
+    /// Muster created the cluster.
+    Created,
+    /// The cluster already existed and was imported.
+    Imported,
+}
+
+/// A replicated lock on a step that only one node may run at a time. It never expires, even if its
+/// holder is unreachable.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ClusterLock {
+    /// The node that holds the lock; `None` while it is free.
+    pub holder: Option<NodeId>,
+    /// The holder's join attempt for which the lock was granted.
+    pub attempt: u32,
+    /// When the lock was granted, in Unix milliseconds.
+    pub since_ms: u64,
+    /// The number of times that the lock has been granted.
+    pub grants: u64,
+    /// Whether the holder's join has ended, and a new etcd member list is needed before the lock
+    /// can be released.
+    pub etcd_check_requested: bool,
+    /// The sequence number of the last event when `etcd_check_requested` was set. Only a member list
+    /// that was requested after that event counts.
+    pub evidence_after: u64,
+    /// Whether the holder's machine was reset or its node was removed, so that an unstarted member
+    /// that it left in etcd may be removed.
+    pub abandoned: bool,
+    /// The addresses on which the holder's etcd would listen, recorded at grant time because the
+    /// node may be removed.
+    pub addresses: Vec<String>,
+}
+
+/// A named CA certificate of a cluster, with its pins and expiry.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CaCertificate {
+    /// kubeadm's file name, e.g. `ca.crt`.
+    pub name: String,
+    /// The PEM content, as written to the machines.
+    pub pem: String,
+    /// The `sha256:…` pin of each certificate in the file.
+    pub pins: Vec<String>,
+    /// The expiry of the first certificate, in Unix milliseconds.
+    pub not_after_ms: u64,
+}
+
+/// A Kubernetes cluster that Muster creates or adds nodes to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Cluster {
+    /// The cluster ID, which is also part of the associated data of its sealed secrets.
+    pub id: ClusterId,
+    /// The cluster spec, as written by the user.
+    pub spec: ClusterSpec,
+    /// The spec's revision, which increases with every change.
+    pub revision: u64,
+    /// Whether the cluster was created or imported.
+    pub origin: Origin,
+    /// When the record was created, in Unix milliseconds.
+    pub created_ms: u64,
+    /// The CA certificates: `ca.crt`, `front-proxy-ca.crt` and `etcd/ca.crt`.
+    pub certificates: Vec<CaCertificate>,
+    /// The service account public key, as PEM.
+    pub service_account_public: String,
+    /// The sealed private keys, by kubeadm file name. If `ca.key` is absent, the CA is external.
+    pub keys: BTreeMap<String, SealedSecret>,
+    /// The sealed 32-byte certificate key of the current join window.
+    pub certificate_key: SealedSecret,
+    /// When `kubeadm-certs` was last uploaded with the current certificate key, in Unix
+    /// milliseconds. 0 if it was not, or if it is to be deleted.
+    pub certificates_uploaded_ms: u64,
+    /// Whether the join window has ended and the leader must still delete `kubeadm-certs`.
+    pub certificates_ending: bool,
+    /// The bootstrap token that was generated with the cluster, whose Secret `kubeadm init`
+    /// creates.
+    pub first_token: Option<TokenId>,
+    /// The locks for steps that only one node may run at a time.
+    pub locks: BTreeMap<LockKind, ClusterLock>,
+    /// Whether `kubeadm init` has succeeded, or the cluster already existed.
+    pub initialised: bool,
+    /// The last known status of the link to the cluster's API.
+    pub link: Option<LinkStatus>,
+    /// The health of the cluster's components, as last observed by the leader.
+    pub health: ClusterHealth,
+    /// Whether the leader has installed the RBAC objects for itself and for joining nodes.
+    pub rbac_installed: bool,
+    /// The cluster's etcd members, once they have been observed.
+    pub etcd: Option<EtcdView>,
+    /// The rate limiter for events about the cluster's CSRs.
+    pub requests_told: Option<CsrEventCounter>,
+    /// The API credentials of a cluster that was imported with a kubeconfig.
+    pub credentials: Option<Credentials>,
+    /// The reason why no control plane can be added. Empty if control planes can be added.
+    pub workers_only: String,
+    /// The objects that Muster applies to the cluster. Read them with [`Cluster::manifests`].
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub manifests: Option<Manifests>,
+    /// Whether Muster has created the role bindings for users' certificates. If they are deleted,
+    /// Muster recreates them only at an administrator's request.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub users_bound: bool,
+    /// Previously used node names, which no machine can get by claiming them.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub past_names: PastNames,
+    /// The timestamps of the cluster's drift checks.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub drift: crate::record::ClusterDrift,
+    /// The state of the cluster's upgrade, drains and reboots.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub maintenance: maintenance::record::ClusterMaintenance,
+    /// The cluster's etcd snapshots.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub snapshots: Snapshots,
+    /// The certificate renewals that were requested or started and have not succeeded yet, by
+    /// control plane.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub renewals: BTreeMap<NodeId, Renewal>,
+}
+
+/// A counter that rate-limits events about CSRs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CsrEventCounter {
+    /// When the current interval began, in Unix milliseconds.
+    pub since_ms: u64,
+    /// The number of events in the current interval.
+    pub count: u32,
+}
+
+/// A certificate renewal that a control plane still needs, regardless of expiry dates. An
+/// interrupted renewal may have written new files while components still use the old ones.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Renewal {
+    /// Whether a user requested the renewal, in which case it also runs during a pause.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub requested: bool,
+    /// The time until which the renewal may run while other control planes are down, in Unix
+    /// milliseconds.
+    pub forced_until_ms: u64,
+    /// The number of consecutive failures.
+    pub failures: u32,
+    /// The earliest time of the next attempt, in Unix milliseconds. `u64::MAX` means not until a
+    /// user requests it.
+    pub retry_at_ms: u64,
+    /// The error of the last attempt. Empty if no attempt has failed.
+    pub problem: Message,
+}
+
+/// The names of a cluster's removed nodes, and the names that join commands were issued for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PastNames {
+    /// The names, at most [`PAST_NAMES_MAX`](crate::limits::PAST_NAMES_MAX). Names are never
+    /// removed.
+    pub names: BTreeSet<NodeName>,
+    /// Whether some names are missing, because there were too many or the state was restored from a
+    /// backup.
+    pub incomplete: bool,
+}
+
+impl Cluster {
+    /// Checks whether `kubeadm-certs` was uploaded with the current certificate key and remains
+    /// valid long enough for a join.
+    #[must_use]
+    pub fn has_certificates(&self, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.certificates_uploaded_ms) < crate::limits::CERTIFICATES_FRESH_MS
+    }
+
+    /// Checks whether Muster has removed the cluster's automatic approval of kubelet certificate
+    /// renewals. Without Muster, those certificates then expire.
+    pub fn needs_muster_for_renewals(&self) -> bool {
+        self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_handled_by_muster()
+    }
+
+    /// Checks whether Muster can issue user certificates for the cluster's API: the cluster is
+    /// initialised and Muster has its CA key.
+    pub fn issues_certificates(&self) -> bool {
+        self.initialised && self.keys.contains_key("ca.key")
+    }
+
+    /// Returns the stored lock of the given kind, or a free one if it was never granted.
+    pub fn lock(&self, kind: LockKind) -> ClusterLock {
+        self.locks.get(&kind).cloned().unwrap_or_default()
+    }
+}
+
+/// API credentials from a kubeconfig. The leader uses them instead of a certificate that it would
+/// issue to itself with the cluster's CA key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Credentials {
+    /// The sealed kubeconfig, reduced to one server with its CA and one user with inline
+    /// credentials. Its revision grows with each replacement.
+    pub secret: SealedSecret,
+    /// The `host:port` of the kubeconfig's server.
+    pub server: String,
+    /// The common name of the client certificate. Empty for a bearer token, which does not identify
+    /// its user.
+    pub user: String,
+    /// The expiry of the client certificate, in Unix milliseconds. `None` for a bearer token, whose
+    /// expiry is unknown.
+    pub not_after_ms: Option<u64>,
+}

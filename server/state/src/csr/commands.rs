@@ -1,0 +1,3 @@
+//! The commands of the csr feature.
+
+pub(crate) mod decide_csr;

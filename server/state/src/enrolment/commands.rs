@@ -1,0 +1,352 @@
+//! The commands of the enrolment feature.
+
+pub(crate) mod approve_node;
+pub(crate) mod enrol;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Bytes, CLOCK_TOLERANCE_MS, ClusterId, Digest, NodeId, NodeName, Reason, Refusal, State, TokenId,
+    facts::Selector,
+    limits,
+    message::{Message, msg},
+    nodes::commands::lock_as_copied,
+    record::{
+        ApprovalStatus, BootstrapTokenState, Certificate, EnrolmentToken, NextIdentity, TokenStatus, VerifiedDeviceKey,
+    },
+    state::{Change, Context},
+};
+
+/// Registers an enrolment token by its public key. The token's secret never leaves the user's CLI.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CreateEnrolmentToken {
+    /// The token's public ID.
+    pub id: TokenId,
+    /// The SHA-256 of the token's public key.
+    pub key_sha256: Digest,
+    /// The cluster that the token enrols machines into.
+    pub cluster: ClusterId,
+    /// The pool. May be empty if `node_name` determines it or the cluster has only one pool.
+    pub pool: String,
+    /// The node name that the token is bound to, if any.
+    pub node_name: Option<NodeName>,
+    /// The selector that a machine must match to use the token.
+    pub selector: Selector,
+    /// The token's lifetime, in milliseconds.
+    pub ttl_ms: u64,
+    /// The number of machines that the token admits. A token that is bound to a node uses one each
+    /// time that machine enrols again after losing its keys.
+    pub uses: u32,
+}
+
+impl CreateEnrolmentToken {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let cluster = state.cluster(&self.cluster)?;
+        let named = self.node_name.as_ref().and_then(|name| cluster.spec.named_node(name));
+        let pool = match (&self.pool, named) {
+            (pool, Some((of_name, _))) if pool.is_empty() || *pool == of_name.name => of_name.name.clone(),
+            (pool, Some((of_name, node))) => {
+                let problem = msg::node_in_other_pool(&node.name, &of_name.name, &pool);
+                return Err(Refusal::invalid("pool", problem));
+            }
+            (pool, None) if pool.is_empty() && cluster.spec.pools.len() == 1 => cluster.spec.pools[0].name.clone(),
+            (pool, None) if pool.is_empty() => {
+                return Err(Refusal::invalid("pool", msg::token_pool_required()));
+            }
+            (pool, None) => pool.clone(),
+        };
+        let Some(role) = cluster.spec.pool(&pool).map(|pool| pool.role) else {
+            return Err(Refusal::not_found("pool", pool));
+        };
+        if let Some(name) = &self.node_name {
+            cluster
+                .spec
+                .check_name_for(role, name)
+                .map_err(|_| Refusal::invalid("node_name", msg::api_server_name(name)))?;
+        }
+        if self.uses == 0 {
+            return Err(Refusal::invalid("uses", msg::at_least_one()));
+        }
+        if self.uses > limits::TOKEN_USES_MAX {
+            return Err(Refusal::invalid("uses", msg::at_most(&limits::TOKEN_USES_MAX)));
+        }
+        // All kinds of tokens share one namespace, because `muster token revoke` takes any kind.
+        if state.is_token_id_taken(&self.id) {
+            return Err(Refusal::Exists { kind: "token".into(), name: self.id.to_string() });
+        }
+        if state.enrolment_tokens.len() >= limits::ENROLMENT_TOKENS_MAX {
+            return Err(Refusal::full(msg::enrolment_tokens(), limits::ENROLMENT_TOKENS_MAX));
+        }
+        self.insert(pool, state, context);
+        Ok(())
+    }
+
+    /// Stores the token. The caller must have validated the command.
+    pub(crate) fn insert(self, pool: String, state: &mut State, context: Context) {
+        let whom = self.node_name.as_ref().map_or_else(|| msg::pool(&pool), |name| msg::node(&name));
+        state.event(
+            false,
+            Reason::TokenCreated,
+            msg::enrolment_token_created(&self.id, &whom),
+            Some(self.cluster.clone()),
+            None,
+        );
+        let token = EnrolmentToken {
+            id: self.id.clone(),
+            key_sha256: self.key_sha256,
+            cluster: self.cluster,
+            pool,
+            node_name: self.node_name,
+            selector: self.selector,
+            created_ms: context.now_ms,
+            expires_ms: context.now_ms.saturating_add(self.ttl_ms),
+            uses: self.uses,
+            used_by: Vec::new(),
+            revoked_ms: None,
+            misuses: 0,
+        };
+        state.enrolment_tokens.insert(self.id, token);
+        state.changes.push(Change::Other);
+    }
+}
+
+/// Denies a pending machine. Its key is rejected from now on, and no pool token admits the machine
+/// with another key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DenyNode {
+    /// The pending machine.
+    pub node: NodeId,
+    /// The reason, which is shown on the machine's console.
+    pub reason: String,
+}
+
+impl DenyNode {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let node = state.node(&self.node)?;
+        if matches!(node.approval_status, ApprovalStatus::Admitted(_)) {
+            let problem = msg::denial_after_approval();
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
+        }
+        let reason = Message::user_reason_or(&self.reason, msg::no_reason_given());
+        state.change_node(&self.node, |node| node.approval_status = ApprovalStatus::Denied(reason.clone()))?;
+        if let Some(node) = state.nodes.get(&self.node).cloned() {
+            state.remember_removed(&node, &reason);
+        }
+        state.node_event(true, Reason::NodeDenied, reason, &self.node);
+        state.refresh_node(&self.node);
+        Ok(())
+    }
+}
+
+/// Stores the certificate for a node's key, unless one is already stored. Replies with the stored
+/// certificate, which is the one to send to the node.
+///
+/// An expired certificate is replaced, for a machine that was powered off for days and enrols
+/// again. So is a certificate that was dated by a clock that was ahead.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct IssueCertificate {
+    /// The node.
+    pub node: NodeId,
+    /// The key that the certificate was issued for: the node's current or next key.
+    pub key: Digest,
+    /// The signed certificate.
+    pub certificate: Certificate,
+}
+
+impl IssueCertificate {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<Certificate, Refusal> {
+        let (node, wall_ms) = (state.node(&self.node)?, state.wall_ms(context.now_ms));
+        node.check_unlocked()?;
+        if !node.has_verified_key() {
+            return Err(Refusal::FactsChanged { what: msg::identity_key() });
+        }
+        if node.placement().is_none() {
+            let problem = msg::node_not_approved();
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
+        }
+        let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
+        let slot = if node.identity.key == self.key {
+            &mut node.identity.certificate
+        } else if let Some(next) = node.identity.next.as_mut().filter(|next| next.key == self.key) {
+            &mut next.certificate
+        } else {
+            return Err(Refusal::FactsChanged { what: msg::identity_key() });
+        };
+        let has_run_out = slot.take_if(|stored| stored.not_after_ms <= wall_ms).is_some();
+        // All certificates have the same lifetime, so one that expires after a new one is not valid
+        // yet. Half the clock tolerance allows for the delay between signing and this command.
+        slot.take_if(|stored| {
+            stored.not_after_ms.saturating_sub(self.certificate.not_after_ms) > CLOCK_TOLERANCE_MS / 2
+        });
+        let stored = slot.get_or_insert(self.certificate).clone();
+        if has_run_out {
+            let text = msg::expired_certificate_replaced();
+            state.node_event(false, Reason::IdentityVerified, text, &self.node);
+        }
+        state.changes.push(Change::Node(self.node));
+        Ok(stored)
+    }
+}
+
+/// Removes machines from the approval queue, and replies with the number removed. A machine that
+/// has since been approved, denied or locked is kept. The machines are not recorded as removed,
+/// because an unapproved client's claims must not block a real machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemovePendingNodes {
+    /// The machines to remove, at most [`limits::PENDING_MAX`].
+    pub nodes: Vec<NodeId>,
+}
+
+impl RemovePendingNodes {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<u32, Refusal> {
+        if self.nodes.len() > limits::PENDING_MAX {
+            return Err(Refusal::invalid("nodes", msg::too_many_entries(&limits::PENDING_MAX)));
+        }
+        let mut removed = 0;
+        for id in self.nodes {
+            if state.nodes.get(&id).is_some_and(|node| node.pending_from().is_some() && node.locked.is_none()) {
+                state.take_node(&id);
+                state.changes.push(Change::Node(id));
+                removed += 1;
+            }
+        }
+        if removed > 0 {
+            state.event(false, Reason::PendingNodesRemoved, msg::queue_entries_removed(&removed), None, None);
+        }
+        Ok(removed)
+    }
+}
+
+/// Extends an enrolment token that is not spent or revoked. Replies with its new expiry, in Unix
+/// milliseconds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RenewEnrolmentToken {
+    /// The token's public ID.
+    pub id: TokenId,
+    /// The new lifetime in milliseconds, counted from now.
+    pub ttl_ms: u64,
+}
+
+impl RenewEnrolmentToken {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
+        let Some(token) = state.enrolment_tokens.get_mut(&self.id) else {
+            return Err(Refusal::not_found(msg::kind_enrolment_token(), self.id));
+        };
+        match token.approval_status(context.now_ms) {
+            TokenStatus::Revoked => return Err(Refusal::TokenRevoked(self.id)),
+            TokenStatus::Spent => return Err(Refusal::TokenSpent(self.id)),
+            TokenStatus::Live | TokenStatus::Expired => {}
+        }
+        token.expires_ms = context.now_ms.saturating_add(self.ttl_ms);
+        let expires_ms = token.expires_ms;
+        state.changes.push(Change::Other);
+        Ok(expires_ms)
+    }
+}
+
+/// Registers a node's next identity key, and replies with the next generation. A second, different
+/// key for the same generation locks the node, and the reply is then 0.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RenewIdentity {
+    /// The node.
+    pub node: NodeId,
+    /// The node's current key.
+    pub key: Digest,
+    /// The node's current identity generation.
+    pub generation: u64,
+    /// The new key.
+    pub new_key: Digest,
+    /// The PKCS#10 request for the new key, as DER.
+    pub csr: Bytes,
+    /// The device key that signed the new key. A device key in firmware is bound together with the
+    /// new key, because it is created only once the node's pool is known.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub device_key: Option<VerifiedDeviceKey>,
+}
+
+impl RenewIdentity {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
+        let node = state.node(&self.node)?;
+        node.check_unlocked()?;
+        if node.placement().is_none() {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
+        }
+        if self.csr.0.len() > limits::CSR_MAX {
+            return Err(Refusal::invalid("csr", msg::too_long(&limits::CSR_MAX)));
+        }
+        let identity = &node.identity;
+        if identity.key != self.key {
+            return Err(Refusal::FactsChanged { what: msg::identity_key() });
+        }
+        if identity.generation != self.generation {
+            return Err(Refusal::WrongGeneration { given: self.generation, current: identity.generation });
+        }
+        let is_own_next = identity.next.as_ref().is_some_and(|next| next.key == self.new_key);
+        if state.index.by_key(&self.new_key).is_some() && !is_own_next {
+            return Err(Refusal::invalid("csr", msg::renewal_needs_new_key()));
+        }
+        if identity.next.as_ref().is_some_and(|next| next.key != self.new_key) {
+            lock_as_copied(state, &self.node, msg::conflicting_renewals());
+            return Ok(0);
+        }
+        state.check_device_key(node, self.device_key)?;
+        let first = self.device_key.filter(|proved| proved.in_firmware && state.wants_firmware_key(node));
+        let (key, csr) = (self.new_key, self.csr);
+        let generation = state.change_node(&self.node, |node| {
+            node.identity
+                .next
+                .get_or_insert(NextIdentity { key, csr, certificate: None, device_key: None })
+                .device_key = first;
+            node.identity.generation + 1
+        })?;
+        state.changes.push(Change::Node(self.node));
+        Ok(generation)
+    }
+}
+
+/// Revokes a token. An enrolment or server token becomes invalid; a bootstrap token is deleted from
+/// its cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RevokeToken {
+    /// The public ID of a token of any kind.
+    pub id: TokenId,
+}
+
+impl RevokeToken {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        if state.server_tokens.remove(&self.id).is_some() {
+            // A server token grants no access by itself, so it is simply deleted.
+            state.event(false, Reason::TokenRevoked, msg::server_token_revoked(&self.id), None, None);
+            state.changes.push(Change::TokenGone(self.id));
+            return Ok(());
+        }
+        let cluster = if let Some(token) = state.enrolment_tokens.get_mut(&self.id) {
+            if token.revoked_ms.is_some() {
+                return Ok(());
+            }
+            token.revoked_ms = Some(context.now_ms);
+            token.cluster.clone()
+        } else if let Some(token) = state.bootstrap_tokens.get(&self.id) {
+            let (cluster, now) = (token.cluster.clone(), token.state);
+            let was_held = state.end_holds(&self.id);
+            match now {
+                BootstrapTokenState::Minted | BootstrapTokenState::Present => state.revoke_bootstrap_token(&self.id),
+                BootstrapTokenState::Ending | BootstrapTokenState::Deleted if was_held => {}
+                BootstrapTokenState::Ending | BootstrapTokenState::Deleted => return Ok(()),
+            }
+            cluster
+        } else {
+            return Err(Refusal::not_found("token", self.id));
+        };
+        state.event(false, Reason::TokenRevoked, msg::token_revoked(&self.id), Some(cluster), None);
+        state.changes.push(Change::Other);
+        Ok(())
+    }
+}

@@ -1,0 +1,118 @@
+//! Bounds the cost of the approval queue: unreachable machines are removed from it, and their
+//! events are rate-limited.
+//!
+//! A probe checks whether a machine is still alive. The state records the probe, the server that
+//! holds the machine's stream sends it, and the machine answers with its next hello or enrolment.
+//! That server closes the stream of a node that does not answer, and [`crate::command::Sweep`]
+//! handles all other unanswered probes.
+
+use std::cmp::Reverse;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Change, NodeId, Reason, State, limits,
+    message::{Message, msg},
+    record::Node,
+};
+
+const HOUR_MS: u64 = 3600 * 1000;
+
+/// The count of events about pending machines in the current hour, for rate limiting.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct QueueEvents {
+    since_ms: u64,
+    count: u32,
+}
+
+impl State {
+    /// Emits an event that an unapproved client can trigger, subject to an hourly rate limit.
+    pub(crate) fn queue_event(&mut self, warning: bool, reason: Reason, message: Message, id: &NodeId) {
+        if self.now_ms.saturating_sub(self.queue_events.since_ms) >= HOUR_MS {
+            self.queue_events = QueueEvents { since_ms: self.now_ms, count: 0 };
+        }
+        if self.queue_events.count >= limits::QUEUE_EVENTS_MAX {
+            return;
+        }
+        self.queue_events.count += 1;
+        self.node_event(warning, reason, message, id);
+        if self.queue_events.count == limits::QUEUE_EVENTS_MAX {
+            let text = msg::queue_events_suppressed();
+            self.event(true, Reason::QueueEventsOmitted, text, None, None);
+        }
+    }
+
+    /// Starts a liveness probe of a machine.
+    pub(crate) fn probe(&mut self, id: NodeId) {
+        if let Some(node) = self.nodes.get_mut(&id).filter(|node| node.probed_ms.is_none()) {
+            node.probed_ms = Some(self.now_ms);
+            self.changes.push(Change::Node(id));
+        }
+    }
+
+    /// Probes the nodes and queue entries that a new machine may have been before its last boot.
+    pub(crate) fn probe_duplicates(&mut self, id: &NodeId) {
+        let Some(machine) = self.nodes.get(id) else { return };
+        let is_same = |other: &Node| super::duplicate_hardware::same_hardware_ids(&other.facts, &machine.facts);
+        let waiting = self.waiting_like(&machine.facts).filter(|other| other.id != *id && other.may_be_probed());
+        let mut earlier: Vec<&Node> = waiting.collect();
+        earlier.sort_by_cached_key(|other| Reverse((other.facts.macs == machine.facts.macs, other.created_ms)));
+        earlier.truncate(limits::PROBED_DUPLICATES_MAX);
+        let duplicates =
+            self.hardware_matches(&machine.facts).into_iter().map(|(_, node)| node).filter(|node| node.id != *id);
+        let duplicates: Vec<&Node> = duplicates.collect();
+        // If the machine's earlier queue entry was known to be distinct from a node, so is the new
+        // entry.
+        let was_other = |node: &Node| earlier.iter().any(|it| is_same(it) && it.other_than.contains(&node.id));
+        let others = duplicates.iter().filter(|node| !is_same(node) && was_other(node));
+        let others: Vec<NodeId> = others.map(|node| node.id.clone()).collect();
+        let attached = duplicates.iter().filter(|node| node.attached.is_some() && node.locked.is_none());
+        let attached = attached.take(limits::PROBED_DUPLICATES_MAX);
+        let probed: Vec<NodeId> = attached.chain(&earlier).map(|node| node.id.clone()).collect();
+        probed.into_iter().for_each(|id| self.probe(id));
+        if let Some(machine) = self.nodes.get_mut(id).filter(|machine| machine.other_than.is_empty()) {
+            machine.other_than.extend(others);
+        }
+    }
+
+    /// Returns the entries of a full approval queue to probe, longest silent first.
+    pub(crate) fn to_probe_for_room(&self, now_ms: u64) -> Vec<NodeId> {
+        if self.full_networks().next().is_none() {
+            return Vec::new();
+        }
+        let is_full = |from: &str| {
+            let (all, same) = self.index.queued(from);
+            all >= limits::PENDING_MAX || same >= limits::PENDING_PER_ADDRESS_MAX
+        };
+        let mut entries: Vec<&Node> = self.nodes.values().filter(|it| it.pending_from().is_some_and(is_full)).collect();
+        let under_way = entries.iter().filter(|entry| entry.probed_ms.is_some()).count();
+        let is_silent = |entry: &Node| now_ms.saturating_sub(entry.last_seen_ms) >= limits::PROBED_FOR_ROOM_AFTER_MS;
+        entries.retain(|entry| entry.may_be_probed() && is_silent(entry));
+        entries.sort_by_key(|entry| entry.last_seen_ms);
+        entries.truncate(limits::PROBED_FOR_ROOM_MAX.saturating_sub(under_way));
+        entries.into_iter().map(|entry| entry.id.clone()).collect()
+    }
+
+    /// Returns the IPv4 addresses and IPv6 /64 networks that have reached the limit of pending
+    /// machines.
+    pub fn full_networks(&self) -> impl Iterator<Item = &str> {
+        self.index.full_networks()
+    }
+}
+
+impl Node {
+    /// Checks whether a probe can be started. A locked machine cannot answer one, because its
+    /// messages are rejected.
+    fn may_be_probed(&self) -> bool {
+        self.probed_ms.is_none() && self.locked.is_none()
+    }
+
+    /// Checks whether the machine was probed and did not answer in time. The server that holds a
+    /// node's stream normally reports this. If that server is down, the agent gets enough time to
+    /// switch servers.
+    pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
+        let within_ms = if self.placement().is_some() { limits::NODE_DISCONNECTED_MS } else { limits::PROBE_MS };
+        self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= within_ms)
+    }
+}

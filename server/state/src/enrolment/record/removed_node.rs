@@ -1,0 +1,27 @@
+//! The records of machines that were removed or denied.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{ClusterId, Digest, NodeName, facts::Facts, message::Message};
+
+/// A machine that was removed or denied. No pool token admits it again, and its kubelet's
+/// certificate is not renewed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemovedNode {
+    /// The node's name, or its ID if it had no name.
+    pub label: String,
+    /// When the machine was removed, in Unix milliseconds.
+    pub removed_ms: u64,
+    /// The reason for the removal.
+    pub reason: Message,
+    /// The SHA-256 of the SPKI of each key that the machine had.
+    pub keys: Vec<Digest>,
+    /// The machine's hardware identifiers. Its other facts are not kept.
+    pub hardware: Facts,
+    /// The node's cluster and name, until another machine takes that name.
+    pub name: Option<(ClusterId, NodeName)>,
+    /// The node's full record, for as long as the removal can be undone.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub record: Option<Box<crate::record::Node>>,
+}

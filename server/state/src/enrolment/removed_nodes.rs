@@ -1,0 +1,131 @@
+//! Tracks removed machines by key, hardware and node name, so that they are not admitted again
+//! automatically.
+
+use std::collections::BTreeSet;
+
+use super::duplicate_hardware::are_two_machines;
+use crate::{
+    ClusterId, Digest, NodeId, NodeName, State,
+    facts::Facts,
+    limits,
+    message::Message,
+    record::{ApprovalStatus, JobState, Node, Origin, RemovedNode},
+};
+
+impl State {
+    /// Records a machine as removed or denied. Drops the oldest record if there are too many.
+    pub(crate) fn remember_removed(&mut self, node: &Node, reason: &Message) {
+        let Facts { uuid, serial, product, macs, .. } = &node.facts;
+        let [uuid, serial, product] = [uuid, serial, product].map(Clone::clone);
+        let identity = &node.identity;
+        let next = identity.next.as_ref().map(|next| next.key);
+        let removed = RemovedNode {
+            label: node.label(),
+            removed_ms: self.now_ms,
+            reason: reason.clip_to(limits::CLAIM_MAX),
+            keys: identity.previous.iter().copied().chain(next).chain([identity.key]).collect(),
+            hardware: Facts { uuid, serial, product, macs: macs.clone(), ..Facts::default() },
+            name: node.placement().map(|place| (place.cluster.clone(), place.name.clone())),
+            record: None,
+        };
+        removed.name.iter().for_each(|(cluster, name)| self.remember_name(cluster, name));
+        self.index.add_removed(&node.id, &removed);
+        self.removed_nodes.insert(node.id.clone(), removed.clone());
+        self.touch_waiting_like(&removed);
+        if self.removed_nodes.len() > limits::REMOVED_NODES_KEPT {
+            let oldest = self.removed_nodes.iter().min_by_key(|(id, removed)| (removed.removed_ms, *id));
+            oldest.map(|(id, _)| id.clone()).iter().for_each(|id| self.forget_removed(id));
+        }
+    }
+
+    fn forget_removed(&mut self, id: &NodeId) {
+        if let Some(removed) = self.removed_nodes.remove(id) {
+            self.index.drop_removed(id, &removed);
+            self.touch_waiting_like(&removed);
+        }
+    }
+
+    /// Refreshes the matching pending machines, whose status messages mention an earlier removal.
+    fn touch_waiting_like(&mut self, removed: &RemovedNode) {
+        let duplicates = self.waiting_like(&removed.hardware).map(|machine| &machine.id);
+        let of_key = removed.keys.iter().filter_map(|key| self.index.by_key(key));
+        let waits = |id: &&NodeId| {
+            let node = self.nodes.get(*id);
+            node.is_some_and(|node| matches!(node.approval_status, ApprovalStatus::Pending { .. }))
+        };
+        let like: BTreeSet<NodeId> = duplicates.chain(of_key).filter(waits).cloned().collect();
+        like.iter().for_each(|id| self.refresh_node(id));
+    }
+
+    /// Returns a removed or denied machine that had this key or shares a hardware identifier with
+    /// `facts`.
+    pub fn removed_like(&self, key: &Digest, facts: &Facts) -> Option<&RemovedNode> {
+        self.find_removed(key, facts).next().map(|(_, removed)| removed)
+    }
+
+    fn find_removed(&self, key: &Digest, facts: &Facts) -> impl Iterator<Item = (&NodeId, &RemovedNode)> {
+        let like = self.index.removed_like(key, facts).filter_map(|id| self.removed_nodes.get_key_value(id));
+        like.filter(|(_, removed)| removed.keys.contains(key) || !are_two_machines(&removed.hardware, facts))
+    }
+
+    /// Keeps the full record of a node that was just removed, so that the removal can be undone.
+    pub(crate) fn keep_for_undo(&mut self, node: Node) {
+        let kept: Vec<_> = self.removed_nodes.values_mut().filter(|removed| removed.record.is_some()).collect();
+        if kept.len() >= limits::UNDOABLE_REMOVALS_MAX
+            && let Some(oldest) = kept.into_iter().min_by_key(|removed| removed.removed_ms)
+        {
+            oldest.record = None;
+        }
+        if let Some(removed) = self.removed_nodes.get_mut(&node.id) {
+            removed.record = Some(Box::new(node));
+        }
+    }
+
+    /// Returns the removed node that a pending machine can resume as without a new join. The
+    /// machine must have that node's keys and journal, and the node's pool and name must still be
+    /// available.
+    pub fn undoable(&self, machine: &Node) -> Option<&Node> {
+        machine.pending_from()?;
+        let was = self.removed_nodes.get(&machine.facts.was_node.as_str().into())?.record.as_deref()?;
+        let place = was.placement()?;
+        let pool = self.clusters.get(&place.cluster)?.spec.pool(&place.pool)?;
+        let is_free = pool.role == place.role && self.node_named(&place.cluster, &place.name).is_none();
+        let has_keys = was.owns_key(&machine.identity.key) && was.identity.sealing_key == machine.identity.sealing_key;
+        (is_free && has_keys).then_some(was)
+    }
+
+    /// Checks whether the node is the only joined control plane of a cluster that Muster created,
+    /// and so holds the only copy of etcd's data.
+    pub fn is_only_control_plane(&self, node: &Node) -> bool {
+        let runs_api = |node: &Node| node.steps.iter().any(|it| it.kind.ends_join() && it.state == JobState::Done);
+        let Some(place) = node.placement().filter(|_| node.is_control_plane() && runs_api(node)) else { return false };
+        let others = self.index.control_planes(&place.cluster).filter(|id| **id != node.id);
+        self.clusters.get(&place.cluster).is_some_and(|cluster| cluster.origin == Origin::Created)
+            && !others.filter_map(|id| self.nodes.get(id)).any(runs_api)
+    }
+
+    /// Clears the removal record of a machine that a user has explicitly admitted again.
+    pub(crate) fn readmit(&mut self, key: &Digest, facts: &Facts) {
+        // A removal that can be undone is cleared only for the node's own key, not for matching
+        // hardware identifiers alone.
+        let is_it = |removed: &RemovedNode| removed.record.is_none() || removed.keys.contains(key);
+        let found = self.find_removed(key, facts).filter(|(_, removed)| is_it(removed));
+        let found: Vec<NodeId> = found.map(|(id, _)| id.clone()).collect();
+        found.iter().for_each(|id| self.forget_removed(id));
+    }
+
+    /// Returns the removed machine that last had this name in the cluster, unless the name was
+    /// reassigned.
+    pub(crate) fn removed_as(&self, cluster: &ClusterId, name: &str) -> Option<&RemovedNode> {
+        let is_it = |held: &&(ClusterId, NodeName)| held.0 == *cluster && held.1.as_str() == name;
+        self.removed_nodes.values().find(|removed| removed.name.as_ref().filter(is_it).is_some())
+    }
+
+    /// Records that a name was assigned to a new machine, which releases it from any removed one.
+    pub(crate) fn give_name(&mut self, cluster: &ClusterId, name: &NodeName) {
+        self.remember_name(cluster, name);
+        for removed in self.removed_nodes.values_mut() {
+            removed.name.take_if(|held| held.0 == *cluster && held.1 == *name);
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! The commands of the etcd feature.
+
+pub(crate) mod observe_etcd;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, Reason, Refusal, State,
+    etcd::{check_removal, left_behind},
+    message::{Message, msg},
+    record::{EtcdRemoval, LockKind},
+    state::Context,
+};
+
+/// Schedules the automatic removal of an etcd learner that a failed join left behind. The learner
+/// must never have started and must have the address of the lock holder, whose machine was reset
+/// or whose node was removed. Only a user can remove any other member.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DropEtcdLearner {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The etcd member ID, in hex.
+    pub member: String,
+    /// The peer URL with which the member was observed.
+    pub peer_url: String,
+}
+
+impl DropEtcdLearner {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let cluster = state.cluster(&self.cluster)?;
+        let view = cluster.etcd.as_ref().filter(|view| view.is_current());
+        let left = left_behind(cluster, &cluster.lock(LockKind::EtcdJoin));
+        let is_it = |id: &str, urls: &[String]| id == self.member && urls.contains(&self.peer_url);
+        let Some(left) = left.filter(|left| view.is_some() && is_it(&left.member.id, &left.member.peer_urls)) else {
+            let problem = msg::not_an_abandoned_learner(&self.member);
+            return Err(Refusal::Etcd(problem));
+        };
+        let text = msg::removing_abandoned_learner(&left.describe());
+        if schedule_removal(state, &self.cluster, &self.member, false, context) {
+            state.event(false, Reason::EtcdLearnerDropped, text, Some(self.cluster.clone()), None);
+            state.refresh_cluster(&self.cluster);
+        }
+        Ok(())
+    }
+}
+
+/// Records that an etcd member could not be removed, because etcd rejected the request or was
+/// unreachable. The removal must then be requested again. A successful removal needs no command,
+/// because the next member list shows it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct EndEtcdRemoval {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The etcd member ID, in hex.
+    pub member: String,
+    /// The reason why the member was not removed.
+    pub problem: String,
+}
+
+impl EndEtcdRemoval {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        state.cluster(&self.cluster)?;
+        let view = state.clusters.get_mut(&self.cluster).and_then(|cluster| cluster.etcd.as_mut());
+        let Some(view) = view.filter(|view| view.removal(&self.member).is_some()) else { return Ok(()) };
+        view.removals.retain(|removal| removal.member != self.member);
+        let text = msg::etcd_member_not_removed(&self.member, &self.problem);
+        state.event(true, Reason::EtcdMemberRemovalAborted, text, Some(self.cluster.clone()), None);
+        state.refresh_cluster(&self.cluster);
+        Ok(())
+    }
+}
+
+/// Schedules the removal of an etcd member, which may be a voter, at a user's request. Rejected if
+/// etcd would lose quorum.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemoveEtcdMember {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The etcd member ID, in hex.
+    pub member: String,
+    /// The reason, which is recorded in an event.
+    pub reason: String,
+}
+
+impl RemoveEtcdMember {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let cluster = state.cluster(&self.cluster)?;
+        if !cluster.keys.contains_key("etcd/ca.key") {
+            return Err(Refusal::Etcd(msg::no_etcd_ca_key()));
+        }
+        let Some(view) = cluster.etcd.as_ref() else {
+            return Err(Refusal::Etcd(msg::etcd_not_listed_yet()));
+        };
+        if let Some(problem) = &view.problem {
+            let text = msg::etcd_unreachable(&problem.message);
+            return Err(Refusal::Etcd(text));
+        }
+        let Some(watched) = view.member(&self.member) else {
+            return Err(Refusal::not_found(msg::kind_etcd_member(), &self.member));
+        };
+        check_removal(&view.members, &self.member).map_err(Refusal::Etcd)?;
+        // One removal at a time, so that the remaining members are counted after each.
+        if let Some(other) = view.removals.iter().find(|removal| removal.member != self.member) {
+            return Err(Refusal::Etcd(msg::etcd_removal_in_progress(&other.member)));
+        }
+        let reason = Message::user_reason_or(&self.reason, msg::no_reason_given());
+        let text = msg::etcd_removal_requested(&watched.describe(), &reason);
+        if schedule_removal(state, &self.cluster, &self.member, true, context) {
+            state.event(true, Reason::EtcdMemberRemoval, text, Some(self.cluster.clone()), None);
+            state.refresh_cluster(&self.cluster);
+        }
+        Ok(())
+    }
+}
+
+/// Schedules the removal of an etcd member. Returns `false` if the removal is already scheduled.
+pub(super) fn schedule_removal(
+    state: &mut State,
+    id: &ClusterId,
+    member: &str,
+    by_user: bool,
+    context: Context,
+) -> bool {
+    let view = state.clusters.get_mut(id).and_then(|cluster| cluster.etcd.as_mut());
+    let Some(view) = view.filter(|view| view.removal(member).is_none()) else { return false };
+    view.removals.push(EtcdRemoval { member: member.to_owned(), by_user, since_ms: context.now_ms });
+    true
+}

@@ -1,0 +1,186 @@
+//! Scheduling and retention of etcd snapshots: when one is due, which control plane takes it, which
+//! servers store it, and for how long. See docs/clusters/etcd-snapshots.md.
+
+pub(crate) mod commands;
+pub(crate) mod messages;
+pub(crate) mod record;
+
+use std::collections::BTreeSet;
+
+use crate::{
+    Change, ClusterId, NodeId, Refusal, State,
+    message::msg,
+    record::{Cluster, Job, JobKind, Node, Placement, ServerStatus, Snapshot, Task},
+};
+
+const HOUR_MS: u64 = 3_600_000;
+const DAY_MS: u64 = 24 * HOUR_MS;
+/// The delay before a cluster's first snapshot, so that it does not slow the first joins, and after
+/// a failed snapshot.
+const SNAPSHOT_DELAY_MS: u64 = 600_000;
+/// The number of a cluster's newest snapshots that are kept regardless of age.
+const NEWEST_KEPT: usize = 6;
+/// The minimum number of servers that should store each snapshot.
+pub const COPIES: usize = 2;
+/// The divisor of the storage ceiling that gives the maximum size of one snapshot. A cluster needs
+/// room for two snapshots, and must leave room for other clusters.
+const CEILING_SHARE: u64 = 4;
+
+/// Checks whether `text` is a valid snapshot key ID, and therefore a safe file name.
+#[must_use]
+pub fn is_snapshot_id(text: &str) -> bool {
+    text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+impl State {
+    /// Returns the IDs of the current servers that have a copy of the snapshot.
+    pub fn holders<'a>(&'a self, snapshot: &'a Snapshot) -> impl Iterator<Item = u64> {
+        let is_member = |id: &u64| self.servers.get(id).is_some_and(|server| server.approval_status.is_member());
+        snapshot.servers.iter().copied().filter(is_member)
+    }
+
+    /// Returns the servers that store all etcd snapshots: the voters, plus one learner if there is
+    /// only one voter.
+    pub fn snapshot_keepers(&self) -> BTreeSet<u64> {
+        let with = |approval_status| {
+            self.servers.values().filter(move |it| it.approval_status == approval_status).map(|it| it.id)
+        };
+        let voters = with(ServerStatus::Voter).count();
+        with(ServerStatus::Voter).chain(with(ServerStatus::Learner)).take(voters.max(COPIES)).collect()
+    }
+
+    /// Returns the cluster's newest etcd snapshot that at least one server stores.
+    pub fn newest_snapshot<'a>(&'a self, cluster: &'a Cluster) -> Option<&'a Snapshot> {
+        cluster.snapshots.kept.iter().rfind(|snapshot| self.holders(snapshot).next().is_some())
+    }
+
+    /// Returns the time since which the cluster has had no new etcd snapshot, in Unix milliseconds.
+    /// Returns `None` if none is expected: snapshots are disabled, etcd is external, or Muster has
+    /// joined no control plane.
+    pub fn snapshot_pending_since(&self, cluster: &Cluster) -> Option<u64> {
+        if cluster.spec.etcd_snapshots == Some(false) || cluster.spec.has_external_etcd() {
+            return None;
+        }
+        let steps = self.joined_control_planes(&cluster.id).flat_map(|node| &node.steps);
+        let joined_ms = steps.filter(|step| step.kind.ends_join()).map(|step| step.finished_ms).min();
+        let newest = self.newest_snapshot(cluster).or(cluster.snapshots.kept.last().filter(|_| joined_ms.is_none()));
+        newest.map(|snapshot| snapshot.taken_ms).or(joined_ms)
+    }
+
+    /// Returns the job of the pending snapshot, if its agent is connected and the job has not timed
+    /// out.
+    pub fn snapshot_in_progress<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<&'a Job> {
+        cluster.snapshots.pending.as_ref()?;
+        self.tasks(&cluster.id).map(|(job, _)| job).find(|job| {
+            job.kind == JobKind::TakeSnapshot
+                && job.is_open()
+                && now_ms.saturating_sub(job.created_ms) < job.kind.limit_ms() + SNAPSHOT_DELAY_MS
+                && self.nodes.get(&job.node).is_some_and(|node| node.attached.is_some())
+        })
+    }
+
+    /// Checks whether a cluster's hourly etcd snapshot should start now.
+    pub fn is_snapshot_due(&self, cluster: &Cluster, now_ms: u64) -> bool {
+        let Some(since_ms) = self.snapshot_pending_since(cluster) else { return false };
+        let period_ms = if self.newest_snapshot(cluster).is_some() { HOUR_MS } else { SNAPSHOT_DELAY_MS };
+        now_ms >= since_ms.saturating_add(period_ms)
+            && now_ms >= cluster.snapshots.asked_ms.saturating_add(SNAPSHOT_DELAY_MS)
+            && self.snapshot_in_progress(cluster, now_ms).is_none()
+    }
+
+    /// Chooses the control plane that takes the next etcd snapshot. The choice rotates, also after
+    /// a failure, so that one node with bad data does not spoil every snapshot.
+    ///
+    /// # Errors
+    /// Returns a message if etcd is external or no connected control plane can take snapshots.
+    pub fn snapshot_taker<'a>(&'a self, cluster: &'a Cluster) -> Result<&'a Node, &'static str> {
+        if cluster.spec.has_external_etcd() {
+            return Err("its etcd is external and must be backed up separately");
+        }
+        let mut able: Vec<&Node> =
+            self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
+        // Simulated snapshots must not displace real ones.
+        if self.joined_control_planes(&cluster.id).any(|node| !node.simulated) {
+            able.retain(|node| !node.simulated);
+        }
+        if able.is_empty() {
+            return Err("no joined control plane has a connected agent");
+        }
+        able.retain(|node| node.job_kinds.contains(JobKind::TakeSnapshot));
+        let taken = cluster.snapshots.kept.last().map_or(0, |last| last.number);
+        let asked = taken.saturating_add(cluster.snapshots.failures.into());
+        let turn = usize::try_from(asked).unwrap_or_default().checked_rem(able.len());
+        turn.map(|turn| able[turn]).ok_or("the agents of its control planes are too old: upgrade one of them")
+    }
+
+    /// Checks that the snapshot was requested from this node and that `bytes` fit under the storage
+    /// ceiling. Returns the node's placement.
+    ///
+    /// # Errors
+    /// Fails if the node is unknown or locked, the snapshot is not pending, or it is too large.
+    pub fn check_snapshot(&self, node: &NodeId, id: &str, bytes: u64, ceiling: u64) -> Result<&Placement, Refusal> {
+        let node = self.node(node)?;
+        node.check_unlocked()?;
+        let has_job = node.open_jobs().any(|job| matches!(job.task(), Some(Task::TakeSnapshot(it)) if it == id));
+        let pending = |place: &Placement| self.clusters.get(&place.cluster)?.snapshots.pending.as_ref();
+        let place = node.placement().filter(|place| has_job && pending(place).is_some_and(|key| key.id == id));
+        let place = place.ok_or_else(|| Refusal::invalid("snapshot", msg::snapshot_not_pending()))?;
+        let staying = self.clusters.values().flat_map(|cluster| self.protected_snapshots(cluster));
+        let staying_bytes: u64 = staying.map(|snapshot| snapshot.content.bytes).sum();
+        let room = ceiling.saturating_sub(staying_bytes).min(ceiling / CEILING_SHARE);
+        if bytes > room {
+            let problem = msg::snapshot_too_large(&bytes, &room);
+            return Err(Refusal::invalid("snapshot", problem));
+        }
+        Ok(place)
+    }
+
+    /// Returns the snapshots that are never pruned: the newest and, until that has enough copies,
+    /// the newest one that does.
+    fn protected_snapshots<'a>(&self, cluster: &'a Cluster) -> Vec<&'a Snapshot> {
+        let kept = &cluster.snapshots.kept;
+        let safest = kept.iter().max_by_key(|snapshot| self.holders(snapshot).count().min(COPIES));
+        let mut staying: Vec<&Snapshot> = safest.into_iter().chain(kept.last()).collect();
+        staying.dedup_by_key(|snapshot| snapshot.number);
+        staying
+    }
+
+    /// Prunes a cluster's snapshots by age. Then, while the total size exceeds the ceiling, drops
+    /// the oldest snapshot of the cluster that uses the most space.
+    pub(crate) fn prune_snapshots(&mut self, id: &ClusterId, ceiling: u64, now_ms: u64) {
+        let bytes = |cluster: &Cluster| cluster.snapshots.kept.iter().map(|it| it.content.bytes).sum::<u64>();
+        loop {
+            let by_age = self.clusters.get(id).and_then(|cluster| {
+                let mut may_go = self.prunable_snapshots(cluster);
+                Some((id.clone(), may_go.find(|it| !is_retained(it, &cluster.snapshots.kept, now_ms))?.number))
+            });
+            let by_size = || {
+                let oldest =
+                    self.clusters.values().filter_map(|it| Some((it, self.prunable_snapshots(it).next()?.number)));
+                let (cluster, number) = oldest.max_by_key(|(cluster, _)| bytes(cluster))?;
+                (self.clusters.values().map(bytes).sum::<u64>() > ceiling).then(|| (cluster.id.clone(), number))
+            };
+            let Some((from, number)) = by_age.or_else(by_size) else { return };
+            if let Some(cluster) = self.clusters.get_mut(&from) {
+                cluster.snapshots.kept.retain(|snapshot| snapshot.number != number);
+            }
+            self.changes.push(Change::Cluster(from));
+        }
+    }
+
+    fn prunable_snapshots<'a>(&self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Snapshot> + use<'a> {
+        let staying = self.protected_snapshots(cluster);
+        cluster.snapshots.kept.iter().filter(move |it| staying.iter().all(|stays| stays.number != it.number))
+    }
+}
+
+/// Checks whether the retention policy keeps a snapshot: it is one of the newest, the last of its
+/// hour within the past day, or the last of its day (UTC) within the past week.
+fn is_retained(snapshot: &Snapshot, all: &[Snapshot], now_ms: u64) -> bool {
+    let later = || all.iter().filter(|other| other.number > snapshot.number);
+    let is_last_of = |span_ms: u64| later().all(|other| other.taken_ms / span_ms != snapshot.taken_ms / span_ms);
+    let age_ms = now_ms.saturating_sub(snapshot.taken_ms);
+    later().count() < NEWEST_KEPT
+        || (age_ms < DAY_MS && is_last_of(HOUR_MS))
+        || (age_ms < 7 * DAY_MS && is_last_of(DAY_MS))
+}

@@ -1,0 +1,142 @@
+//! The commands of the etcd backup feature.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::is_snapshot_id;
+use crate::{
+    Change, ClusterId, NodeId, Reason, Refusal, State,
+    jobs::commands::check_agent_supports,
+    message::{Message, msg},
+    record::{Job, JobInput, JobKind, Snapshot, SnapshotContent, SnapshotKey, Task},
+    state::Context,
+};
+
+/// Requests an etcd snapshot from a control plane. An earlier request that is no longer in progress
+/// counts as failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BeginSnapshot {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The control plane that takes the snapshot.
+    pub node: NodeId,
+    /// A new key pair that is used only for this snapshot.
+    pub key: SnapshotKey,
+}
+
+impl BeginSnapshot {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let Self { cluster: id, node: taker, key } = self;
+        let (cluster, node) = (state.cluster(&id)?, state.node(&taker)?);
+        if !state.joined_control_planes(&id).any(|other| other.id == taker) {
+            let problem = msg::snapshot_needs_control_plane();
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
+        }
+        check_agent_supports(node, JobKind::TakeSnapshot)?;
+        state.check_sealed([&key.secret])?;
+        if !is_snapshot_id(&key.id) || cluster.snapshots.keys().any(|other| other.id == key.id) {
+            return Err(Refusal::invalid("key", msg::invalid_snapshot_key()));
+        }
+        if state.snapshot_in_progress(cluster, context.now_ms).is_some() {
+            return Err(Refusal::Exists { kind: "job".into(), name: JobKind::TakeSnapshot.to_string() });
+        }
+        state.drop_tasks(&id, |job, _| job.kind == JobKind::TakeSnapshot);
+        let input = JobInput::Task(Box::new(Task::TakeSnapshot(key.id.clone())));
+        state.add_job(&taker, JobKind::TakeSnapshot, |job| Job { input, ..job });
+        if let Some(snapshots) = state.clusters.get_mut(&id).map(|cluster| &mut cluster.snapshots) {
+            if snapshots.pending.replace(key).is_some() {
+                (snapshots.failures, snapshots.problem) =
+                    (snapshots.failures.saturating_add(1), msg::snapshot_not_received());
+            }
+            snapshots.asked_ms = context.now_ms;
+        }
+        state.changes.push(Change::Cluster(id));
+        Ok(())
+    }
+}
+
+/// Records that a voter has stored a new etcd snapshot and verified the node's signature. Also
+/// prunes older snapshots.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordSnapshot {
+    /// The control plane that took the snapshot.
+    pub node: NodeId,
+    /// The ID of the snapshot's key.
+    pub id: String,
+    /// The size, checksum and etcd revision of the snapshot.
+    pub content: SnapshotContent,
+    /// The ID of the voter that stored the file.
+    pub server: u64,
+    /// The maximum total size of all etcd snapshots in bytes, from that voter's settings.
+    pub ceiling_bytes: u64,
+}
+
+impl RecordSnapshot {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let Self { node, id, content, server, ceiling_bytes } = self;
+        let place = state.check_snapshot(&node, &id, content.bytes, ceiling_bytes)?.clone();
+        let Some(snapshots) = state.clusters.get_mut(&place.cluster).map(|it| &mut it.snapshots) else { return Ok(()) };
+        let Some(key) = snapshots.pending.take() else { return Ok(()) };
+        let (number, taken_ms) = (snapshots.kept.last().map_or(1, |last| last.number + 1), snapshots.asked_ms);
+        snapshots.kept.push(Snapshot { number, key, taken_ms, node: place.name, content, servers: [server].into() });
+        (snapshots.failures, snapshots.problem) = (0, Message::default());
+        state.prune_snapshots(&place.cluster, ceiling_bytes, context.now_ms);
+        state.changes.push(Change::Cluster(place.cluster));
+        Ok(())
+    }
+}
+
+/// Corrects the record of which etcd snapshots a server stores.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordSnapshotCopies {
+    /// The ID of the server.
+    pub server: u64,
+    /// Whether the server has a copy, by the ID of the snapshot's key. Unknown IDs are ignored.
+    pub copies: BTreeMap<String, bool>,
+}
+
+impl RecordSnapshotCopies {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        for cluster in state.clusters.values_mut() {
+            let mut is_changed = false;
+            for snapshot in &mut cluster.snapshots.kept {
+                is_changed |= match self.copies.get(&snapshot.key.id) {
+                    Some(true) => snapshot.servers.insert(self.server),
+                    Some(false) => snapshot.servers.remove(&self.server),
+                    None => false,
+                };
+            }
+            state.changes.extend(is_changed.then(|| Change::Cluster(cluster.id.clone())));
+        }
+        Ok(())
+    }
+}
+
+/// Authorises and audits sending an etcd snapshot and its cluster's keys to a user. A voter
+/// decrypts them only after this command is committed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReleaseSnapshot {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The number of the snapshot.
+    pub number: u64,
+    /// The SPIFFE ID of the user.
+    pub caller: String,
+}
+
+impl ReleaseSnapshot {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let Self { cluster, number, caller } = self;
+        if !state.cluster(&cluster)?.snapshots.kept.iter().any(|snapshot| snapshot.number == number) {
+            return Err(Refusal::not_found("snapshot", number));
+        }
+        let text = msg::snapshot_released(&number, &caller);
+        state.event(true, Reason::SecretsReleased, text, Some(cluster), None);
+        Ok(())
+    }
+}

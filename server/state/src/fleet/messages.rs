@@ -1,0 +1,21 @@
+//! Messages about backups, restores and rollbacks.
+
+pub(crate) mod data_keys;
+
+use crate::message::messages;
+
+messages! {
+    job_data_rolled_back() = "the fleet's data was rolled back";
+    data_rolled_back() =
+        "the fleet's data was rolled back: a machine holds a certificate or a log position that this fleet issued but \
+         has no record of. Later locks, removals and revocations are lost, and tokens used since then are valid again";
+    no_fleet_to_back_up() = "there is no fleet to back up yet";
+    backup_exported(key, caller, server) = "a full backup, sealed to key {key}, was released to {caller} by {server}";
+    fleet_restored(old, id) =
+        "fleet {old} was restored from a backup as {id}; its nodes must enrol and be approved again";
+    restore_command() = "muster restore";
+    job_fleet_restored() = "the fleet was restored from a backup";
+    record_from_backup() =
+        "its record comes from a backup, so its machine must enrol again: its agent does so automatically; then \
+         approve the new entry with --replace";
+}

@@ -1,0 +1,190 @@
+//! Converts a state from a backup into the state of a new fleet with a new ID. The conversion is
+//! pure: the caller supplies keys, certificates and sealing.
+//!
+//! A backup lacks everything that happened after it was taken, such as token uses, node locks and
+//! user revocations. Records that grant access are therefore not trusted, and only those that deny
+//! access are kept.
+
+use std::collections::BTreeMap;
+
+use super::secrets::SecretName;
+use crate::{
+    Bytes, Digest, FleetId, PauseReason, Phase, Reason, State,
+    audit::Action,
+    message::{Message, msg},
+    record::{ApprovalStatus, Fleet, Identity, Node, SealedSecret, TokenStatus},
+};
+
+/// The identity and keys of the fleet that a backup is restored into.
+#[derive(Clone, Debug)]
+pub struct NewFleet {
+    /// The new fleet ID.
+    pub fleet: FleetId,
+    /// The new intermediate CA certificates by role, as DER. They are signed by the old fleet's
+    /// root CA, which is kept.
+    pub intermediates: BTreeMap<String, Bytes>,
+    /// The sealed private keys of the intermediate CAs and the root CA.
+    pub keys: BTreeMap<String, SealedSecret>,
+    /// The epoch of the new data key, which must be later than all epochs of the old fleet.
+    pub epoch: u32,
+    /// The new data key, wrapped for each voter.
+    pub wrapped: BTreeMap<u64, Bytes>,
+    /// The current time, in Unix milliseconds.
+    pub now_ms: u64,
+}
+
+/// An error that prevents restoring a state as a new fleet.
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError<E> {
+    /// The state contains no fleet.
+    #[error("the state contains no fleet")]
+    NotInitialised,
+    /// The epoch was already used, so a data key of the old fleet could be mistaken for the new
+    /// one.
+    #[error("epoch {0} belongs to the fleet that was backed up")]
+    EpochTaken(u32),
+    /// A secret could not be re-encrypted.
+    #[error("{0}: {1}")]
+    Reseal(SecretName, E),
+}
+
+impl State {
+    /// Converts this state into the state of a new fleet. `reseal` must decrypt a secret of the old
+    /// fleet and seal it for the new one.
+    ///
+    /// Spent, expired and revoked tokens, denials and locks are kept. Live tokens are revoked.
+    /// Servers and pending machines are dropped. Every other node keeps its record but loses its
+    /// keys, so its machine must enrol again and be approved by a user.
+    ///
+    /// # Errors
+    /// Returns a [`RestoreError`] if the state has no fleet, the new epoch was already used, or
+    /// `reseal` fails.
+    pub fn restore_as_new<E>(
+        mut self,
+        new: NewFleet,
+        mut reseal: impl FnMut(&SecretName, &SealedSecret) -> Result<SealedSecret, E>,
+    ) -> Result<Self, RestoreError<E>> {
+        let Some(old) = self.fleet.take() else { return Err(RestoreError::NotInitialised) };
+        let NewFleet { fleet: id, intermediates, keys, epoch, wrapped, now_ms } = new;
+        if old.epochs.last_key_value().is_some_and(|(last, _)| *last >= epoch) {
+            return Err(RestoreError::EpochTaken(epoch));
+        }
+        // This excludes the fleet's own keys, which come from `new`.
+        let resealed: Result<Vec<_>, _> = self
+            .secrets()
+            .map(|(name, secret)| match reseal(&name, secret) {
+                Ok(secret) => Ok((name, secret)),
+                Err(error) => Err(RestoreError::Reseal(name, error)),
+            })
+            .collect();
+        for (name, secret) in resealed? {
+            if let Some(place) = self.secret_mut(&name) {
+                *place = secret;
+            }
+        }
+        let alive_ms = self.now_ms;
+        // A restore counts as a user's confirmation that the clock is right, however old the backup
+        // is.
+        self.now_ms = self.now_ms.max(now_ms);
+        self.clock_lead_ms = 0;
+        for cluster in self.clusters.values_mut() {
+            cluster.maintenance.safety_pauses.remove(&PauseReason::ClockMovedBackwards);
+        }
+        let message = msg::fleet_restored(&old.id, &id);
+        let epochs = BTreeMap::from([(epoch, wrapped)]);
+        let created_ms = self.now_ms;
+        self.fleet = Some(Fleet { id, created_ms, root: old.root, intermediates, keys, epochs, epoch, former: None });
+        self.void_tokens(alive_ms);
+        self.drop_servers();
+        self.invalidate_nodes();
+        // The etcd views and pending removals came from the old fleet's leader.
+        self.clusters.values_mut().for_each(|cluster| cluster.etcd = None);
+        self.pause_outdated(PauseReason::Restored);
+        // The caller records which etcd snapshots the new server has.
+        let snapshots = self.clusters.values_mut().flat_map(|cluster| &mut cluster.snapshots.kept);
+        snapshots.for_each(|snapshot| snapshot.servers.clear());
+        // The new fleet's first server registers itself. Server IDs continue from the old fleet.
+        self.servers.clear();
+        // The users' certificates name the old fleet. The first server adds its host's user, who
+        // adds the others.
+        self.users.clear();
+        // The stored replies belong to callers of the old fleet.
+        self.replies.clear();
+        self.reindex();
+        self.add_audit_record(Action::new(msg::restore_command(), "RestoreFleet", message.clone()));
+        self.event(true, Reason::FleetRestored, message, None, None);
+        self.refresh_all_nodes();
+        self.changes.clear();
+        Ok(self)
+    }
+
+    /// Revokes the tokens that were live when the backup was made, even if they have expired since:
+    /// an expired token could be renewed.
+    fn void_tokens(&mut self, alive_ms: u64) {
+        let now_ms = self.now_ms;
+        let live =
+            self.enrolment_tokens.values_mut().filter(|token| token.approval_status(alive_ms) == TokenStatus::Live);
+        live.for_each(|token| token.revoked_ms = Some(now_ms));
+        self.server_tokens.values_mut().for_each(|token| token.expires_ms = token.expires_ms.min(now_ms));
+    }
+
+    /// Drops the old fleet's servers and server tokens. The new fleet's first server registers
+    /// itself, and server IDs continue from the old fleet.
+    fn drop_servers(&mut self) {
+        self.servers.clear();
+        self.server_tokens.clear();
+        // The comparisons refer to the old fleet's log.
+        self.comparisons.clear();
+    }
+
+    fn invalidate_nodes(&mut self) {
+        // A pending machine enrols again by itself. Denied and locked machines must be kept.
+        self.nodes
+            .retain(|_, node| node.locked.is_some() || !matches!(node.approval_status, ApprovalStatus::Pending { .. }));
+        for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
+            node.identity = invalidated_identity(&node.identity);
+            (node.attached, node.probed_ms) = (None, None);
+            node.withdraw_jobs(|_| true, msg::job_fleet_restored(), self.now_ms);
+        }
+        // These removals cannot be undone, because the keys belonged to the old fleet.
+        self.removed_nodes.values_mut().for_each(|removed| removed.record = None);
+        self.rollback = None;
+        // Nodes may have joined after the backup.
+        self.clusters.values_mut().for_each(|cluster| cluster.past_names.incomplete = true);
+    }
+
+    fn refresh_all_nodes(&mut self) {
+        let ids: Vec<_> = self.nodes.keys().cloned().collect();
+        ids.iter().for_each(|id| self.refresh_node(id));
+    }
+}
+
+/// Returns the identity with all keys invalidated. The old keys are only remembered, so that an
+/// approver can see whether a machine still has one of them.
+pub(crate) fn invalidated_identity(identity: &Identity) -> Identity {
+    let next = identity.next.as_ref().map(|next| next.key);
+    Identity {
+        generation: 0,
+        key: Digest([0; 32]),
+        csr: Bytes::default(),
+        sealing_key: Bytes::default(),
+        certificate: None,
+        next: None,
+        previous: identity.previous.iter().copied().chain([identity.key]).chain(next).collect(),
+        device_key: None,
+    }
+}
+
+impl Node {
+    /// Checks whether the node has an identity key that this fleet has verified. This is `false`
+    /// after a restore, until the machine has enrolled again and a user has approved it.
+    pub fn has_verified_key(&self) -> bool {
+        self.identity.generation > 0
+    }
+
+    /// Returns the phase and message of a node that has no verified key.
+    pub(crate) fn unverified_phase(&self) -> (Phase, Message) {
+        let text = msg::record_from_backup();
+        (Phase::PendingApproval, text)
+    }
+}

@@ -1,0 +1,286 @@
+//! The commands of the jobs feature.
+
+pub(crate) mod report;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, JobId, NodeId, PauseReason, Reason, Refusal, State, etcd, limits,
+    message::{Message, ToMessage, msg},
+    planted::{Bug, is_planted},
+    record::{ClusterLock, Job, JobInput, JobKind, JobState, LockKind, Node, Role},
+    state::Context,
+};
+
+/// Cancels a user-requested job and the jobs that depend on it. This never stops a process on a
+/// machine: a running job can be cancelled only while its agent is disconnected.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CancelJob {
+    /// The job to cancel.
+    pub job: JobId,
+    /// Whether the user has the role `admin`.
+    pub by_administrator: bool,
+}
+
+impl CancelJob {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let job = state.job(&self.job).ok_or_else(|| Refusal::not_found("job", &self.job))?;
+        if !job.is_order() {
+            return Err(Refusal::invalid("job", msg::job_not_cancellable()));
+        }
+        let node = state.node(&job.node)?;
+        check_role(node, job.kind, self.by_administrator)?;
+        match job.state {
+            JobState::Cancelled => return Ok(()),
+            JobState::Done | JobState::Failed => return Err(Refusal::invalid("job", msg::job_already_ended())),
+            JobState::Running if node.attached.is_some() => {
+                let minutes = job.kind.limit_ms() / 60_000;
+                let problem = msg::job_running(&job.id, &minutes);
+                return Err(Refusal::WrongPhase { phase: node.phase, problem });
+            }
+            JobState::Waiting | JobState::Running => {}
+        }
+        let (id, text) = (node.id.clone(), msg::job_cancelled(&job.id, &job.kind));
+        if let Some(node) = state.nodes.get_mut(&id) {
+            node.withdraw_jobs(|job| job.id == self.job, msg::cancelled_by_user(), context.now_ms);
+        }
+        state.node_event(false, Reason::JobCancelled, text, &id);
+        state.refresh_node(&id);
+        Ok(())
+    }
+}
+
+/// Grants a free lock to a node for its next (`init`) or current (`etcd-join`) attempt. The
+/// holder can be granted the lock again for a later attempt.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GrantLock {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The kind of lock to grant.
+    pub kind: LockKind,
+    /// The node that receives the lock.
+    pub node: NodeId,
+}
+
+impl GrantLock {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let lock = state.cluster(&self.cluster)?.lock(self.kind);
+        let node = state.node(&self.node)?;
+        let attempt = match self.kind {
+            LockKind::Init => node.attempt + 1,
+            LockKind::EtcdJoin => node.attempt,
+            LockKind::ControlPlane => {
+                return Err(Refusal::invalid("kind", msg::lock_not_grantable()));
+            }
+        };
+        let is_own = lock.holder.as_ref() == Some(&self.node) && lock.attempt < attempt;
+        if let Some(holder) = lock.holder.filter(|_| !is_own && !is_planted(Bug::LockGivenTwice)) {
+            return Err(Refusal::LockHeld { kind: self.kind.to_string(), holder: holder.to_string() });
+        }
+        if let Some(problem) = self.problem(state, node) {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
+        }
+        let hindrance = || state.etcd_join_blocker(&self.cluster, node);
+        if let Some(problem) = (self.kind == LockKind::EtcdJoin).then(hindrance).flatten() {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
+        }
+        let holder = Some(self.node.clone());
+        let (since_ms, grants) = (context.now_ms, lock.grants + 1);
+        let addresses = match self.kind {
+            LockKind::Init | LockKind::ControlPlane => Vec::new(),
+            LockKind::EtcdJoin => etcd_addresses(state, &self.cluster, node),
+        };
+        let lock = ClusterLock { holder, attempt, since_ms, grants, addresses, ..ClusterLock::default() };
+        if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
+            cluster.locks.insert(self.kind, lock);
+        }
+        state.node_event(false, Reason::LockGranted, msg::lock(&self.kind), &self.node);
+        state.refresh_node(&self.node);
+        state.refresh_cluster(&self.cluster);
+        Ok(())
+    }
+
+    /// Returns why the node cannot be granted the lock now, if there is a reason.
+    fn problem(&self, state: &State, node: &Node) -> Option<Message> {
+        let is_candidate =
+            node.placement().is_some_and(|place| place.cluster == self.cluster && place.role == Role::ControlPlane);
+        if node.locked.is_some() || !node.has_verified_key() || !is_candidate {
+            return Some(msg::not_eligible_for_lock());
+        }
+        match self.kind {
+            LockKind::Init if state.clusters.get(&self.cluster).is_none_or(|cluster| cluster.initialised) => {
+                Some(msg::cluster_already_initialised())
+            }
+            LockKind::Init if state.cluster(&self.cluster).is_ok_and(|it| it.is_paused_for(PauseReason::MayExist)) => {
+                Some(PauseReason::MayExist.cause())
+            }
+            LockKind::Init if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed => {
+                Some(msg::not_ready_for_init())
+            }
+            LockKind::Init | LockKind::ControlPlane => None,
+            LockKind::EtcdJoin => {
+                let step = node.current_step().filter(|step| step.state == JobState::Waiting);
+                let at_etcd = step.is_some_and(|step| step.kind.lock() == Some(LockKind::EtcdJoin));
+                (!at_etcd).then(msg::not_waiting_for_etcd)
+            }
+        }
+    }
+}
+
+/// Returns the addresses on which the node's etcd would listen. They are stored in the lock in
+/// case the node is removed.
+fn etcd_addresses(state: &State, cluster: &ClusterId, node: &Node) -> Vec<String> {
+    let addresses = state.clusters.get(cluster).map(|cluster| etcd::addresses(cluster, node)).unwrap_or_default();
+    addresses.into_iter().take(limits::ETCD_ADDRESSES_MAX).collect()
+}
+
+/// Force-releases a lock that is held by a permanently unreachable node. Rejected while the
+/// holder's agent is connected, or if the holder has changed. Work that is running on the holder's
+/// machine is not stopped.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReleaseLock {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The kind of lock to release.
+    pub kind: LockKind,
+    /// The node that the user expects to hold the lock.
+    pub holder: NodeId,
+    /// The reason, which is recorded in an event.
+    pub reason: String,
+}
+
+impl ReleaseLock {
+    /// Checks whether the command would be accepted now, without changing the state.
+    pub fn check(&self, state: &State) -> Result<(), Refusal> {
+        let cluster = state.cluster(&self.cluster)?;
+        if state.lock(cluster, self.kind).holder.as_ref() != Some(&self.holder) {
+            return Err(Refusal::FactsChanged { what: msg::lock_holder(&self.kind) });
+        }
+        if self.kind == LockKind::Init && cluster.initialised {
+            let problem = msg::init_already_succeeded();
+            return Err(Refusal::NoEvidence { kind: self.kind.to_string(), problem });
+        }
+        if let Some(node) = state.nodes.get(&self.holder).filter(|node| node.attached.is_some()) {
+            let problem = msg::lock_holder_connected(&node.label());
+            return Err(Refusal::NoEvidence { kind: self.kind.to_string(), problem });
+        }
+        Ok(())
+    }
+
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        self.check(state)?;
+        let record = state.clusters.get_mut(&self.cluster);
+        if let Some(lock) = record.and_then(|record| record.locks.get_mut(&self.kind)) {
+            lock.holder = None;
+            lock.etcd_check_requested = false;
+        }
+        if self.kind == LockKind::Init {
+            withdraw_init(state, &self.holder);
+        }
+        if let Some(node) = state.nodes.get_mut(&self.holder).filter(|_| self.kind == LockKind::ControlPlane) {
+            let why = msg::job_lock_force_released();
+            node.withdraw_jobs(|job| job.kind.lock() == Some(self.kind), why, context.now_ms);
+        }
+        let reason = Message::user_reason_or(&self.reason, msg::no_reason_given());
+        let text = msg::lock_force_released(&self.kind, &self.holder, &reason);
+        state.event(true, Reason::LockForceReleased, text, Some(self.cluster.clone()), Some(self.holder.clone()));
+        state.refresh_node(&self.holder);
+        state.refresh_cluster(&self.cluster);
+        Ok(())
+    }
+}
+
+/// Withdraws an init step that has not started. Another node will initialise the cluster, so this
+/// one would wait for the lock forever. A running init step ends with its report.
+fn withdraw_init(state: &mut State, holder: &NodeId) {
+    let Some(node) = state.nodes.get_mut(holder) else { return };
+    if node.current_step().is_some_and(|step| step.kind == JobKind::Init && step.state == JobState::Waiting) {
+        node.steps.clear();
+    }
+}
+
+/// Creates a user-requested job on a joined node, and replies with the job number. The same rules
+/// apply to all kinds of jobs; [`JobKind`] defines the differences.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SubmitJob {
+    /// The node.
+    pub node: NodeId,
+    /// The kind of job.
+    pub kind: JobKind,
+    /// The job's argument. Empty if the kind takes none.
+    pub argument: String,
+    /// An earlier user-requested job of the same node that must succeed before this one runs.
+    pub after: Option<JobId>,
+    /// Whether the user has the role `admin`.
+    pub by_administrator: bool,
+}
+
+impl SubmitJob {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
+        let (node, input) = (state.node(&self.node)?, JobInput::Order(self.argument.clone()));
+        let Some(orderable) = self.kind.orderable() else {
+            return Err(Refusal::invalid("kind", msg::job_kind_reserved(&self.kind)));
+        };
+        check_role(node, self.kind, self.by_administrator)?;
+        if orderable.check(&self.argument).is_err() {
+            return Err(Refusal::invalid("argument", msg::invalid_job_argument(&self.kind, &self.argument)));
+        }
+        node.check_unlocked()?;
+        if !node.has_joined() || !node.has_verified_key() {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::job_needs_joined_node() });
+        }
+        check_agent_supports(node, self.kind)?;
+        if let Some(same) =
+            node.open_jobs().find(|job| job.kind == self.kind && job.input == input && job.after == self.after)
+        {
+            return Err(Refusal::Exists { kind: msg::kind_identical_job(), name: same.id.to_string() });
+        }
+        if node.open_jobs().filter(|job| job.is_order()).count() >= limits::OPEN_ORDERS_MAX {
+            return Err(Refusal::full(msg::open_jobs_per_node(), limits::OPEN_ORDERS_MAX));
+        }
+        let may_succeed = |job: &Job| job.is_order() && (job.is_open() || job.state == JobState::Done);
+        if self.after.as_ref().is_some_and(|id| !node.job(id).is_some_and(may_succeed)) {
+            return Err(Refusal::invalid("after", msg::invalid_job_dependency()));
+        }
+        let is_renewal = self.kind == JobKind::RenewCertificates;
+        let is_exclusive = self.kind.lock() == Some(LockKind::ControlPlane);
+        let hindrance = match is_renewal {
+            true => state.renewal_blocker(node, state.now_ms),
+            false => is_exclusive.then(|| state.blocker(node, self.kind, false)).flatten(),
+        };
+        if let Some(hindrance) = hindrance {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: hindrance.to_message() });
+        }
+        if is_renewal {
+            state.renewal_mut(&self.node);
+        }
+        let number = state.add_job(&self.node, self.kind, |job| Job { input, after: self.after, ..job });
+        let text = msg::job_requested(&JobId::numbered(number), &self.kind);
+        state.node_event(false, Reason::JobSubmitted, text, &self.node);
+        state.refresh_if_exclusive(self.kind, &self.node);
+        Ok(number)
+    }
+}
+
+/// Checks that the user's role allows creating or cancelling this kind of job on the node.
+pub(crate) fn check_role(node: &Node, kind: JobKind, is_administrator: bool) -> Result<(), Refusal> {
+    let is_for_approvers = kind.orderable().is_some_and(|orderable| !orderable.needs_administrator);
+    if is_administrator || (is_for_approvers && !node.is_control_plane()) {
+        return Ok(());
+    }
+    let what = if is_for_approvers { msg::job_on_control_plane() } else { msg::job_of_kind(&kind) };
+    Err(Refusal::NeedsAdministrator(what))
+}
+
+/// Checks that the node's agent has announced support for this kind of job.
+pub(crate) fn check_agent_supports(node: &Node, kind: JobKind) -> Result<(), Refusal> {
+    if node.job_kinds.contains(kind) {
+        return Ok(());
+    }
+    let problem = msg::agent_lacks_job_kind(&kind);
+    Err(Refusal::WrongPhase { phase: node.phase, problem })
+}

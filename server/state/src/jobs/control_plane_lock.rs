@@ -1,0 +1,165 @@
+//! Ensures that jobs that may briefly stop a control plane run on only one control plane at a time.
+//! A job kind opts in by naming [`LockKind::ControlPlane`].
+//!
+//! This permit is not stored: the node with such an open job holds it. It is therefore released
+//! whenever that job ends or is cancelled, and when the node is locked or removed.
+
+use std::fmt;
+
+use muster_cluster::claim;
+
+use crate::{
+    ClusterId, NodeId, State,
+    message::{Message, ToMessage, msg},
+    nodes::derive_phase::lost_membership,
+    record::{Cluster, ClusterLock, Job, JobKind, LockKind, Node},
+};
+
+/// The reason why a control plane cannot start an exclusive job now. Each variant holds the name of
+/// the node concerned.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Blocker {
+    /// A control plane is running an exclusive job. This resolves without intervention.
+    Busy(String, JobKind),
+    /// Another control plane is joining.
+    Joining(String),
+    /// Another control plane is down, for the given reason.
+    Down(String, Message),
+    /// This control plane cannot run the job, for the given reason.
+    Unable(String, Message),
+}
+
+impl fmt::Display for Blocker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_message().fmt(f)
+    }
+}
+
+impl ToMessage for Blocker {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Busy(name, kind) => msg::blocked_by_job(&name, &kind),
+            Self::Joining(name) => msg::blocked_by_join(&name),
+            Self::Down(name, why) => msg::blocked_by_outage(&name, &why),
+            Self::Unable(name, why) => msg::cannot_run_job(&name, &why),
+        }
+    }
+}
+
+impl State {
+    /// Returns all nodes of a cluster that were approved as control planes.
+    pub fn control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
+        self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id))
+    }
+
+    /// Returns the open job that holds the cluster's control plane lock, if any.
+    pub fn exclusive_job<'a>(&'a self, cluster: &'a ClusterId) -> Option<&'a Job> {
+        let mut open = self.control_planes(cluster).flat_map(Node::open_jobs);
+        open.find(|job| job.kind.lock() == Some(LockKind::ControlPlane))
+    }
+
+    /// Returns a cluster's lock of any kind, including the control plane lock, which is derived
+    /// from open jobs.
+    pub fn lock(&self, cluster: &Cluster, kind: LockKind) -> ClusterLock {
+        match self.exclusive_job(&cluster.id).filter(|_| kind == LockKind::ControlPlane) {
+            Some(job) => {
+                ClusterLock { holder: Some(job.node.clone()), since_ms: job.created_ms, ..ClusterLock::default() }
+            }
+            None => cluster.lock(kind),
+        }
+    }
+
+    /// Returns what blocks this control plane from starting an exclusive job of the given kind, if
+    /// anything. With `is_urgent`, other control planes block it only while they have work in
+    /// progress.
+    pub fn blocker(&self, node: &Node, kind: JobKind, is_urgent: bool) -> Option<Blocker> {
+        let unable = |why| Some(Blocker::Unable(node.label(), why));
+        let place = node.placement().filter(|_| node.is_control_plane());
+        let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else {
+            return unable(msg::not_a_control_plane());
+        };
+        if let Some(why) = why_unable(node, kind) {
+            return unable(why);
+        }
+        if let Some(job) = self.exclusive_job(&cluster.id) {
+            let holder = self.nodes.get(&job.node)?;
+            return Some(match holder.attached {
+                Some(_) => Blocker::Busy(holder.label(), job.kind),
+                None => Blocker::Down(holder.label(), msg::disconnected_during_job(&job.id, &job.kind)),
+            });
+        }
+        let mut others = self.control_planes(&cluster.id).filter(|other| other.id != node.id);
+        let etcd_joiner = cluster.lock(LockKind::EtcdJoin).holder;
+        if is_urgent {
+            let joins_etcd = |other: &&Node| {
+                etcd_joiner.as_ref() == Some(&other.id) && other.attached.is_some() && !other.has_stopped()
+            };
+            // A reboot job ends when the agent starts, which may be before the node's etcd does.
+            let reboots = |other: &&Node| other.attached.is_some() && other.reconnect_deadline_ms() > Some(self.now_ms);
+            let other = others.find(|other| joins_etcd(other) || reboots(other))?;
+            let name = other.label();
+            return Some(if joins_etcd(&other) {
+                Blocker::Joining(name)
+            } else {
+                Blocker::Busy(name, JobKind::Reboot)
+            });
+        }
+        if kind == JobKind::RenewCertificates && cluster.maintenance.changes_control_planes() {
+            return unable(msg::upgrade_renews_certificates());
+        }
+        let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));
+        let of_nodes = others.find_map(|other| match other.has_joined() {
+            true => why_down(other).or_else(|| other.why_not_back()).map(|why| Blocker::Down(other.label(), why)),
+            // No node joins etcd until this one is back, so it must not wait for joining nodes.
+            false => (!other.has_stopped() && node.why_not_back().is_none()).then(|| Blocker::Joining(other.label())),
+        });
+        of_nodes.or(joiner.map(Blocker::Joining)).or_else(|| self.unhealthy_etcd_member(cluster, node))
+    }
+
+    /// Refreshes the cluster, and its nodes that wait to join etcd, after an exclusive job has
+    /// started or ended.
+    pub(crate) fn refresh_if_exclusive(&mut self, kind: JobKind, node: &NodeId) {
+        let node = self.nodes.get(node).filter(|node| node.is_control_plane());
+        let place = node.and_then(Node::placement).filter(|_| kind.lock().is_some());
+        if let Some(cluster) = place.map(|place| place.cluster.clone()) {
+            self.refresh_cluster(&cluster);
+        }
+    }
+
+    /// Returns a blocker for another etcd member that is unhealthy or not a voter. The member need
+    /// not be on one of Muster's nodes.
+    fn unhealthy_etcd_member(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
+        let own = self.member_of(node).map(|own| &own.member.id);
+        let members = &cluster.etcd.as_ref().filter(|view| view.is_current())?.members;
+        let member = &members.iter().find(|it| !it.counts_towards_quorum() && Some(&it.member.id) != own)?.member;
+        let name = claim::word(if member.name.is_empty() { &member.id } else { &member.name });
+        Some(Blocker::Down(name, msg::etcd_member_unhealthy()))
+    }
+}
+
+/// Returns why the node's agent cannot be given this kind of job now, if there is a reason.
+pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<Message> {
+    if node.locked.is_some() || !node.has_verified_key() {
+        return Some(msg::locked_or_unverified());
+    }
+    if node.attached.is_none() {
+        return Some(msg::agent_not_connected());
+    }
+    (!node.job_kinds.contains(kind)).then(msg::agent_too_old)
+}
+
+/// Returns why a joined control plane counts as down, if it does. A NotReady Node does not count,
+/// because static Pods need no network plugin.
+pub(crate) fn why_down(node: &Node) -> Option<Message> {
+    if node.locked.is_some() || !node.has_verified_key() {
+        return Some(msg::locked_or_unverified());
+    }
+    if node.disconnection().is_some() {
+        return Some(msg::agent_disconnected());
+    }
+    if node.lacks_kubelet() || lost_membership(node).is_some() {
+        return Some(msg::kubelet_not_running());
+    }
+    let stopped = node.preflight.as_ref()?.stopped_pods.first()?;
+    Some(msg::static_pod_not_running(&claim::word(stopped)))
+}

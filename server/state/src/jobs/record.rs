@@ -1,0 +1,221 @@
+//! Jobs: units of work for one node. A job is a join step, a task that the leader planned, an order
+//! (a user-requested job), or part of an upgrade or reboot. See
+//! docs/decisions/0018-single-job-model.md.
+//!
+//! Tasks: host work that the leader assigns to a joined machine.
+
+use muster_cluster::drift::MachineSettings;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Digest, JobId, NodeId, is_default, limits,
+    message::{Message, msg},
+    record::{EtcdMember, JobKind, Node},
+};
+
+/// The category of a job, with the input for that category.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum JobInput {
+    /// A step of the node's join.
+    #[default]
+    Step,
+    /// Host work that the leader has planned.
+    Task(Box<Task>),
+    /// A user-requested job, with its argument. The argument is empty if the job's kind takes none.
+    Order(String),
+    /// A part of an upgrade or a reboot, with its argument. The argument is cleared when the job
+    /// ends.
+    Maintenance(String),
+}
+
+/// The lifecycle state of a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum JobState {
+    /// The agent has not reported that the job has started. A task stays in this state until it
+    /// ends, to save a log entry.
+    Waiting,
+    /// The agent has reported that the job has started.
+    Running,
+    /// The agent has reported that the job succeeded.
+    Done,
+    /// The agent has reported that the job failed.
+    Failed,
+    /// The job was cancelled before it ended. Only user-requested jobs have this state.
+    Cancelled,
+}
+
+/// The recorded result of a job.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Evidence {
+    /// The machine's report, marked as a quotation, or the reason why the job was cancelled.
+    pub message: Message,
+    /// The etcd member list, if the job joined etcd.
+    pub members: Vec<EtcdMember>,
+}
+
+/// A unit of work for one node. Times are in Unix milliseconds, and 0 means not yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Job {
+    /// The job's ID, which is unique among the jobs of its node.
+    pub id: JobId,
+    /// The node whose agent runs the job.
+    pub node: NodeId,
+    /// The kind of job, which also determines the lock that it needs, if any.
+    pub kind: JobKind,
+    /// The job's category and input.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub input: JobInput,
+    /// A job of the same node that must have succeeded before this one begins.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub after: Option<JobId>,
+    /// The job's lifecycle state.
+    pub state: JobState,
+    /// The last reported phase of the running command, such as a kubeadm phase.
+    pub phase: String,
+    /// When the job was created, in Unix milliseconds.
+    pub created_ms: u64,
+    /// When the job was reported as started, in Unix milliseconds.
+    pub started_ms: u64,
+    /// When the job ended, in Unix milliseconds.
+    pub finished_ms: u64,
+    /// The job's duration as measured by the agent, in milliseconds.
+    pub elapsed_ms: u64,
+    /// The result that the machine reported, or the reason why the job was cancelled.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub evidence: Evidence,
+    /// For a task: the number of consecutive failures of equivalent tasks, including this one. For
+    /// a join step: its failures since the join began.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub failures: u32,
+    /// The fingerprint of the key to which the job's secrets were released, if any.
+    pub released_to: Option<Digest>,
+}
+
+impl Job {
+    /// Creates a job in the `Waiting` state.
+    pub(crate) fn new(id: JobId, node: &NodeId, kind: JobKind, now_ms: u64) -> Self {
+        Self {
+            id,
+            node: node.clone(),
+            kind,
+            input: JobInput::Step,
+            after: None,
+            state: JobState::Waiting,
+            phase: String::new(),
+            created_ms: now_ms,
+            started_ms: 0,
+            finished_ms: 0,
+            elapsed_ms: 0,
+            evidence: Evidence::default(),
+            failures: 0,
+            released_to: None,
+        }
+    }
+
+    /// Creates the steps of a join, each depending on the previous one.
+    pub fn steps(node: &NodeId, kinds: &[JobKind], now_ms: u64) -> Vec<Self> {
+        let mut before = None;
+        let step = |kind: &JobKind| {
+            let id = JobId::from(kind.step_id());
+            Self { after: before.replace(id.clone()), ..Self::new(id, node, *kind, now_ms) }
+        };
+        kinds.iter().map(step).collect()
+    }
+
+    /// Checks whether the job is waiting or running.
+    pub fn is_open(&self) -> bool {
+        matches!(self.state, JobState::Waiting | JobState::Running)
+    }
+
+    /// Checks whether a user requested the job.
+    pub fn is_order(&self) -> bool {
+        matches!(self.input, JobInput::Order(_))
+    }
+
+    /// Checks whether the job is part of an upgrade or a reboot.
+    pub fn is_maintenance(&self) -> bool {
+        matches!(self.input, JobInput::Maintenance(_))
+    }
+
+    /// Returns the job's task, if the job is a task.
+    pub fn task(&self) -> Option<&Task> {
+        if let JobInput::Task(task) = &self.input { Some(task) } else { None }
+    }
+
+    /// Returns the earliest time at which a failed task may be retried, in Unix milliseconds.
+    pub fn retry_at_ms(&self) -> u64 {
+        self.finished_ms.saturating_add(crate::join::failure::backoff_ms(self.failures))
+    }
+
+    fn cancel(&mut self, why: Message, now_ms: u64) {
+        (self.state, self.finished_ms, self.evidence.message) = (JobState::Cancelled, now_ms, why);
+    }
+}
+
+impl Node {
+    /// Returns the node's job with the given ID, including the steps of the current attempt.
+    pub fn job(&self, id: &JobId) -> Option<&Job> {
+        self.steps.iter().chain(&self.jobs).find(|job| job.id == *id)
+    }
+
+    pub(crate) fn job_mut(&mut self, id: &JobId) -> Option<&mut Job> {
+        self.steps.iter_mut().chain(&mut self.jobs).find(|job| job.id == *id)
+    }
+
+    /// Returns the node's unfinished jobs, oldest first. Join steps are not included.
+    pub fn open_jobs(&self) -> impl Iterator<Item = &Job> {
+        self.jobs.iter().filter(|job| job.is_open())
+    }
+
+    /// Checks whether the job is not waiting for another job. User-requested jobs run one at a
+    /// time, in order.
+    pub fn is_unblocked(&self, job: &Job) -> bool {
+        // A dependency that is no longer recorded had succeeded; otherwise this job would have been
+        // cancelled with it.
+        let before = job.after.as_ref().and_then(|id| self.job(id));
+        let mut earlier = self.jobs.iter().take_while(|other| other.id != job.id);
+        before.is_none_or(|before| before.state == JobState::Done)
+            && !(job.is_order() && earlier.any(|other| other.is_order() && other.is_open()))
+    }
+
+    /// Withdraws the matching open jobs. User-requested jobs are cancelled; other jobs are dropped,
+    /// and planned again if needed.
+    pub(crate) fn withdraw_jobs(&mut self, is_meant: impl Fn(&Job) -> bool, why: Message, now_ms: u64) {
+        let is_meant = |job: &Job| job.is_open() && is_meant(job);
+        self.jobs.retain(|job| job.is_order() || !is_meant(job));
+        self.jobs.iter_mut().filter(|job| is_meant(job)).for_each(|job| job.cancel(why.clone(), now_ms));
+        self.tidy_jobs(now_ms);
+    }
+
+    /// Cancels jobs whose dependency did not succeed, and prunes the oldest finished jobs. Call
+    /// this after a job has ended.
+    pub(crate) fn tidy_jobs(&mut self, now_ms: u64) {
+        for at in 0..self.jobs.len() {
+            let before = self.jobs[at].after.as_ref().and_then(|id| self.job(id));
+            let lost = before.filter(|before| matches!(before.state, JobState::Failed | JobState::Cancelled));
+            if let Some(why) = lost.map(|lost| msg::job_dependency_failed(&lost.id))
+                && self.jobs[at].is_open()
+            {
+                self.jobs[at].cancel(why, now_ms);
+            }
+        }
+        let ended = self.jobs.iter().filter(|job| !job.is_open());
+        let mut ended: Vec<_> = ended.map(|job| (job.finished_ms, job.id.clone())).collect();
+        ended.sort_by_key(|(finished_ms, _)| *finished_ms);
+        ended.truncate(ended.len().saturating_sub(limits::ENDED_JOBS_KEPT));
+        self.jobs.retain(|job| ended.iter().all(|(_, id)| *id != job.id));
+    }
+}
+
+/// The input of a job that the leader planned, as opposed to a join step, a user-requested job or
+/// maintenance. Every task is idempotent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum Task {
+    /// Take an etcd snapshot, encrypted to the key with this ID.
+    TakeSnapshot(String),
+    /// Restore the settings that the machine has lost.
+    ReconcileMachine(MachineSettings),
+}

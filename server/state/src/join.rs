@@ -1,0 +1,7 @@
+//! Joining machines to their cluster: preflight, bootstrap tokens, instructions and retries.
+
+pub(crate) mod commands;
+pub mod failure;
+pub(crate) mod messages;
+mod token_renewal;
+mod window;

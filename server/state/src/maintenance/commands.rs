@@ -1,0 +1,268 @@
+//! The commands of the maintenance feature.
+
+pub(crate) mod advance_maintenance;
+pub(crate) mod maintain_nodes;
+
+use advance_maintenance::enter_stage;
+use muster_cluster::{
+    claim,
+    maintenance::{
+        drain::{Drain, Drained},
+        upgrade::Survey,
+    },
+    release::Release,
+};
+use serde::{Deserialize, Serialize};
+
+use super::record::{ClusterUpgrade, Purpose, Stage};
+use crate::{
+    ClusterId, NodeId, PauseReason, Reason, Refusal, State, limits,
+    message::{Message, ToMessage, msg},
+    record::{JobKind, Node},
+    state::Context,
+};
+
+/// Pauses or resumes a cluster's maintenance, or cancels its upgrade. This does not stop any
+/// process on a machine, and does not roll anything back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ControlMaintenance {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The requested action.
+    pub action: MaintenanceAction,
+}
+
+/// An action that a user can take on a cluster's maintenance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MaintenanceAction {
+    /// Starts no new work. Nodes whose maintenance has begun complete it.
+    Pause,
+    /// Ends a user's pause and all safety pauses.
+    Resume,
+    /// Stops the upgrade in its current state.
+    CancelUpgrade,
+}
+
+impl ToMessage for MaintenanceAction {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Pause => msg::maintenance_pause(),
+            Self::Resume => msg::maintenance_resumption(),
+            Self::CancelUpgrade => msg::upgrade_cancellation(),
+        }
+    }
+}
+
+impl ControlMaintenance {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let id = self.cluster;
+        let cluster = state.cluster(&id)?;
+        if self.action == MaintenanceAction::Resume && cluster.is_paused_for(PauseReason::MayExist) {
+            state.check_no_member(cluster)?;
+        }
+        let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
+        let record = &mut cluster.maintenance;
+        let (reason, text) = match self.action {
+            MaintenanceAction::Pause if record.paused => return Ok(()),
+            MaintenanceAction::Resume if !record.paused && record.safety_pauses.is_empty() => return Ok(()),
+            MaintenanceAction::Pause => (Reason::MaintenancePaused, msg::maintenance_paused()),
+            MaintenanceAction::Resume => {
+                record.safety_pauses.clear();
+                (Reason::MaintenanceResumed, msg::maintenance_resumed())
+            }
+            MaintenanceAction::CancelUpgrade => {
+                let Some(upgrade) = record.running_mut() else {
+                    return Err(Refusal::invalid("cluster", msg::no_upgrade_to_cancel()));
+                };
+                (upgrade.ended_ms, upgrade.cancelled) = (context.now_ms, true);
+                let text = msg::upgrade_cancelled(&upgrade.to());
+                (Reason::ClusterUpgradeEnded, text)
+            }
+        };
+        if self.action == MaintenanceAction::CancelUpgrade {
+            for node in state.nodes_of(&id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
+                state
+                    .nodes
+                    .get_mut(&node)
+                    .into_iter()
+                    .for_each(|it| it.leave_upgrade(msg::cancelled(), context.now_ms));
+            }
+        } else {
+            record.paused = self.action == MaintenanceAction::Pause;
+        }
+        state.event(self.action != MaintenanceAction::Resume, reason, text, Some(id.clone()), None);
+        state.record_maintenance_progress(&id);
+        state.touch_cluster(&id);
+        Ok(())
+    }
+}
+
+/// Sets the Kubernetes version in a cluster's spec to the version that its control planes run.
+/// Nodes that failed preflight are evaluated again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordClusterVersion {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The spec revision that the proposer read.
+    pub revision: u64,
+    /// The Kubernetes version, such as `v1.36.2`.
+    pub version: String,
+}
+
+impl RecordClusterVersion {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let id = self.cluster;
+        let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
+        if cluster.revision != self.revision {
+            let name = cluster.spec.name.clone();
+            return Err(Refusal::Changed { kind: "cluster".into(), name, now: cluster.revision });
+        }
+        let version = claim::word(&self.version);
+        let before = std::mem::replace(&mut cluster.spec.kubernetes.version, version.clone());
+        cluster.revision += 1;
+        cluster.drift.has_followed = true;
+        cluster.drift.settings.changed_ms = state.now_ms;
+        let text = msg::version_change_detected(&version, &before);
+        state.event(false, Reason::VersionChangeDetected, text, Some(id.clone()), None);
+        let held = state.nodes.values_mut().filter(|node| !node.preflight_passed);
+        let held = held.filter(|node| node.placement().is_some_and(|place| place.cluster == id));
+        held.for_each(|node| node.preflight_judged = 0);
+        state.touch_cluster(&id);
+        Ok(())
+    }
+}
+
+/// Records the result of a drain round, in which the leader cordons Nodes and evicts their Pods.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordDrain {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The round, from [`State::drain_round`].
+    pub round: Drain,
+    /// When the round started, in Unix milliseconds. The result does not apply to steps that began
+    /// later.
+    pub started_ms: u64,
+    /// The result of the round, or the error.
+    pub result: Result<Drained, String>,
+}
+
+impl RecordDrain {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        state.cluster(&self.cluster)?;
+        if let Ok(found) = &self.result {
+            state.note_round(&self.cluster, &self.round, found, self.started_ms);
+        }
+        state.note_attempt(&self.cluster, self.result.err().map(|why| msg::drain_failed(&why)));
+        Ok(())
+    }
+}
+
+/// Records the result of a survey, in which a server inspects a cluster before or during
+/// maintenance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordSurvey {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// When the survey started, in Unix milliseconds.
+    pub started_ms: u64,
+    /// The result of the survey, or the error.
+    pub result: Result<Survey, String>,
+}
+
+impl RecordSurvey {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        state.cluster(&self.cluster)?;
+        let noted = self.result.map(|it| state.note_survey(&self.cluster, self.started_ms.min(context.now_ms), it));
+        state.note_attempt(&self.cluster, noted.err().map(|why| msg::survey_failed(&why)));
+        Ok(())
+    }
+}
+
+/// The maximum age, in milliseconds, at which the survey from the upgrade plan is reused for the
+/// first stage.
+const SURVEY_AGE_MAX_MS: u64 = 120_000;
+
+/// Starts a Kubernetes upgrade. The proposer has validated the versions against those that the
+/// cluster runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UpgradeCluster {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The version of the cluster's oldest API server.
+    pub from: String,
+    /// The releases to upgrade through, in order.
+    pub releases: Vec<Release>,
+    /// Whether to also run outside the maintenance hours.
+    pub any_hour: bool,
+    /// Whether to skip the etcd snapshot before each version.
+    pub no_snapshot: bool,
+}
+
+impl UpgradeCluster {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        self.check(state)?;
+        let Self { cluster: id, from, releases, any_hour, no_snapshot } = self;
+        let number = state.last_event + 1;
+        let upgrade = ClusterUpgrade {
+            from: claim::word(&from),
+            releases,
+            at: 0,
+            number,
+            run: number,
+            stages: Vec::new(),
+            any_hour,
+            no_snapshot,
+            old_members: Vec::new(),
+            survey_from_ms: context.now_ms.saturating_sub(SURVEY_AGE_MAX_MS),
+            began_ms: context.now_ms,
+            ended_ms: 0,
+            cancelled: false,
+        };
+        let text = msg::upgrade_started(&upgrade.from, &upgrade.to());
+        if let Some(cluster) = state.clusters.get_mut(&id) {
+            cluster.maintenance.upgrade = Some(upgrade);
+        }
+        state.event(false, Reason::ClusterUpgradeStarted, text, Some(id.clone()), None);
+        enter_stage(state, &id, Stage::Check);
+        state.record_maintenance_progress(&id);
+        Ok(())
+    }
+
+    /// Checks whether the command would be accepted now, without changing the state.
+    pub fn check(&self, state: &State) -> Result<(), Refusal> {
+        if let Some(upgrade) = state.cluster(&self.cluster)?.maintenance.running() {
+            return Err(Refusal::Exists { kind: msg::kind_upgrade(), name: upgrade.to().to_owned() });
+        }
+        if !(1..=limits::RELEASES_MAX).contains(&self.releases.len()) {
+            return Err(Refusal::invalid("releases", msg::invalid_release_count(&limits::RELEASES_MAX)));
+        }
+        // The API validates the releases first, and reports the details.
+        if let Some(release) = self.releases.iter().find(|release| !release.faults().is_empty()) {
+            return Err(Refusal::invalid("releases", msg::invalid_release(&claim::word(&release.version))));
+        }
+        // The result of a job from the cancelled upgrade must not count for the new version.
+        let is_at_work = |node: &&Node| {
+            node.maintenance_job().is_some_and(|job| job.kind != JobKind::Reboot)
+                || node.maintenance.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Upgrade && it.is_at_work())
+        };
+        state.nodes_of(&self.cluster).find(is_at_work).map_or(Ok(()), |node| {
+            let problem = msg::cancelled_upgrade_still_running(&node.label());
+            Err(Refusal::WrongPhase { phase: node.phase, problem })
+        })
+    }
+
+    /// Describes the versions and the digests of their files, for the audit log.
+    pub(crate) fn describe(&self) -> Message {
+        let of_release = |release: &Release| {
+            let files = Message::list(release.files.iter().map(|file| msg::release_file(&file.name, &file.sha256)));
+            let files = if release.files.is_empty() { msg::packages() } else { files };
+            msg::release(&release.version, &files)
+        };
+        self.releases.iter().map(of_release).reduce(|first, next| msg::then(&first, &next)).unwrap_or_default()
+    }
+}

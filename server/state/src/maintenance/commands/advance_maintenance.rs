@@ -1,0 +1,225 @@
+use muster_cluster::{
+    maintenance::{
+        drain::{Drain, DrainedNode},
+        upgrade::Target,
+    },
+    release::{ETCD_STEP_TAG, EtcdVerdict, VersionNumbers},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Change, ClusterId, NodeId, Reason, Refusal, State, limits,
+    maintenance::{
+        Move,
+        record::{Purpose, Stage, StageEntry, Step, Turn},
+    },
+    message::{Message, ToMessage, msg},
+    record::{Cluster, Job, JobInput, JobKind, Node, Origin},
+    state::Context,
+};
+
+/// The maximum number of planner moves that one command applies, so that it does not delay other
+/// commands. The next command applies the rest.
+const MOVES_MAX: usize = 500;
+/// The number of stage entries kept per upgrade: enough for every stage of every version, twice.
+const STAGES_KEPT: usize = 48;
+/// The maximum age of etcd's survey results just before the first control plane is stopped, in
+/// milliseconds.
+const ETCD_SURVEY_AGE_MAX_MS: u64 = 60_000;
+
+/// Runs the maintenance planner for a cluster and applies the resulting moves, if any.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AdvanceMaintenance {
+    /// The cluster.
+    pub cluster: ClusterId,
+}
+
+impl AdvanceMaintenance {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let id = &self.cluster;
+        transfer_orphaned_turns(state, id);
+        let Some(outlook) = state.plan_maintenance(state.cluster(id)?, context.now_ms) else { return Ok(()) };
+        let (nodes, plan): (Vec<NodeId>, _) =
+            (outlook.nodes.iter().map(|node| node.id.clone()).collect(), outlook.plan);
+        for next in plan.moves.iter().take(MOVES_MAX) {
+            match *next {
+                Move::Enter(stage) => enter_stage(state, id, stage),
+                Move::EndVersion => end_version(state, id),
+                Move::Open(at, kind) => open_job(state, id, &nodes[at], kind),
+                Move::Begin(at, purpose) => begin_turn(state, id, &nodes[at], purpose),
+                Move::DrainAgain(at) => {
+                    let turn = state.nodes.get_mut(&nodes[at]).and_then(|node| node.maintenance.turn.as_mut());
+                    turn.into_iter().for_each(|turn| turn.enter(Step::Draining, context.now_ms));
+                    state.refresh_node(&nodes[at]);
+                }
+                Move::Return(at) => {
+                    state.note_return(&nodes[at]);
+                    state.refresh_node(&nodes[at]);
+                    state.refresh_if_exclusive(JobKind::Reboot, &nodes[at]);
+                }
+            }
+        }
+        if !plan.moves.is_empty() {
+            state.record_maintenance_progress(id);
+        }
+        Ok(())
+    }
+}
+
+fn transfer_orphaned_turns(state: &mut State, id: &ClusterId) {
+    let Some(cluster) = state.clusters.get_mut(id) else { return };
+    cluster.maintenance.left_turns.retain(|name, turn| {
+        let Some(node) = state.index.by_name(id, name).and_then(|node| state.nodes.get_mut(node)) else { return true };
+        // Unless the node is returning from its reboot, only the uncordon remains to be done.
+        if !(node.upgrades_by_reboot() && turn.is_at_work() && turn.boot_id.is_some()) {
+            turn.leave(state.now_ms);
+        }
+        node.maintenance.turn.get_or_insert_with(|| turn.clone());
+        state.changes.extend([Change::Node(node.id.clone()), Change::Cluster(id.clone())]);
+        false
+    });
+}
+
+pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
+    let (now_ms, next_event) = (state.now_ms, state.last_event + 1);
+    let Ok(cluster) = state.cluster(id) else { return };
+    let (verdict, snapshot) =
+        (cluster.etcd_verdict(), state.newest_snapshot(cluster).map(|it| (it.number, it.taken_ms)));
+    let reports = state.control_planes(id).filter_map(|node| node.preflight.as_ref());
+    let newest = reports.filter_map(|report| VersionNumbers::of(&report.api_server_version)).max();
+    let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
+        return;
+    };
+    let since_ms = upgrade.stages.iter().rfind(|it| it.stage == Stage::Snapshot).map_or(now_ms, |entry| entry.at_ms);
+    let snapshot = snapshot.filter(|(_, taken_ms)| *taken_ms >= since_ms);
+    let what = match stage {
+        Stage::Check => {
+            upgrade.run = next_event;
+            upgrade.old_members.clear();
+            msg::stage_check()
+        }
+        Stage::Fetch => {
+            if let Some(EtcdVerdict::Old(members)) = verdict {
+                upgrade.old_members = members;
+            }
+            msg::stage_fetch()
+        }
+        Stage::Snapshot => {
+            upgrade.survey_from_ms = upgrade.survey_from_ms.max(now_ms.saturating_sub(ETCD_SURVEY_AGE_MAX_MS));
+            msg::stage_snapshot()
+        }
+        Stage::Etcd => {
+            let back = match snapshot {
+                _ if newest >= VersionNumbers::of(upgrade.version()) => msg::rollback_needs_earlier_snapshot(),
+                Some((number, _)) => msg::rollback_point(&number),
+                None => msg::no_snapshot_taken(),
+            };
+            let step = (!upgrade.old_members.is_empty()).then(|| msg::etcd_upgraded_first(&ETCD_STEP_TAG));
+            msg::concat(&back, &step)
+        }
+        Stage::ControlPlanes => msg::stage_control_planes(),
+        Stage::Settings => msg::stage_settings(),
+        Stage::Kubelets => msg::stage_kubelets(),
+    };
+    let version = upgrade.version().to_owned();
+    let text = msg::detail(&version, &what);
+    upgrade.stages.push(StageEntry { version, stage, at_ms: now_ms });
+    upgrade.stages.drain(..upgrade.stages.len().saturating_sub(STAGES_KEPT));
+    state.event(false, Reason::ClusterUpgradeAdvanced, text, Some(id.clone()), None);
+    state.refresh_cluster(id);
+}
+
+fn end_version(state: &mut State, id: &ClusterId) {
+    let now_ms = state.now_ms;
+    let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
+        return;
+    };
+    if upgrade.at + 1 < upgrade.releases.len() {
+        (upgrade.at, upgrade.survey_from_ms) = (upgrade.at + 1, now_ms);
+        return enter_stage(state, id, Stage::Check);
+    }
+    upgrade.ended_ms = now_ms;
+    let (number, seconds) = (upgrade.number, (now_ms - upgrade.began_ms) / 1000);
+    let done = msg::upgrade_completed(&upgrade.from, &upgrade.to(), &seconds);
+    let skipped = state.nodes_of(id).filter(|node| node.maintenance.skipped_in == number).count();
+    let text = if skipped == 0 { done } else { msg::upgrade_completed_with_skips(&done, &skipped) };
+    state.event(skipped > 0, Reason::ClusterUpgradeEnded, text, Some(id.clone()), None);
+}
+
+fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) {
+    let now_ms = state.now_ms;
+    let (Some(cluster), Some(node)) = (state.clusters.get(cluster), state.nodes.get(id)) else { return };
+    let mut argument =
+        target(state, cluster, node, kind).map(|it| serde_json::json!(it).to_string()).unwrap_or_default();
+    let Some(node) = state.nodes.get_mut(id) else { return };
+    let is_of_turn = matches!(kind, JobKind::UpgradeKubelet | JobKind::Reboot);
+    if let Some(turn) = node.maintenance.turn.as_mut().filter(|_| is_of_turn) {
+        turn.enter(Step::Working, now_ms);
+        // A reopened job keeps the same boot ID, so the machine reboots only once.
+        if kind == JobKind::Reboot {
+            argument = turn.boot_id.get_or_insert_with(|| node.boot_id.clone()).clone();
+            node.maintenance.rebooted_ms = now_ms;
+        }
+    }
+    state.add_job(id, kind, |job| Job { input: JobInput::Maintenance(argument), ..job });
+    state.refresh_if_exclusive(kind, id);
+}
+
+/// Builds the upgrade target for a node's job. After a cancellation, this is still the version of
+/// the cancelled upgrade.
+fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Target> {
+    let upgrade = cluster.maintenance.upgrade.as_ref()?;
+    let (release, spec, control_plane) = (upgrade.releases.get(upgrade.at)?, &cluster.spec, node.is_control_plane());
+    let ran_init = node.steps.iter().any(|step| step.kind == JobKind::Init);
+    let registration = &(if ran_init { &spec.kubeadm.init } else { &spec.kubeadm.join })["nodeRegistration"];
+    let ignored = registration["ignorePreflightErrors"].as_array().into_iter().flatten();
+    let is_first = matches!(kind, JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane)
+        && !state.control_planes(&cluster.id).any(|other| other.has_done(upgrade, kind));
+    Some(Target {
+        version: release.version.clone(),
+        files: release.files.iter().filter(|file| control_plane || !file.control_planes_only).cloned().collect(),
+        etcd_tag: if upgrade.old_members.is_empty() { String::new() } else { ETCD_STEP_TAG.to_owned() },
+        control_plane,
+        first: is_first,
+        patches: spec.patches(ran_init).to_owned(),
+        excluded: if cluster.origin == Origin::Created { spec.excluded() } else { Vec::new() },
+        ignored_checks: ignored.filter_map(|check| check.as_str()).map(str::to_owned).collect(),
+    })
+}
+
+fn begin_turn(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) {
+    let (Some(cluster), Some(node)) = (state.clusters.get(cluster), state.nodes.get_mut(id)) else { return };
+    let own = &mut node.maintenance;
+    let (asked, stays) = (own.asked.take(), purpose == Purpose::Drain || own.turn.is_some());
+    let (force, now) = asked.map_or((false, false), |asked| (asked.force, asked.now));
+    own.turn = Some(Turn { force, now, stays, ..Turn::new(purpose, Step::Draining, state.now_ms) });
+    let required = (purpose == Purpose::Reboot && asked.is_none()).then(msg::reboot_required);
+    let text = msg::drain_started(&describe_purpose(cluster, purpose), &required);
+    state.node_event(false, Reason::MaintenanceStarted, text, id);
+    state.refresh_node(id);
+}
+
+/// Formats the maintenance purpose for the Node's annotation.
+fn describe_purpose(cluster: &Cluster, purpose: Purpose) -> Message {
+    let upgrade = cluster.maintenance.running().filter(|_| purpose == Purpose::Upgrade);
+    upgrade.map_or_else(|| purpose.to_message(), |upgrade| msg::upgrade_to(&upgrade.version()))
+}
+
+impl State {
+    /// Returns the Nodes to drain and uncordon in a cluster's next drain round, longest waiting
+    /// first.
+    pub fn drain_round(&self, cluster: &Cluster, now_ms: u64) -> Drain {
+        let turns = self.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.turn.as_ref()?)));
+        let mut due: Vec<(&Node, &Turn)> = turns.filter(|(_, turn)| turn.is_round_due(now_ms)).collect();
+        due.sort_by_key(|(_, turn)| turn.round_ms.max(turn.step_ms));
+        let at = |step| due.iter().filter(move |(_, turn)| turn.step == step).take(limits::ROUND_NODES_MAX);
+        let drained = |(node, turn): &(&Node, &Turn)| DrainedNode {
+            name: node.label(),
+            why: describe_purpose(cluster, turn.purpose).to_string(),
+            force: turn.force,
+        };
+        let uncordon = at(Step::Uncordoning).map(|(node, _)| node.label()).collect();
+        Drain { drain: at(Step::Draining).map(drained).collect(), uncordon }
+    }
+}

@@ -1,0 +1,156 @@
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, NodeId, Reason, Refusal, State,
+    maintenance::{
+        MAINTENANCE_JOB_KINDS,
+        record::{MaintenanceRequest, Purpose, Step, Turn},
+    },
+    message::{Message, msg},
+    record::Node,
+    state::Context,
+};
+
+/// The maximum number of node names listed in an event or an audit record. The rest are only
+/// counted.
+const NAMES_MAX: usize = 20;
+
+/// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The command applies to all
+/// given nodes or to none.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct MaintainNodes {
+    /// The target nodes.
+    pub nodes: BTreeSet<NodeId>,
+    /// The action to perform on each node.
+    pub action: NodeAction,
+    /// Whether to also evict Pods that have no controller.
+    pub force: bool,
+    /// Whether to start immediately, ignoring the pool's budget, pauses and failures of other
+    /// nodes.
+    pub now: bool,
+}
+
+/// A maintenance action that a user can request for a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum NodeAction {
+    /// Cordons the node and evicts its Pods. The node stays cordoned.
+    Drain,
+    /// Drains and reboots the node, then uncordons it unless it was already drained.
+    Reboot,
+    /// Cancels a drain or a reboot, and removes Muster's cordon.
+    Uncordon,
+    /// Excludes a worker from the running upgrade, and from its pool's budget until the upgrade
+    /// ends.
+    Skip,
+}
+
+impl MaintainNodes {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        for id in &self.nodes {
+            let node = state.node(id)?;
+            if let Some(problem) = self.problem(state, node) {
+                return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::detail(&node.label(), &problem) });
+            }
+        }
+        let (text, mut clusters) = (msg::maintenance_requested(&self.describe(state)), BTreeSet::<ClusterId>::new());
+        for id in &self.nodes {
+            let Some(node) = state.nodes.get_mut(id) else { continue };
+            let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { continue };
+            self.apply_to_node(node, cluster.maintenance.running().map_or(0, |upgrade| upgrade.number), context.now_ms);
+            clusters.insert(cluster.id.clone());
+            state.refresh_node(id);
+        }
+        let only = self.nodes.first().filter(|_| self.nodes.len() == 1);
+        for cluster in clusters {
+            state.event(false, Reason::MaintenanceRequested, text.clone(), Some(cluster.clone()), only.cloned());
+            state.record_maintenance_progress(&cluster);
+            state.refresh_cluster(&cluster);
+        }
+        Ok(())
+    }
+
+    fn problem(&self, state: &State, node: &Node) -> Option<Message> {
+        let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else {
+            return Some(msg::node_has_no_cluster());
+        };
+        let (own, is_upgraded) = (&node.maintenance, cluster.maintenance.running().is_some());
+        let is_at_job = node.attached.is_some() && node.maintenance_job().is_some_and(|job| job.kind.lock().is_some());
+        let is_upgrades = |turn: &Turn| turn.purpose == Purpose::Upgrade && turn.step != Step::Uncordoning;
+        let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
+        let problem = match self.action {
+            NodeAction::Skip if !is_upgraded => msg::cluster_not_upgrading(),
+            NodeAction::Skip if node.is_control_plane() => msg::cannot_skip_control_plane(),
+            NodeAction::Skip | NodeAction::Uncordon if is_at_job => msg::maintenance_job_running(),
+            NodeAction::Skip => return None,
+            NodeAction::Uncordon if is_upgraded && own.turn.as_ref().is_some_and(is_upgrades) => {
+                msg::node_being_upgraded()
+            }
+            _ if !node.has_joined() && own.turn.is_none() => msg::node_not_joined(),
+            NodeAction::Reboot if !is_known => msg::agent_too_old_to_reboot(),
+            NodeAction::Reboot if node.facts.ephemeral_state && node.is_control_plane() => {
+                msg::diskless_control_plane()
+            }
+            NodeAction::Reboot | NodeAction::Drain if own.failure.is_some() => msg::last_job_failed(),
+            NodeAction::Drain | NodeAction::Reboot | NodeAction::Uncordon => return None,
+        };
+        Some(problem)
+    }
+
+    fn apply_to_node(&self, node: &mut Node, upgrade: u64, now_ms: u64) {
+        let is_disconnected = node.attached.is_none();
+        let (own, force, now) = (&mut node.maintenance, self.force, self.now);
+        let is_rebooting = |turn: &Turn| turn.purpose == Purpose::Reboot && turn.step != Step::Uncordoning;
+        match (self.action, &mut own.turn) {
+            (NodeAction::Drain, Some(turn)) if turn.step != Step::Uncordoning => {
+                (turn.stays, turn.force) = (true, turn.force || force);
+                // Drain again: new Pods may have arrived, or an earlier drain without `force` may
+                // have left some.
+                if turn.step == Step::Held {
+                    turn.enter(Step::Draining, now_ms);
+                }
+            }
+            (NodeAction::Drain, _) => own.asked = Some(MaintenanceRequest { purpose: Purpose::Drain, force, now }),
+            (NodeAction::Reboot, Some(turn)) if is_rebooting(turn) => {
+                (turn.force, turn.now) = (turn.force || force, turn.now || now);
+            }
+            (NodeAction::Reboot, _) => own.asked = Some(MaintenanceRequest { purpose: Purpose::Reboot, force, now }),
+            (NodeAction::Uncordon, turn) => {
+                let turn = turn.get_or_insert_with(|| Turn::new(Purpose::Drain, Step::Held, now_ms));
+                let was_at_work = turn.is_at_work();
+                // Prevent a reboot that the machine reports as required from starting again
+                // immediately.
+                own.rebooted_ms = if is_rebooting(turn) { now_ms } else { own.rebooted_ms };
+                turn.purpose = if turn.step == Step::Uncordoning { turn.purpose } else { Purpose::Drain };
+                turn.enter(Step::Uncordoning, now_ms);
+                own.asked = None;
+                if was_at_work {
+                    own.failure = None;
+                    node.withdraw_jobs(crate::record::Job::is_maintenance, msg::uncordoned(), now_ms);
+                }
+            }
+            (NodeAction::Skip, turn) => {
+                let is_stuck = turn
+                    .as_ref()
+                    .is_some_and(|it| it.purpose != Purpose::Upgrade && (is_disconnected || it.is_at_work()));
+                own.skipped_in = upgrade;
+                if is_stuck {
+                    node.hold(msg::skipped(), now_ms);
+                }
+                node.leave_upgrade(msg::skipped(), now_ms);
+            }
+        }
+    }
+
+    /// Describes the action and its nodes, for events and the audit log.
+    pub(crate) fn describe(&self, state: &State) -> Message {
+        let name = |id: &NodeId| state.nodes.get(id).map_or_else(|| id.to_string(), Node::label);
+        let names = Message::list(self.nodes.iter().take(NAMES_MAX).map(name));
+        let more = (self.nodes.len() > NAMES_MAX).then(|| msg::and_more(&(self.nodes.len() - NAMES_MAX)));
+        let (force, now) = (self.force.then(msg::forced), self.now.then(msg::immediately));
+        msg::node_action(&self.action, &names, &more, &force, &now)
+    }
+}

@@ -1,0 +1,7 @@
+//! Nodes: their records, phases, connections and health.
+
+pub(crate) mod commands;
+pub(crate) mod derive_phase;
+pub(crate) mod health;
+pub(crate) mod messages;
+pub mod record;

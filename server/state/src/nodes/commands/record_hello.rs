@@ -1,0 +1,129 @@
+use serde::{Deserialize, Serialize};
+
+mod cloned_identity;
+pub(crate) mod key_use;
+
+use crate::{
+    Digest, NodeId, Reason, Refusal, State,
+    facts::{Facts, Preflight},
+    limits,
+    message::msg,
+    record::{Attachment, JobKinds, Node},
+    state::Context,
+};
+use crate::{command, join};
+
+/// Records the hello message of a node's agent: the agent's version and the machine's current
+/// facts.
+///
+/// If `key` is set, the command first confirms the node's identity, so that connecting takes only
+/// one command. If that locks the node, nothing else is recorded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordHello {
+    /// The node.
+    pub node: NodeId,
+    /// The kernel's boot ID.
+    pub boot_id: String,
+    /// The agent's version.
+    pub agent_version: String,
+    /// The hardware facts that the machine claims.
+    pub facts: Facts,
+    /// The result of the agent's preflight check.
+    pub preflight: Preflight,
+    /// Whether the agent is simulated: it does everything except run kubeadm.
+    pub simulated: bool,
+    /// The kinds of jobs that the agent supports.
+    pub job_kinds: JobKinds,
+    /// The stream on which the hello arrived.
+    pub stream: Option<Attachment>,
+    /// The SHA-256 of the SPKI of the agent's key. Set only at the start of a stream.
+    pub key: Option<Digest>,
+    /// The ID of the agent process. 0 except at the start of a stream.
+    pub instance: u64,
+}
+
+impl RecordHello {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let node = state.node(&self.node)?;
+        node.check_unlocked()?;
+        if node.placement().is_none() {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
+        }
+        if let Some(key) = &self.key {
+            cloned_identity::check_hardware(state, &self.node, &self.facts, self.instance)?;
+            key_use::confirm_key(state, &self.node, key)?;
+            cloned_identity::detect_clone(state, &self.node, &self.facts, self.instance)?;
+            if state.node(&self.node)?.locked.is_some() {
+                return Ok(());
+            }
+        }
+        let node = state.node(&self.node)?;
+        let (facts, mut preflight) = (self.facts.bounded(), self.preflight.bounded());
+        // A machine must not report findings under the server's check name.
+        preflight.findings.retain(|finding| finding.check != command::SERVER_CHECK);
+        let has_new_id = node.boot_id.is_empty() || node.facts.machine_id != facts.machine_id;
+        if node.facts != facts {
+            state.change_node(&self.node, |node| {
+                node.facts = facts;
+                node.facts_revision += 1;
+            })?;
+        }
+        state.note_report(&self.node, &preflight);
+        let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
+        let boot_id = limits::clip_to(&self.boot_id, limits::CLAIM_MAX);
+        let rebooted = !node.boot_id.is_empty() && node.boot_id != boot_id;
+        node.boot_id = boot_id;
+        node.agent_version = limits::clip_to(&self.agent_version, limits::CLAIM_MAX);
+        node.simulated = self.simulated;
+        node.job_kinds = self.job_kinds;
+        record_seen(node, self.stream, context);
+        if node.preflight.as_ref().map(comparable) != Some(comparable(&preflight)) {
+            node.preflight_revision += 1;
+            // During an attempt the join itself changes the machine, so keep the result. The report
+            // is evaluated again before the next attempt.
+            node.preflight_passed = node.preflight_passed && !node.steps.is_empty();
+            let before = node.preflight.replace(preflight);
+            state.pause_on_report(&self.node, before.as_ref());
+        }
+        if rebooted {
+            state.node_event(false, Reason::NodeRebooted, msg::node_rebooted(), &self.node);
+        }
+        if has_new_id {
+            state.warn_of_machine_id(&self.node);
+        }
+        record_responsive(state, &self.node);
+        Ok(())
+    }
+}
+
+/// Records that the node's agent has sent a hello on the given stream.
+fn record_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
+    // The agent that was given the job may have been replaced by an older version.
+    let (known, why) = (node.job_kinds, msg::job_kind_unsupported());
+    node.withdraw_jobs(|job| !known.contains(job.kind), why, now_ms);
+    node.last_seen_ms = now_ms;
+    node.probed_ms = None;
+    // A late report from an earlier stream must not override the agent's current connection.
+    let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));
+    if let Some(stream) = stream.filter(is_newest) {
+        (node.attached, node.departure) = (Some(stream), None);
+    }
+}
+
+/// Updates the node's phase, and similar pending machines, after the node's agent has responded.
+fn record_responsive(state: &mut State, id: &NodeId) {
+    state.record_probe_answer(id);
+    state.detect_pending_clone(id);
+    state.end_clock_mismatch(id);
+    state.refresh_node(id);
+}
+
+/// Returns the report without the parts that change every time, for comparison.
+fn comparable(report: &Preflight) -> Preflight {
+    // Offsets below 1 minute are harmless, and larger ones are reported as findings.
+    let clock_offset_ms = report.clock_offset_ms / 60_000;
+    let findings =
+        report.findings.iter().filter(|finding| finding.check != join::commands::SERVER_CHECK).cloned().collect();
+    Preflight { clock_offset_ms, findings, ..report.clone() }
+}

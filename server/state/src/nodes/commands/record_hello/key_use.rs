@@ -1,0 +1,85 @@
+//! Handles the use of a node's identity key: activates a renewed key, or detects a clone.
+
+use crate::{
+    Digest, NodeId, Reason, Refusal, State,
+    audit::Action,
+    message::msg,
+    nodes::commands::lock_as_copied,
+    record::{Identity, VerifiedDeviceKey},
+    state::Change,
+};
+
+/// The number of keys from earlier generations that are kept to detect a copied key.
+pub(crate) const PREVIOUS_KEYS_KEPT: usize = 8;
+
+/// Records that the node used `key`. Activates the key if it is the node's next key, and locks the
+/// node if it is from an earlier generation.
+pub(crate) fn confirm_key(state: &mut State, id: &NodeId, key: &Digest) -> Result<(), Refusal> {
+    let node = state.node(id)?;
+    node.check_unlocked()?;
+    if !node.has_verified_key() {
+        return Err(Refusal::FactsChanged { what: msg::identity_key() });
+    }
+    if node.placement().is_none() {
+        return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
+    }
+    if node.identity.previous.contains(key) {
+        // A newer key has already been used, so this one comes from a clone or from a restored
+        // disk.
+        let reason = msg::old_key_reused();
+        let of_device_key = msg::old_key_reused_with_device_key();
+        let reason = if node.identity.device_key.is_some() { of_device_key } else { reason };
+        state.mark_device_key_copied(id, msg::previous_keys_used());
+        lock_as_copied(state, id, reason);
+        return Ok(());
+    }
+    if node.identity.key == *key {
+        return Ok(());
+    }
+    if node.identity.next.as_ref().is_none_or(|next| next.key != *key) {
+        return Err(Refusal::FactsChanged { what: msg::identity_key() });
+    }
+    let first = node.identity.next.as_ref().and_then(|next| next.device_key).filter(|_| state.wants_firmware_key(node));
+    let generation = state.change_node(id, |node| activate_next_key(&mut node.identity))?;
+    if let Some(proved) = first {
+        bind_firmware_key(state, id, proved)?;
+    }
+    state.node_event(false, Reason::IdentityRenewed, msg::identity_renewed(&generation), id);
+    state.changes.push(Change::Node(id.clone()));
+    Ok(())
+}
+
+/// Binds a device key that is stored in firmware to the node.
+///
+/// This happens only on first use of the identity key that the device key signed. If an attacker
+/// requested both, the real machine then has an older key, which locks the node.
+fn bind_firmware_key(state: &mut State, id: &NodeId, proved: VerifiedDeviceKey) -> Result<(), Refusal> {
+    state.change_node(id, |node| node.identity.device_key = Some(proved.into()))?;
+    state.bind_device_key(id);
+    let node = state.node(id)?;
+    if node.identity.device_key.is_some() {
+        let by = msg::node_with_id(&node.label(), &id);
+        let text = msg::firmware_key_bound(&proved.key);
+        state.add_audit_record(Action::new(by, "RenewIdentity", text.clone()));
+        state.node_event(false, Reason::IdentityVerified, text, id);
+        state.refresh_node(id);
+    }
+    Ok(())
+}
+
+/// Makes the next key the current one. Returns the new generation.
+fn activate_next_key(identity: &mut Identity) -> u64 {
+    if let Some(next) = identity.next.take() {
+        let old = std::mem::replace(&mut identity.key, next.key);
+        identity.previous.push(old);
+        // The retained keys cover 5 days. A machine with an older key is unknown to the fleet and
+        // needs approval.
+        if identity.previous.len() > PREVIOUS_KEYS_KEPT {
+            identity.previous.remove(0);
+        }
+        identity.generation += 1;
+        identity.csr = next.csr;
+        identity.certificate = next.certificate;
+    }
+    identity.generation
+}

@@ -1,0 +1,62 @@
+//! Node health beyond the phase: whether the agent is unexpectedly disconnected, and why the node
+//! is not Ready. Always derived from the records, never stored.
+
+use muster_cluster::facts::KUBELET_DOWN;
+use strum::{IntoStaticStr, VariantArray};
+
+use super::derive_phase::lost_membership;
+use crate::{
+    Phase, State,
+    record::{Disconnection, Node, StreamEnd},
+};
+
+/// A node problem that does not resolve without intervention.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantArray)]
+pub enum NodeProblem {
+    /// A preflight finding, or an existing Node with the same name, blocks the join.
+    PreflightFailing,
+    /// The node has joined, but its agent reports that the kubelet is not running.
+    KubeletDown,
+    /// The node was Ready and no longer is, for any other reason.
+    NotReady,
+}
+
+impl Node {
+    /// Returns how and when the node's agent disconnected, if it is expected to be connected. An
+    /// agent is not expected if it has never connected, is locked out, or ran only to join its
+    /// machine.
+    pub fn disconnection(&self) -> Option<Disconnection> {
+        let is_expected = !matches!(
+            self.phase,
+            Phase::Discovered | Phase::PendingApproval | Phase::Denied | Phase::Approved | Phase::Locked
+        );
+        let departure = self.departure.unwrap_or(Disconnection { how: StreamEnd::Unseen, at_ms: self.last_seen_ms });
+        (is_expected && self.attached.is_none() && departure.how != StreamEnd::Finished).then_some(departure)
+    }
+
+    /// Checks whether the node is Ready, its agent is not unexpectedly disconnected, and its
+    /// kubelet is running.
+    pub fn counts_as_ready(&self) -> bool {
+        self.phase == Phase::Ready && self.disconnection().is_none() && !self.lacks_kubelet()
+    }
+
+    pub(crate) fn lacks_kubelet(&self) -> bool {
+        self.preflight.as_ref().is_some_and(|report| report.finding(KUBELET_DOWN).is_some())
+    }
+}
+
+impl State {
+    /// Returns the node's health problem, if it has one that its phase does not show.
+    pub fn node_problem(&self, node: &Node) -> Option<NodeProblem> {
+        if node.phase == Phase::Preflight {
+            let has_finding = !node.preflight_passed && node.preflight.as_ref().is_some_and(|report| !report.passes());
+            return (has_finding || node.has_name_conflict()).then_some(NodeProblem::PreflightFailing);
+        }
+        let was_ready =
+            matches!(node.phase, Phase::Ready | Phase::WaitingForNodeReady) && node.current_step().is_none();
+        if was_ready && node.lacks_kubelet() && lost_membership(node).is_none() {
+            return Some(NodeProblem::KubeletDown);
+        }
+        (was_ready && node.phase != Phase::Ready).then_some(NodeProblem::NotReady)
+    }
+}

@@ -1,0 +1,54 @@
+//! Messages about node phases, locks and removal.
+
+use crate::message::messages;
+
+messages! {
+    locked_by_user() = "locked by a user";
+    job_node_locked() = "its node was locked";
+    node_rebooted() = "the machine has rebooted";
+    cannot_remove_only_control_plane(node) =
+        "{node} is the only control plane of its cluster: without it no machine can join, and kubelets may get no new \
+         certificates. Let another control plane join first, or repeat with --force";
+    removed_by_user() = "removed by a user";
+    unlocked_by_user() = "unlocked by a user";
+    advice_for_locked(id) = "see `muster describe node`, then `muster node unlock {id}`";
+    advice_for_denied(id) = "if that was a mistake, `muster node remove {id}` lets it enrol again";
+    with_advice(reason, advice) = "{reason}; {advice}";
+    previously_removed(label, reason) = "it was removed as {label} ({reason}); to approve it again, ";
+    pending_with_wrong_clock(day) = "its clock shows {day}, and it cannot proceed until that is corrected; ";
+    token_needs_name(why) = "its token requires a usable name, but {why}; ";
+    name_option() = " --name NAME";
+    pending_approval(clock, name, removal, id, option) =
+        "{clock}{name}{removal}compare the fingerprint, then `muster node approve {id}{option}`";
+    waiting_for_old_node() = "it has re-enrolled and is waiting for its old Node to become NotReady";
+    retry_manually() = "; run `muster node retry` to try again";
+    retried_after_name_conflict() =
+        "; retried automatically: if that Node is this machine's own from before a power loss, it becomes NotReady in \
+         about a minute and need not be deleted";
+    retried_automatically() = "; retried automatically";
+    join_failed(cause, step, next) = "{cause} in {step}{next}";
+    waiting_for_etcd_lock(holder) = "nodes join etcd one at a time; {holder}";
+    step(id) = "step {id}";
+    approved_not_connected() = "approved; its agent has not connected yet";
+    approved_with_wrong_clock(day) = "approved; its clock shows {day}, and it cannot connect until that is corrected";
+    evaluating_preflight() = "evaluating the preflight report";
+    waiting_for_possible_cluster() = "its cluster may already exist: see `muster status`";
+    waiting_for_init() = "its cluster has no control plane yet";
+    node_name_in_use(node) =
+        "its name is taken: the cluster has a Ready Node {node}; if it is an old one, `kubectl delete node` or wait \
+         until it is NotReady";
+    waiting_for_upgrade() = "it joins when the other control planes have been upgraded";
+    api_link_down(condition, message) = "the link to the cluster's API is {condition}: {message}";
+    waiting_for_bootstrap_token() = "its bootstrap token is being created in the cluster";
+    no_control_planes_left(name) =
+        "its cluster has no control planes left: if one was removed by mistake, approve it again (`muster get \
+         nodes`). To rebuild the cluster, run `muster cluster delete {name}`, then create it again";
+    next_in_line() = "it is next";
+    current_holder(node) = "now: {node}";
+    holder_was_removed(id) = "the etcd member left by removed node {id} must be removed first \
+                              (docs/clusters/replace-control-plane.md)";
+    kubelet_not_responding() = "its agent is running, but its kubelet does not respond";
+    node_ready() = "joined and Ready";
+    node_not_ready() = "its Node is NotReady";
+    node_object_deleted() = "its Node is gone from the cluster";
+}

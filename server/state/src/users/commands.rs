@@ -1,0 +1,222 @@
+//! The commands of the users feature.
+
+use std::collections::BTreeSet;
+
+use muster_cluster::names::check_user_name;
+use serde::{Deserialize, Serialize};
+
+use super::grants::Grant;
+use crate::{
+    ClusterId, Digest, Reason, Refusal, State, TokenId,
+    command::RevokeToken,
+    limits,
+    message::{Message, msg},
+    record::{HOST_USER_PREFIX, User, UserRole, host_user},
+    state::{Change, Context},
+};
+
+/// Adds a user account to the fleet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AddUser {
+    /// The user's name: a DNS-1123 subdomain, such as `ann.miller`. The name of a revoked user can
+    /// be reused with a different key.
+    pub name: String,
+    /// The SHA-256 of the SPKI of the user's key.
+    pub key: Digest,
+    /// The user's role.
+    pub role: UserRole,
+    /// The ID of the voter that registers its host's root account as the user `server-<number>`. An
+    /// existing user of that name is replaced.
+    pub server: Option<u64>,
+}
+
+impl AddUser {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let Self { name, key, role, server } = self;
+        check_user_name(&name).map_err(|_| Refusal::invalid("name", msg::invalid_user_name(&name)))?;
+        match server {
+            Some(server) if name != host_user(server) => {
+                return Err(Refusal::invalid("name", msg::host_user_name_mismatch()));
+            }
+            None if name.starts_with(HOST_USER_PREFIX) => {
+                return Err(Refusal::invalid("name", msg::host_user_prefix_reserved()));
+            }
+            _ => {}
+        }
+        if state.role_of_user(&name, &key) == Some(role) {
+            return Ok(());
+        }
+        if let Some((other, _)) = state.users.iter().find(|(_, user)| user.key == key) {
+            return Err(Refusal::invalid("key", msg::key_used_by_user(&other)));
+        }
+        let is_taken = state.users.get(&name).is_some_and(|user| user.revoked_ms.is_none());
+        if is_taken && server.is_none() {
+            return Err(Refusal::Exists { kind: "user".into(), name });
+        }
+        if state.users.len() >= limits::USERS_MAX && !state.users.contains_key(&name) {
+            return Err(Refusal::full("users", limits::USERS_MAX));
+        }
+        let text = msg::user_added(&name, &role, &key);
+        // Keep the user's `made` record across key changes: a server host's user gets a new key at
+        // each boot.
+        let made = state.users.remove(&name).map(|before| before.made).unwrap_or_default();
+        state.users.insert(name, User { key, role, added_ms: context.now_ms, revoked_ms: None, made });
+        state.event(false, Reason::UserAdded, text, None, None);
+        state.changes.push(Change::Fleet);
+        Ok(())
+    }
+}
+
+/// Authorises and audits issuing a user one client certificate for a cluster's API. A voter unseals
+/// the cluster's CA key only after this command is committed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReleaseClusterCertificate {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The SPIFFE ID of the user.
+    pub caller: String,
+    /// The user's name.
+    pub user: String,
+    /// The SHA-256 of the SPKI of the key with which the user authenticated.
+    pub user_key: Digest,
+    /// The role that determines the certificate's group. The command is rejected unless the user
+    /// currently has this role.
+    pub role: UserRole,
+    /// The SHA-256 of the SPKI of the key to certify.
+    pub key: Digest,
+    /// The certificate's expiry, in Unix milliseconds.
+    pub not_after_ms: u64,
+    /// Whether the role bindings for the users' groups are also applied to the cluster.
+    pub binds: bool,
+}
+
+impl ReleaseClusterCertificate {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        if !state.cluster(&self.cluster)?.issues_certificates() {
+            return Err(Refusal::invalid("cluster", msg::cannot_issue_api_certificate()));
+        }
+        // The call was checked when it arrived, but a revocation may have been committed since.
+        if state.role_of_user(&self.user, &self.user_key) != Some(self.role) {
+            return Err(Refusal::not_found(msg::kind_user_with_key(), self.user));
+        }
+        if let Some(user) = state.users.get_mut(&self.user) {
+            let ends = &mut user.made.certified_until_ms;
+            ends.retain(|_, end_ms| *end_ms > context.now_ms);
+            let end_ms = ends.entry(self.cluster).or_default();
+            *end_ms = self.not_after_ms.max(*end_ms);
+        }
+        // Not `Change::Fleet`, which wakes every machine's stream.
+        state.changes.push(Change::Other);
+        Ok(())
+    }
+
+    /// Describes the certificate for the audit log. `cluster` is the cluster's name.
+    pub(crate) fn describe(&self, cluster: &str, now_ms: u64) -> Message {
+        let Self { role, key, .. } = self;
+        let seconds = self.not_after_ms.saturating_sub(now_ms).div_ceil(1000);
+        let bindings = self.binds.then(msg::with_role_bindings);
+        msg::api_certificate(&cluster, &role, &seconds, &key, &bindings)
+    }
+}
+
+/// Authorises and audits the renewal of a user's certificate. A voter signs only after this command
+/// is committed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RenewUser {
+    /// The user's name.
+    pub name: String,
+    /// The SHA-256 of the SPKI of the key to certify.
+    pub key: Digest,
+}
+
+impl RenewUser {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let Self { name, key } = self;
+        if state.role_of_user(&name, &key).is_none() {
+            let problem = msg::user_key_mismatch();
+            return Err(Refusal::invalid("key", problem));
+        }
+        state.event(false, Reason::UserRenewed, msg::user_renewed(&name, &key), None, None);
+        state.changes.push(Change::Fleet);
+        Ok(())
+    }
+}
+
+/// Revokes a user permanently. The user's key is never accepted again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RevokeUser {
+    /// The user's name.
+    pub name: String,
+    /// If set, also revokes the users, tokens and join commands that [`State::grants_of`] returns.
+    /// This is atomic, so none of them can create another in the meantime. The value is the name of
+    /// the requesting user, who is not revoked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub with_all_but: Option<String>,
+}
+
+impl RevokeUser {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let (users, tokens) = self.revoked_by_command(state);
+        let name = self.name;
+        if !state.users.contains_key(&name) {
+            return Err(Refusal::not_found("user", name));
+        }
+        if state.are_last_administrators(|name| users.contains(name)) {
+            let problem = msg::last_administrator();
+            return Err(Refusal::invalid("user", problem));
+        }
+        users.iter().for_each(|name| state.revoke_user(name, context));
+        // Every token exists, so this cannot be refused.
+        tokens.into_iter().try_for_each(|id| RevokeToken { id }.apply(state, context))
+    }
+
+    /// Returns the users and tokens that the command revokes.
+    fn revoked_by_command(&self, state: &State) -> (BTreeSet<String>, BTreeSet<TokenId>) {
+        let (mut users, mut tokens) = (BTreeSet::from([self.name.clone()]), BTreeSet::new());
+        for (grant, _) in self.with_all_but.iter().flat_map(|asker| state.grants_of(&self.name, asker, state.now_ms)) {
+            match grant {
+                Grant::User(name) => users.extend([name]),
+                Grant::Token(id) | Grant::ServerToken(id) | Grant::JoinLine(id) => tokens.extend([id]),
+                // A server may be needed for the quorum, and a backup cannot be revoked.
+                Grant::Server(_) | Grant::Backups(_) => {}
+            }
+        }
+        (users, tokens)
+    }
+
+    /// Describes what the command revokes, for the audit log.
+    pub(crate) fn describe(&self, state: &State) -> Message {
+        let (users, tokens) = self.revoked_by_command(state);
+        let others = users.iter().filter(|name| **name != self.name);
+        let users = [&self.name].into_iter().chain(others).map(|name| msg::user(&name));
+        Message::list(users.chain(tokens.iter().map(|id| msg::token(&id))))
+    }
+}
+
+impl State {
+    /// Checks whether the named user is the only remaining administrator.
+    pub fn is_last_administrator(&self, name: &str) -> bool {
+        self.are_last_administrators(|other| other == name)
+    }
+
+    fn are_last_administrators(&self, goes: impl Fn(&str) -> bool) -> bool {
+        let administers = |user: &User| user.role == UserRole::Admin && user.revoked_ms.is_none();
+        let mut all = self.users.iter().filter(|(_, user)| administers(user)).peekable();
+        all.peek().is_some() && all.all(|(name, _)| goes(name))
+    }
+
+    /// Revokes a user, unless the user is unknown or already revoked.
+    pub(crate) fn revoke_user(&mut self, name: &str, context: Context) {
+        let Some(user) = self.users.get_mut(name).filter(|user| user.revoked_ms.is_none()) else {
+            return;
+        };
+        user.revoked_ms = Some(context.now_ms);
+        let text = msg::user_revoked(&name, &user.key);
+        self.event(true, Reason::UserRevoked, text, None, None);
+        self.changes.push(Change::Fleet);
+    }
+}

@@ -1,0 +1,18 @@
+//! Messages about users.
+
+use muster_cluster::names;
+
+use crate::message::messages;
+
+messages! {
+    host_user_name_mismatch() = "does not match the user name of this server's host";
+    host_user_prefix_reserved() = "the prefix server- is reserved for server hosts";
+    key_used_by_user(other) = "is or was used by user {other}; generate a new key";
+    user_added(name, role, key) = "user {name} was added with role {role} and key {key}";
+    user_key_mismatch() = "is not this user's registered key; to register another key, run `muster user add`";
+    user_renewed(name, key) = "the certificate of user {name} was renewed for key {key}";
+    last_administrator() =
+        "revoking it would remove the last administrator; add another one first with `muster user add`";
+    user_revoked(name, key) = "user {name} was revoked: key {key} is no longer accepted";
+    invalid_user_name(name) = "{}", names::check_user_name(&name.to_string()).err().unwrap_or_default();
+}
