@@ -1,5 +1,4 @@
-//! The server's operations: use cases that span several components, one per module. Most take a
-//! [`Server`].
+//! The handles and errors that all of the server's features share.
 
 use std::sync::Arc;
 

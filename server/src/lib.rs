@@ -4,12 +4,14 @@
 //!
 //! - [`app`] starts a server from its [`config`] and [`identity`].
 //! - [`store`] is the state store. All replicated state is read and changed through it.
-//! - [`api`] serves the gRPC APIs, [`operations`] implements their use cases, and [`sessions`]
-//!   tracks connected agents.
-//! - [`controller`] and [`kubernetes`] hold the leader's controllers and its connections to each
-//!   cluster's API.
-//! - [`peers`], [`membership`], [`joining`] and [`consistency_check`] handle Raft transport, membership
-//!   changes and consistency checks.
+//! - Each feature has one module, such as [`enrolment`], [`join`], [`clusters`], [`maintenance`],
+//!   [`etcd_backup`] and [`certificate_renewal`]. Its RPC handlers are in `api`, its protobuf
+//!   conversions in `wire`, and its part of the planner in `controller`. All share a [`context`].
+//! - [`api`] has the gRPC listeners and middleware, and [`sessions`] tracks connected agents.
+//! - [`controller`] runs the leader's planner, and [`kubernetes`] is its client for each cluster.
+//! - [`peers`], [`membership`], [`server_join`] and [`consistency_check`] handle Raft transport,
+//!   membership changes and consistency checks.
+//! - [`telemetry`] has the metrics and traces.
 //! - [`web`], [`boot`], [`discovery`] and [`dashboard`] serve the HTTP endpoints.
 //! - [`offline`] works on a stopped server's disk, and [`demo`] runs a simulated fleet.
 //!

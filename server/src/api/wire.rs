@@ -1,5 +1,4 @@
-//! Conversions between protobuf messages and domain types. All of the server's conversions live
-//! here.
+//! Protobuf conversions that several features share. The others are in each feature's `wire` module.
 
 pub mod event;
 pub mod time;

@@ -1,5 +1,5 @@
-//! The commands that change the state. Each has its own file, with its input, its reply and its
-//! logic.
+//! The commands that change the state. Each is defined in its feature's `commands`
+//! module, and listed here.
 //!
 //! A command performs all checks before it changes anything, so a rejected command has no effect.
 //! To add a command, add a file, a `mod` line, an entry in `commands!` with its effect on the state

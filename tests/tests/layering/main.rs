@@ -11,54 +11,57 @@ use std::collections::BTreeSet;
 
 use muster_tests::repository::{SourceFile, all, rust};
 
-use self::rust::{code, modules_used, names, test_modules, without_tests};
+use self::rust::{code, names, paths_used, test_modules, without_tests};
 
 /// The server's components, each with the components that it may depend on.
 ///
 /// A component is a top-level module of `muster-server`, a package under `server/`, or a module
 /// listed in [`COMPONENT_PACKAGES`]. All other dependencies are forbidden, and a new component needs a row.
-/// Dependencies point downwards: main, app, api, operations, then consensus, pki and seal, with
+/// Dependencies point downwards: main, app, api, features, then consensus, pki and seal, with
 /// storage at the bottom.
 const COMPONENTS: &[(&str, &str)] = &[
     // Top layer: entry points and the composition root.
-    ("main", "app cli foreground host joining offline demo"),
-    ("foreground", "app cli config logging operations"),
-    ("demo", "cli config logging web"),
+    ("main", "app cli foreground host server_join offline demo"),
+    ("foreground", "app cli config logging features"),
+    ("demo", "cli config logging telemetry"),
     // Joins a host to the fleet as a server, with CLI-style output. `consensus`: reads the log of
     // the fleet that the host leaves.
-    ("joining", "cli clock config consensus identity logging pki seal storage"),
+    ("server_join", "cli clock config consensus identity logging pki seal storage"),
     // Host checks for `muster doctor`. `app`: checks whether the server would refuse to start.
     ("host", "app cli config identity"),
     // Operates on the data directory of a stopped server.
-    ("offline", "backup cli clock config consensus history identity logging operations storage"),
+    ("offline", "backup cli clock config consensus history identity logging features storage"),
     // `cli`: writes the first user's context in the CLI's format.
     (
         "app",
-        "consistency_check api boot cli clock controller config consensus dashboard discovery history identity joining kubernetes store membership \
-         operations peers pki releases seal sessions sign_in storage web",
+        "consistency_check api boot cli clock controller config consensus dashboard discovery history identity server_join kubernetes store membership \
+         features peers pki releases seal sessions sign_in simulator storage telemetry web",
     ),
     // The client, which must not depend on server logic. `pki`: validates an import before sending
     // it.
     ("cli", "audit backup kubeadm pki suggestion"),
     // Server logic. `kubernetes`: inspects a cluster before importing it.
-    ("api", "backup clock kubeadm kubernetes store operations peers pki releases sessions sign_in web"),
+    ("api", "backup clock kubeadm kubernetes store features peers pki releases sessions sign_in telemetry web"),
     // Above `api`: makes in-process calls on behalf of the signed-in user. `cli`: shares the CLI's
     // pages.
-    ("dashboard", "api cli operations sign_in web"),
+    ("dashboard", "api cli features sign_in telemetry web"),
     // Same layer as `api`: HTTP endpoints for unmodified kubeadm and for network boot.
-    ("discovery", "kubeadm operations pki web"),
-    ("boot", "config operations releases web"),
-    ("membership", "store operations"),
+    ("discovery", "kubeadm features pki telemetry web"),
+    ("boot", "config features releases telemetry web"),
+    ("membership", "store features"),
     ("consistency_check", "store process"),
     ("history", "store process"),
-    ("controller", "clock kubeadm store operations sessions"),
+    ("controller", "clock kubeadm store features sessions"),
     // The Kubernetes and etcd client. Same layer as `controller`, and the only component that uses
     // `kube`. `peers` and `sessions`: claims an agent's tunnel from the server that holds it.
-    ("kubernetes", "clock kubeadm store operations peers pki sessions"),
-    ("operations", "audit backup clock history kubeadm store peers pki releases seal sessions sign_in"),
+    ("kubernetes", "clock kubeadm store features peers pki sessions"),
+    // Only `app` refers to it, and passes it to the others as a trait object.
+    ("simulator", "features kubeadm kubernetes"),
+    // The logic of all features, and the `context` that they share.
+    ("features", "audit backup clock history kubeadm store peers pki releases seal sessions sign_in"),
     // Infrastructure.
-    ("store", "consensus process web"),
-    ("peers", "consensus process sessions web"),
+    ("store", "consensus process telemetry"),
+    ("peers", "consensus process sessions telemetry"),
     ("consensus", "process storage"),
     ("identity", "config pki seal storage"),
     ("pki", "seal"),
@@ -71,15 +74,22 @@ const COMPONENTS: &[(&str, &str)] = &[
     ("kubeadm", "seal"),
     ("sessions", ""),
     ("releases", ""),
-    ("sign_in", "web"),
-    // Cross-cutting components. Others use `web` for metrics and traces. `pki`: reads the expiry of
+    ("sign_in", "telemetry"),
+    // Cross-cutting components. `pki`: reads the expiry of
     // a web certificate.
-    ("web", "clock pki"),
-    ("logging", "config web"),
+    ("web", "clock pki telemetry"),
+    ("telemetry", "clock"),
+    ("logging", "config telemetry"),
     ("config", "suggestion"),
     ("clock", ""),
     ("suggestion", ""),
 ];
+
+/// The top-level modules of `muster-server` that hold one feature each. Their submodules `api`,
+/// `wire`, `controller`, `kubernetes` and `config` belong to those layers, and the rest to the
+/// component `features`.
+const FEATURES: &str = "audit certificate_renewal clusters context enrolment etcd_backup fleet jobs join maintenance \
+                        nodes servers users";
 
 /// Packages under `server/` that are components, each with its modules that count as separate
 /// components.
@@ -95,24 +105,24 @@ fn allowed_dependencies(component: &str) -> Option<BTreeSet<&'static str>> {
     COMPONENTS.iter().find(|(name, _)| *name == component).map(|(_, below)| below.split_whitespace().collect())
 }
 
-/// Paths that may use generated protobuf types, each with a reason. Conversions live in the `wire`
+/// Paths outside the `api` component that may use generated protobuf types, each with a reason. Conversions live in the `wire`
 /// directories. The rest of the API and the agent's session use request and response types because
 /// tonic's traits and clients require them.
 const WIRE_TYPES: &[(&str, &str)] = &[
     ("proto/", "the contracts themselves"),
-    ("server/src/api/", "tonic's services; conversions in api/wire"),
     ("server/src/app/listeners.rs", "puts tonic's services on listeners"),
     ("server/cli/src/", "a client of admin/v1 that shows its messages"),
-    ("server/src/joining", "a client of enrolment/v1"),
+    ("server/src/server_join", "a client of enrolment/v1"),
     ("server/src/demo", "a client of admin/v1, like the command line"),
-    ("server/src/operations/signing.rs", "a payload is encoded before it is sealed"),
+    ("server/src/enrolment/signing.rs", "a payload is encoded before it is sealed"),
     ("server/src/peers", "tonic's service and client; the one form of questions in peers/rpc.rs"),
-    ("server/src/web/grpc.rs", "reads the names of RPCs from the descriptors"),
-    ("server/src/web/traces.rs", "makes tonic's channel"),
+    ("server/src/telemetry/grpc.rs", "reads the names of RPCs from the descriptors"),
+    ("server/src/telemetry/traces.rs", "makes tonic's channel"),
     ("agent/src/wire", "conversions"),
     ("agent/src/session", "tonic's client"),
     ("agent/src/host/sockets.rs", "the one call of the container runtime's API"),
-    ("agent/src/client", "makes tonic's channel, and sends snapshots over it"),
+    ("agent/src/client", "creates tonic's channel"),
+    ("agent/src/etcd_backup/upload.rs", "uploads snapshots"),
     ("agent/src/etcd.rs", "the calls of etcd's own API"),
     ("agent/src/kubeadm/tunnel_targets.rs", "maps the targets of tunnels to local addresses"),
     ("server/src/kubernetes/etcd/", "etcd's own API, and the targets of tunnels to it"),
@@ -120,7 +130,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("server/src/kubernetes/access.rs", "names the tunnel target of an API server"),
     ("server/src/kubernetes/health/api_servers.rs", "names the tunnel target of the endpoint"),
     ("server/src/sessions.rs", "holds the idle tunnels of attached agents"),
-    ("server/src/web/fleet.rs", "exports conditions as the admin API renders them"),
+    ("server/src/telemetry/fleet.rs", "exports conditions as the admin API renders them"),
     ("tests/", "scenarios speak the wire"),
 ];
 
@@ -150,31 +160,49 @@ fn production_sources() -> Vec<SourceFile> {
     all.into_iter().filter(|file| !is_for_tests(&file.path)).collect()
 }
 
-/// Returns the component that a module belongs to. A `package` of `None` means `muster-server`.
-fn component_of<'a>(package: Option<&'a str>, module: &'a str) -> &'a str {
+/// Returns the component that the module at `path`, such as `join::wire`, belongs to. A `package`
+/// of `None` means `muster-server`.
+fn component_of<'a>(package: Option<&'a str>, path: &'a str) -> &'a str {
+    let mut segments = path.split("::");
+    let module = segments.next().unwrap_or_default();
+    if package.is_none() && FEATURES.split_whitespace().any(|feature| feature == module) {
+        return match segments.next() {
+            Some("api" | "wire") => "api",
+            Some(layer @ ("controller" | "kubernetes" | "config")) => layer,
+            _ => "features",
+        };
+    }
     let own = COMPONENT_PACKAGES.iter().find(|(name, _)| package == Some(name)).map(|(_, own)| *own);
     package.filter(|_| !own.is_some_and(|own| own.contains(&module))).unwrap_or(module)
 }
 
-/// Returns the package and top-level module of a file under `server/`. Returns `None` for `lib.rs`,
+/// Returns the package and module path of a file under `server/`. Returns `None` for `lib.rs`,
 /// which only declares modules, and for packages that are not components.
-fn package_and_module(path: &str) -> Option<(Option<&str>, &str)> {
-    let inside = path.strip_prefix("server/")?;
+fn package_and_module(path: &str) -> Option<(Option<&str>, String)> {
+    let inside = path.strip_prefix("server/")?.strip_suffix(".rs")?;
     let (package, module) = match inside.strip_prefix("src/") {
         Some(module) => (None, module),
         None => inside.split_once("/src/").map(|(package, module)| (Some(package), module))?,
     };
     let is_component = package.is_none_or(|package| COMPONENT_PACKAGES.iter().any(|(name, _)| *name == package));
-    let module = module.split(['/', '.']).next().filter(|module| *module != "lib")?;
-    is_component.then_some((package, module))
+    (is_component && module != "lib").then(|| (package, module.replace('/', "::")))
 }
 
-/// Returns the components that `code`, a source file of `package`, refers to.
-fn components_used(package: Option<&str>, code: &str) -> BTreeSet<String> {
-    let inside = modules_used(code, "crate").into_iter().map(|module| component_of(package, &module).to_owned());
+/// Checks whether a file belongs to one of these components of `muster-server`.
+fn is_in_component(path: &str, components: &[&str]) -> bool {
+    matches!(package_and_module(path), Some((None, module)) if components.contains(&component_of(None, &module)))
+}
+
+/// Returns the components that `code`, the source of `module` in `package`, refers to.
+fn components_used(package: Option<&str>, module: &str, code: &str) -> BTreeSet<String> {
+    let mut paths = paths_used(code, "crate");
+    if let Some((parent, _)) = module.rsplit_once("::") {
+        paths.extend(paths_used(code, "super").iter().map(|path| format!("{parent}::{path}")));
+    }
+    let inside = paths.into_iter().map(|path| component_of(package, &path).to_owned());
     let others = COMPONENT_PACKAGES.iter().flat_map(|(other, _)| {
-        let modules = modules_used(code, &format!("muster_{other}"));
-        modules.into_iter().map(|module| component_of(Some(other), &module).to_owned())
+        let paths = paths_used(code, &format!("muster_{other}"));
+        paths.into_iter().map(|path| component_of(Some(other), &path).to_owned())
     });
     inside.chain(others).collect()
 }
@@ -261,9 +289,9 @@ fn kube_client_is_used_only_by_kubernetes_module() {
             .into_iter()
             .filter(names_it)
             .map(|file| file.path)
-            .partition(|path| path.starts_with("server/src/kubernetes"));
+            .partition(|path| is_in_component(path, &["kubernetes"]));
         assert!(!own.is_empty(), "nothing names {client}: the rule is blind");
-        assert_none(&format!("names {client} outside server/src/kubernetes"), others);
+        assert_none(&format!("names {client} outside the kubernetes component"), others);
     }
 }
 
@@ -272,14 +300,14 @@ fn server_components_use_only_allowed_dependencies() {
     let mut offenders = Vec::new();
     for file in &production_sources() {
         let Some((package, module)) = package_and_module(&file.path) else { continue };
-        let component = component_of(package, module);
+        let component = component_of(package, &module);
         let Some(below) = allowed_dependencies(component) else {
-            offenders.push(format!("{}: the room {component} has no row", file.path));
+            offenders.push(format!("{}: the component {component} has no row", file.path));
             continue;
         };
-        let entered = components_used(package, &without_tests(&code(&file.text)));
+        let entered = components_used(package, &module, &without_tests(&code(&file.text)));
         let wrong = entered.iter().filter(|other| *other != component && !below.contains(other.as_str()));
-        offenders.extend(wrong.map(|other| format!("{}: {component} must not enter {other}", file.path)));
+        offenders.extend(wrong.map(|other| format!("{}: {component} must not depend on {other}", file.path)));
     }
     assert_none("module direction", offenders);
 }
@@ -301,13 +329,14 @@ fn component_dependency_table_has_no_cycles() {
         .filter(|(component, _)| !done.contains(component))
         .map(|(component, _)| (*component).to_owned())
         .collect();
-    assert_none("in a circle, or entering a room without a row", open);
+    assert_none("in a cycle, or depending on a component without a row", open);
 }
 
 #[test]
 fn protobuf_types_are_used_only_in_allowed_paths() {
     let offenders = production_sources()
         .into_iter()
+        .filter(|file| !is_in_component(&file.path, &["api"]))
         .filter(|file| !WIRE_TYPES.iter().any(|(place, _)| file.path.starts_with(place)))
         .filter(|file| names(&without_tests(&code(&file.text)), "muster_proto"))
         .map(|file| file.path)

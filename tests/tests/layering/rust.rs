@@ -144,53 +144,29 @@ pub(crate) fn names(code: &str, path: &str) -> bool {
     words(code, path).next().is_some()
 }
 
-/// Returns the top-level modules of `package` that `code` refers to in `use` declarations and
-/// paths. Pass `crate` for the code's own package.
-pub(crate) fn modules_used(code: &str, package: &str) -> BTreeSet<String> {
-    let mut modules = BTreeSet::new();
-    for at in words(code, package) {
-        // `pub(crate)` and `pub(in crate::x)` declare visibility, not dependencies.
-        let before = code[..at].trim_end();
-        let Some(path) = code[at + package.len()..].trim_start().strip_prefix("::") else { continue };
-        if before.ends_with("(in") || before.ends_with("( in") {
-            continue;
-        }
-        let path = path.trim_start();
-        match path.strip_prefix('{') {
-            Some(group) => modules.extend(first_words(group)),
-            None => modules.extend(first_word(path)),
-        }
-    }
-    modules
+/// Returns the paths below `root` that `code` refers to, with `use` groups expanded. `root` is a
+/// package's name, `crate` or `super`.
+pub(crate) fn paths_used(code: &str, root: &str) -> BTreeSet<String> {
+    // `pub(in crate::x)` declares visibility, not a dependency.
+    let uses = words(code, root).filter(|at| !code[..*at].trim_end().ends_with("(in"));
+    uses.filter_map(|at| code[at + root.len()..].strip_prefix("::")).flat_map(expand).collect()
 }
 
-fn first_word(path: &str) -> Option<String> {
-    let word: String = path.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-    (!word.is_empty()).then_some(word)
-}
-
-/// Returns the first word of each item in a `use` group, up to the group's closing brace.
-fn first_words(group: &str) -> Vec<String> {
-    let mut depth = 0_usize;
-    let mut starts = vec![0];
-    let mut end = group.len();
-    for (at, c) in group.char_indices() {
-        match c {
-            '{' => depth += 1,
-            '}' if depth == 0 => {
-                end = at;
-                break;
-            }
-            '}' => depth -= 1,
-            ',' if depth == 0 => starts.push(at + 1),
-            _ => {}
-        }
+/// Expands the path or `use` tree at the start of `code`.
+fn expand(code: &str) -> Vec<String> {
+    let code = code.trim_start();
+    let length = code.find(|c: char| !c.is_alphanumeric() && c != '_' && c != ':').unwrap_or(code.len());
+    let (prefix, rest) = code.split_at(length);
+    if !rest.starts_with('{') {
+        return Vec::from_iter((!prefix.is_empty()).then(|| prefix.to_owned()));
     }
-    starts
-        .into_iter()
-        .filter(|start| *start < end)
-        .filter_map(|start| first_word(group[start..end].trim_start()))
-        .collect()
+    let group = &rest[1..block_end(rest).unwrap_or(rest.len())];
+    let mut depth = 0;
+    let items = group.split(|c| {
+        depth += i32::from(c == '{') - i32::from(c == '}');
+        c == ',' && depth == 0
+    });
+    items.flat_map(expand).map(|path| format!("{prefix}{path}")).collect()
 }
 
 #[cfg(test)]
@@ -207,19 +183,19 @@ mod tests {
     }
 
     #[test]
-    fn modules_are_detected_in_every_form_of_use() {
+    fn paths_are_detected_in_every_form_of_use() {
         let text = "use crate::api::x;\nuse crate::{\n  cli::{a, b::c},\n  seal,\n};\nlet y = crate::pki::z();\n\
                     pub(crate) fn f() {}\npub(in crate::hidden) fn g() {}\nuse other::crate_name;";
-        let rooms: Vec<String> = modules_used(&code(text), "crate").into_iter().collect();
-        assert_eq!(rooms, ["api", "cli", "pki", "seal"]);
+        let paths: Vec<String> = paths_used(&code(text), "crate").into_iter().collect();
+        assert_eq!(paths, ["api::x", "cli::a", "cli::b::c", "pki::z", "seal"]);
     }
 
     #[test]
     fn cfg_test_code_is_ignored() {
         let text =
             "use crate::a;\n#[cfg(test)]\nmod tests {\n  use crate::b;\n}\n#[cfg(test)]\nmod more;\nuse crate::c;";
-        let rooms: Vec<String> = modules_used(&without_tests(&code(text)), "crate").into_iter().collect();
-        assert_eq!(rooms, ["a", "c"]);
+        let paths: Vec<String> = paths_used(&without_tests(&code(text)), "crate").into_iter().collect();
+        assert_eq!(paths, ["a", "c"]);
     }
 
     #[test]

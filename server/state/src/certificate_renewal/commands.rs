@@ -1,4 +1,4 @@
-//! The commands of the certificate renewal feature.
+//! State machine commands for certificate renewal.
 
 use serde::{Deserialize, Serialize};
 

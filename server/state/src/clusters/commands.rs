@@ -1,4 +1,4 @@
-//! The commands of the clusters feature.
+//! State machine commands for clusters.
 
 pub(crate) mod create_cluster;
 pub(crate) mod update_cluster;

@@ -1,3 +1,3 @@
-//! The commands of the csr feature.
+//! State machine commands for CSR approval.
 
 pub(crate) mod decide_csr;

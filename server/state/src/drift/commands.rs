@@ -1,4 +1,4 @@
-//! The commands of the drift feature.
+//! State machine commands for drift correction.
 
 use serde::{Deserialize, Serialize};
 

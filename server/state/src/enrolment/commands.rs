@@ -1,4 +1,4 @@
-//! The commands of the enrolment feature.
+//! State machine commands for enrolment.
 
 pub(crate) mod approve_node;
 pub(crate) mod enrol;

@@ -1,4 +1,4 @@
-//! The commands of the etcd feature.
+//! State machine commands for etcd membership.
 
 pub(crate) mod observe_etcd;
 

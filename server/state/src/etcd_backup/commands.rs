@@ -1,4 +1,4 @@
-//! The commands of the etcd backup feature.
+//! State machine commands for etcd backup.
 
 use std::collections::BTreeMap;
 

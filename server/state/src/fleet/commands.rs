@@ -1,4 +1,4 @@
-//! The commands of the fleet feature.
+//! State machine commands for the fleet as a whole.
 
 use std::collections::{BTreeMap, BTreeSet};
 

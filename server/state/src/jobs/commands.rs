@@ -1,4 +1,4 @@
-//! The commands of the jobs feature.
+//! State machine commands for jobs and locks.
 
 pub(crate) mod report;
 

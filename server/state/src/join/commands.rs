@@ -1,4 +1,4 @@
-//! The commands of the join feature.
+//! State machine commands for joins.
 
 pub(crate) mod instruct;
 

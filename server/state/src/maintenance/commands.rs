@@ -1,4 +1,4 @@
-//! The commands of the maintenance feature.
+//! State machine commands for maintenance.
 
 pub(crate) mod advance_maintenance;
 pub(crate) mod maintain_nodes;

@@ -1,4 +1,4 @@
-//! The commands of the nodes feature.
+//! State machine commands for nodes.
 
 pub(crate) mod record_hello;
 

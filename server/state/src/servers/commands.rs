@@ -1,4 +1,4 @@
-//! The commands of the servers feature.
+//! State machine commands for Muster's servers.
 
 pub(crate) mod record_server;
 pub(crate) mod request_server;

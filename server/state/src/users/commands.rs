@@ -1,4 +1,4 @@
-//! The commands of the users feature.
+//! State machine commands for users.
 
 use std::collections::BTreeSet;
 
