@@ -33,7 +33,7 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
             .with_next("start the service, as root: muster server init")
             .into());
     }
-    let traces = crate::telemetry::traces(&config.log)?;
+    let traces = crate::logging::traces(&config.log)?;
     crate::logging::start(&config.log, traces.as_ref())?;
     // Most of a connection's buffers are never written, but in a huge page they still use memory.
     // See docs/decisions/0026-a-server-uses-no-huge-pages.md.

@@ -148,7 +148,6 @@ pub(crate) mod tests {
     use opentelemetry_sdk::trace::SpanExporter as _;
 
     use super::*;
-    use crate::telemetry::traces;
 
     #[derive(Clone, Default)]
     pub(crate) struct Lines(Arc<Mutex<Vec<u8>>>);

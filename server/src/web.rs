@@ -1,11 +1,9 @@
 //! The public plain-HTTP listener: `/livez`, `/readyz`, `/healthz`, `/metrics` and any routes that
 //! the caller adds. It never exposes secrets or machine names.
 //!
-//! Reading order: [`health`] (liveness and readiness checks), [`metrics`] (metric names and
-//! recording), [`fleet`] (metrics from the replicated state), [`grpc`] (per-call metrics),
-//! [`traces`] (OpenTelemetry spans), `connection` (HTTP on one connection, also used by `discovery`
-//! and `dashboard` with a [`certificate`]), [`connection_limits`] (connection limits, also used by other
-//! listeners).
+//! [`health`] has the liveness and readiness checks. `connection` serves HTTP on one connection, also
+//! for `discovery` and `dashboard`, which add a [`certificate`]. All listeners use
+//! [`connection_limits`].
 //!
 //! This listener intentionally has no TLS or authentication. Endpoints that need the caller's
 //! identity belong on another listener, and pages that show names belong in `dashboard`.
@@ -50,7 +48,7 @@ pub(crate) const CONNECTIONS_MAX: usize = 4_096;
 /// must not be able to make this server look dead to its load balancer.
 const CONNECTIONS_PER_NETWORK_MAX: usize = 256;
 /// How often histogram samples are aggregated. Otherwise they would pile up until the next scrape.
-const DRIFT_INTERVAL: Duration = Duration::from_secs(5);
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Name of the readiness check that fails on every server while there is no quorum. Load balancers
 /// should skip it with `?exclude=quorum`: agent streams survive a loss of quorum, and no other
 /// server would be better.
@@ -70,12 +68,12 @@ pub async fn serve(
     let router = router(health, metrics.clone()).merge(pages);
     let limiter = ConnectionLimiter::new();
     let mut connections = JoinSet::new();
-    let mut drift = interval(DRIFT_INTERVAL);
-    drift.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut upkeep = interval(UPKEEP_INTERVAL);
+    upkeep.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             () = shutdown.cancelled() => break,
-            _ = drift.tick() => metrics.correct_drift(),
+            _ = upkeep.tick() => metrics.run_upkeep(),
             Some(_) = connections.join_next() => {}
             connection = limiter.next(&listener, &router, &shutdown) => {
                 connections.spawn(connection);

@@ -18,7 +18,7 @@ const CAS: [&str; 3] = [CA, "front-proxy-ca", "etcd/ca"];
 
 /// A leaf certificate that `kubeadm certs renew` can renew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Leaf {
+pub(crate) struct Leaf {
     /// The file name: a certificate under [`PKI`], or a kubeconfig in `/etc/kubernetes`.
     pub(crate) file: &'static str,
     /// The file stem of the signing CA.

@@ -31,7 +31,7 @@ struct Record {
 }
 
 /// The image pulls of one container runtime. Errors are only logged: if the runtime is down, the pull reports it.
-pub(super) struct ImagePulls<'a> {
+pub(crate) struct ImagePulls<'a> {
     host: &'a dyn Host,
     /// The path of the runtime's CRI socket.
     pub(crate) socket: String,

@@ -19,7 +19,7 @@ mod user;
 mod wait;
 
 pub(crate) use crate::node::{NodeAction, RecognisedMachine, recognised_machines};
-pub(crate) use crate::token::{approval_note, make as make_token};
+pub(crate) use crate::token::{approval_note, create_token};
 pub(crate) use enrolment::EnrolmentEndpoint;
 pub(super) use help::manual;
 

@@ -8,9 +8,9 @@ use muster_proto::admin::v1::{CancelJobRequest, ListJobsRequest, SubmitJobReques
 
 use crate::args::JobCommand;
 use crate::client::{Session, request_id};
+use crate::command::get::show;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::show;
 
 pub(super) async fn run(
     command: JobCommand,

@@ -64,7 +64,7 @@ async fn create(
         selector: args.selector.clone(),
         ..CreateTokenRequest::default()
     };
-    let (token, stored) = make(session, request).await?;
+    let (token, stored) = create_token(session, request).await?;
     print_token("EnrolmentToken", &token, &endpoint.line(&token), &stored, console)?;
     if let Some(note) = approval_note(&cluster, &stored) {
         console.info(&note);
@@ -82,7 +82,10 @@ async fn create(
 ///
 /// # Errors
 /// Fails if the server rejects the request or no server is reachable.
-pub(crate) async fn make(session: &Session, request: CreateTokenRequest) -> Result<(MusterToken, Token), Failure> {
+pub(crate) async fn create_token(
+    session: &Session,
+    request: CreateTokenRequest,
+) -> Result<(MusterToken, Token), Failure> {
     let token = MusterToken::generate()?;
     let (id, key_sha256) = (token.id().to_owned(), token.key_sha256().to_vec());
     let request = CreateTokenRequest { request_id: request_id(), id, key_sha256, ..request };

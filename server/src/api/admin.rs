@@ -39,7 +39,6 @@ use crate::{
     fleet::{
         self,
         api::{ca, seal},
-        backup,
     },
     jobs, maintenance,
     nodes::{
@@ -264,7 +263,7 @@ impl AdminService for Admin {
     }
 
     async fn take_backup(&self, request: Request<TakeBackupRequest>) -> RpcResult<Self::TakeBackupStream> {
-        backup(&self.server, request).await
+        servers::api::take_backup(&self.server, request).await
     }
 
     async fn take_etcd_snapshot(

@@ -109,7 +109,7 @@ fn watch(connection: Connection, on_disconnect: impl Fn(ServerId)) -> Option<imp
     let server: ServerId = connection.peer.as_ref()?.spiffe.id().parse().ok()?;
     Some(async move {
         connection.closed().await;
-        ended(server);
+        on_disconnect(server);
     })
 }
 

@@ -36,7 +36,7 @@ pub(crate) struct StatementFields<'a> {
 }
 
 /// The identity established by a valid proof.
-pub(super) struct ProvenIdentity {
+pub(crate) struct ProvenIdentity {
     /// SHA-256 of the identity key's SPKI.
     pub(crate) key: Digest,
     /// The presented token's ID, and the SHA-256 of that token's public key.

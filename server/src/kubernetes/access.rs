@@ -49,7 +49,7 @@ pub(crate) enum Access {
 }
 
 /// A client for an API server that has responded to `/readyz`.
-pub(super) struct Connected {
+pub(crate) struct Connected {
     pub(crate) api: ApiClient,
     pub(crate) destination: Destination,
     /// Whether the `/readyz` check passed.

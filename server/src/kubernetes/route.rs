@@ -122,7 +122,7 @@ pub(super) enum Evidence {
 /// The error returned when a connection cannot be established.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
-pub(super) struct ConnectError {
+pub(crate) struct ConnectError {
     pub(super) evidence: Evidence,
     pub(crate) message: String,
 }

@@ -52,7 +52,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Trust anchors and credentials for a cluster's API servers.
 #[derive(Clone)]
-pub(super) struct Transport {
+pub(crate) struct Transport {
     dialer: Dialer,
     bearer: Option<HeaderValue>,
 }
@@ -60,7 +60,7 @@ pub(super) struct Transport {
 /// A client for one destination. Its connections close when the last clone of `client` is dropped,
 /// which also ends their watches.
 #[derive(Clone)]
-pub(super) struct ApiClient {
+pub(crate) struct ApiClient {
     pub(crate) client: Client,
     /// A description of the route used by the most recent connection.
     pub(crate) route: Arc<Mutex<String>>,
@@ -88,7 +88,7 @@ impl Transport {
     /// # Errors
     /// Returns an error if the destination's address is not valid in a URL.
     pub(crate) fn client(&self, destination: Destination) -> Result<ApiClient, LinkError> {
-        let host = destination.direct.first().map_or_else(|| "kubernetes".to_owned(), |target| target.ca());
+        let host = destination.direct.first().map_or_else(|| "kubernetes".to_owned(), |target| target.authority());
         let base: Uri = format!("https://{host}").parse().map_err(|_| unusable("the endpoint"))?;
         let (route, closed) = (Arc::<Mutex<String>>::default(), CancellationToken::new());
         let shared = Arc::new((self.dialer.clone(), destination, Arc::clone(&route), closed.clone()));

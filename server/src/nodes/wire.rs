@@ -6,7 +6,7 @@ mod waiting;
 
 use muster_proto::admin::v1::{
     CsrRecord, Disconnection as WireDisconnected, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus,
-    disconnected::Cause as How, node::HealthProblem as WireProblem, step_status::State as StepState,
+    disconnection::Cause as DisconnectCause, node::HealthProblem as WireProblem, step_status::State as StepState,
 };
 use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
@@ -125,10 +125,10 @@ pub fn phase(phase: Phase) -> WirePhase {
 
 fn disconnected(Disconnection { how, at_ms }: Disconnection) -> WireDisconnected {
     let how = match how {
-        StreamEnd::Unseen => How::Unseen,
-        StreamEnd::Silent => How::Silent,
-        StreamEnd::Closed => How::Closed,
-        StreamEnd::Stopped | StreamEnd::Finished => How::Stopped,
+        StreamEnd::Unseen => DisconnectCause::Unseen,
+        StreamEnd::Silent => DisconnectCause::Silent,
+        StreamEnd::Closed => DisconnectCause::Closed,
+        StreamEnd::Stopped | StreamEnd::Finished => DisconnectCause::Stopped,
     };
     WireDisconnected { how: how.into(), since: timestamp(at_ms) }
 }

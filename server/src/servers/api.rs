@@ -171,8 +171,8 @@ async fn feed(backup: backup::Backup, reader: StreamSender<BackupPart>) -> Resul
         send_chunk(chunk.map_err(Into::into), &reader).await?;
     }
     for mut source in snapshots {
-        while !source.is_over() {
-            let chunk = source.next_piece().await.and_then(|piece| Ok(archive.push_snapshot(&piece)?));
+        while !source.is_finished() {
+            let chunk = source.next_chunk().await.and_then(|piece| Ok(archive.push_snapshot(&piece)?));
             send_chunk(chunk, &reader).await?;
         }
     }

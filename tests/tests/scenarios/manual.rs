@@ -223,7 +223,7 @@ fn example_pipeline_forms_a_cluster_and_is_idempotent() -> Result<()> {
     std::os::unix::fs::symlink(root().join("examples"), server.home().join("examples"))?;
     for result in ["cluster/test created", "cluster/test unchanged"] {
         let command = "timeout 120 examples/pipeline.sh test examples/clusters/single-control-plane.yaml fingerprints";
-        let run = Shell::at(server.home()).types(command)?;
+        let run = Shell::at(server.home()).run_line(command)?;
         ensure!(run.code == 0 && run.stdout.contains(result) && run.stdout.contains("workers 1/1"), "{run:?}");
     }
     Ok(())

@@ -25,7 +25,7 @@ pub(crate) struct EnrolmentEndpoint {
 /// Download locations for the agent. If there is no release, the machine's image must include the
 /// agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct BootFiles {
+pub(crate) struct BootFiles {
     /// `http://HOST:PORT` of each server.
     pub(crate) urls: Vec<String>,
     /// The release's name, used in the URLs of files whose digest is known.
@@ -178,18 +178,18 @@ fn quoted(argument: &str) -> String {
 }
 
 #[cfg(test)]
-pub(super) mod testing {
+pub(crate) mod testing {
     use super::{BootFiles, EnrolmentEndpoint};
 
-    pub(in crate::command) const PIN: &str = "sha256:e1aa6649e300beb13400cdf1e600a2496462a09b52b6fe03417cdcf838b32d68";
+    pub(crate) const PIN: &str = "sha256:e1aa6649e300beb13400cdf1e600a2496462a09b52b6fe03417cdcf838b32d68";
 
     /// Creates an endpoint with the given server URLs.
-    pub(in crate::command) fn mk_endpoint(urls: &[&str]) -> EnrolmentEndpoint {
+    pub(crate) fn mk_endpoint(urls: &[&str]) -> EnrolmentEndpoint {
         EnrolmentEndpoint::new(urls.iter().map(|url| (*url).to_owned()).collect(), PIN).unwrap()
     }
 
     /// Creates an endpoint with 2 servers that serve the agent binaries of a release.
-    pub(in crate::command) fn mk_endpoint_with_agents() -> EnrolmentEndpoint {
+    pub(crate) fn mk_endpoint_with_agents() -> EnrolmentEndpoint {
         let names = ["muster-agent-aarch64", "muster-agent-x86_64", "muster-agent.service", "x86_64.cpio.gz"];
         let boot = BootFiles {
             urls: vec!["http://192.0.2.1:9080".into(), "http://192.0.2.2:9080".into()],

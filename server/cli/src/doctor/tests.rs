@@ -270,7 +270,7 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
         ..Node::default()
     };
     let disconnected = Node {
-        disconnected: Some(Disconnection { how: disconnected::Cause::Closed.into(), since: in_days(-2) }),
+        disconnected: Some(Disconnection { how: disconnection::Cause::Closed.into(), since: in_days(-2) }),
         ..node("Ready")
     };
     let pending = Node { next: "muster node approve n1".into(), ..node("PendingApproval") };

@@ -125,14 +125,14 @@ fn token_table_shows_time_left_without_secrets() {
         expires: at(-7200),
         uses_left: 1,
         uses: 1,
-        state: crate::token::output::State::Live.into(),
+        state: token::State::Live.into(),
         kind: "enrolment".into(),
         ..Token::default()
     };
     let spent = Token {
         id: "ffff0000".into(),
         expires: at(1),
-        state: crate::token::output::State::Expired.into(),
+        state: token::State::Expired.into(),
         kind: "bootstrap".into(),
         ..Token::default()
     };
@@ -142,8 +142,7 @@ fn token_table_shows_time_left_without_secrets() {
          abcd1234   enrolment   Live      <none>       prod      w        n1       1/1      120m\n\
          ffff0000   bootstrap   Expired   <none>       <none>    <none>   <none>   <none>   expired\n"
     );
-    let missing =
-        Token { in_cluster: "missing".into(), state: crate::token::output::State::Present.into(), ..Token::default() };
+    let missing = Token { in_cluster: "missing".into(), state: token::State::Present.into(), ..Token::default() };
     assert!(token_table(&[missing], false, now()).render(true).contains("\u{1b}[31mmissing\u{1b}[0m"));
 }
 

@@ -104,10 +104,8 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
             control_planes::remove_node_step(known, cluster, node)
         ),
         (Type::EtcdMembersReady, "LearnerNotPromoted") => {
-            format!(
-                "finish the join of its machine; if that is gone: {}",
-                control_planes::remove_member_command(cluster, node)
-            )
+            let remove = control_planes::remove_member_command(cluster, node);
+            format!("finish the join of its machine; if that is gone: {remove}")
         }
         (Type::EtcdMembersReady, _) => format!(
             "start its machine, or there: crictl ps -a --name etcd; if it is gone for good: {}, and let another control \

@@ -1,6 +1,6 @@
 //! Problems for machines whose agent is disconnected: one per machine, or one for their pool.
 
-use muster_proto::admin::v1::{Node, disconnected::Cause as How};
+use muster_proto::admin::v1::{Node, disconnection::Cause as DisconnectCause};
 
 use super::machines::argument;
 use super::{FleetView, Kind, LISTED_NAMES_MAX, Problem, Severity, control_planes, duration_suffix, truncated_list};
@@ -25,14 +25,14 @@ const GONE_S: i64 = 7 * 86_400;
 #[derive(Clone, Copy)]
 struct Disconnected<'a> {
     node: &'a Node,
-    how: How,
+    how: DisconnectCause,
     seconds: i64,
 }
 
 impl Disconnected<'_> {
     /// Checks whether the agent may merely be reconnecting, to the same server or another one.
     fn may_be_reconnecting(&self) -> bool {
-        self.seconds < if self.how == How::Unseen { RETURNS_WITHIN_S } else { RECONNECTS_WITHIN_S }
+        self.seconds < if self.how == DisconnectCause::Unseen { RETURNS_WITHIN_S } else { RECONNECTS_WITHIN_S }
     }
 }
 
@@ -63,24 +63,24 @@ pub(super) fn of_pool(known: &FleetView<'_>, pool: &[&Node]) -> Vec<Problem> {
 }
 
 /// Returns the problem kind, reason and first suggested step for a type of disconnection.
-fn describe_disconnect(how: How) -> (Kind, &'static str, &'static str) {
+fn describe_disconnect(how: DisconnectCause) -> (Kind, &'static str, &'static str) {
     match how {
-        How::Silent => (
+        DisconnectCause::Silent => (
             Kind::Silent,
             "it stopped responding: its power is off, its network is down, or it hangs",
             "check its power and network cable, and on its console: ip address; ip route",
         ),
-        How::Closed => (
+        DisconnectCause::Closed => (
             Kind::AgentCrashed,
             "its agent closed the connection unexpectedly: it was killed, or crashed",
             "on the machine: systemctl restart muster-agent; journalctl -u muster-agent -n 50",
         ),
-        How::Stopped => (
+        DisconnectCause::Stopped => (
             Kind::AgentStopped,
             "its agent was stopped on purpose, or the machine was shut down",
             "switch the machine on, or on the machine: systemctl start muster-agent",
         ),
-        How::Unseen => (
+        DisconnectCause::Unseen => (
             Kind::Disconnection,
             "its agent has not reconnected since its server stopped or closed the connection",
             "check that the machine is running, and there: systemctl status muster-agent",
@@ -123,15 +123,18 @@ fn pool_problem(
 ) -> Problem {
     let Node { cluster, pool, .. } = latest.node;
     let subject = format!("{cluster}/{pool}");
-    let disconnected_together =
-        all.iter().all(|one| one.how == How::Silent) && earliest.seconds - latest.seconds <= SIMULTANEOUS_WINDOW_S;
+    let disconnected_together = all.iter().all(|one| one.how == DisconnectCause::Silent)
+        && earliest.seconds - latest.seconds <= SIMULTANEOUS_WINDOW_S;
     let guess = if disconnected_together { ", all at once (the same switch or power supply?)" } else { "" };
     let what =
         format!("{} machines of {subject} are disconnected{}{guess}", all.len(), duration_suffix(latest.seconds));
-    let reasons = [How::Silent, How::Closed, How::Stopped, How::Unseen].into_iter().filter_map(|how| {
-        let names: Vec<&str> = all.iter().filter(|one| one.how == how).map(|one| label(one.node)).collect();
-        (!names.is_empty()).then(|| format!("{}: {}", truncated_list(names.into_iter()), describe_disconnect(how).1))
-    });
+    let reasons = [DisconnectCause::Silent, DisconnectCause::Closed, DisconnectCause::Stopped, DisconnectCause::Unseen]
+        .into_iter()
+        .filter_map(|how| {
+            let names: Vec<&str> = all.iter().filter(|one| one.how == how).map(|one| label(one.node)).collect();
+            (!names.is_empty())
+                .then(|| format!("{}: {}", truncated_list(names.into_iter()), describe_disconnect(how).1))
+        });
     let reason = reasons.collect::<Vec<_>>().join(". ");
     let next = format!(
         "to list them: muster get nodes --cluster {cluster} --pool {pool}; begin with {}: {}",

@@ -5,7 +5,9 @@ use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{
     Condition, ManifestsStatus, condition::Status as ConditionStatus, manifests_status::State as Manifests,
 };
-use muster_proto::admin::v1::{Disconnection, Server, disconnected::Cause as How, node::HealthProblem, server::State};
+use muster_proto::admin::v1::{
+    Disconnection, Server, disconnection::Cause as DisconnectCause, node::HealthProblem, server::State,
+};
 use muster_proto::enrolment::v1::Phase;
 use strum::VariantArray as _;
 
@@ -47,7 +49,7 @@ fn mk_status() -> Status {
 
 /// Creates a pool of `size` Ready machines, the first of which are disconnected as described by
 /// `disconnected`.
-fn mk_pool(size: usize, disconnected: &[(How, i64)]) -> Vec<Node> {
+fn mk_pool(size: usize, disconnected: &[(DisconnectCause, i64)]) -> Vec<Node> {
     let node = |number: usize| Node {
         id: format!("id-{number}"),
         name: format!("w{number}"),
@@ -71,16 +73,16 @@ fn evaluate(nodes: &[Node], status: &Status) -> Verdict {
     })
 }
 
-fn summary(size: usize, disconnected: &[(How, i64)]) -> String {
+fn summary(size: usize, disconnected: &[(DisconnectCause, i64)]) -> String {
     evaluate(&mk_pool(size, disconnected), &mk_status()).sentence
 }
 
 #[test]
 fn disconnected_machine_needs_attention_after_five_minutes() {
     assert_eq!(summary(40, &[]), "No problems: 40 machines Ready, 3 servers.");
-    assert_eq!(summary(40, &[(How::Closed, 0)]), "No action needed yet, but w0 is disconnected.");
-    assert_eq!(summary(40, &[(How::Closed, 299)]), "No action needed yet, but w0 is disconnected for 4m.");
-    assert_eq!(summary(40, &[(How::Closed, 300)]), "1 problem: w0 is disconnected for 5m.");
+    assert_eq!(summary(40, &[(DisconnectCause::Closed, 0)]), "No action needed yet, but w0 is disconnected.");
+    assert_eq!(summary(40, &[(DisconnectCause::Closed, 299)]), "No action needed yet, but w0 is disconnected for 4m.");
+    assert_eq!(summary(40, &[(DisconnectCause::Closed, 300)]), "1 problem: w0 is disconnected for 5m.");
 }
 
 #[test]
@@ -92,15 +94,15 @@ fn fleet_without_leader_is_not_reported_healthy() {
 
 #[test]
 fn tenth_of_pool_disconnected_is_one_immediate_problem() {
-    assert!(summary(41, &[(How::Silent, 120); 4]).starts_with("No action needed yet, but 4 machines"));
+    assert!(summary(41, &[(DisconnectCause::Silent, 120); 4]).starts_with("No action needed yet, but 4 machines"));
     assert_eq!(
-        summary(40, &[(How::Silent, 120); 4]),
+        summary(40, &[(DisconnectCause::Silent, 120); 4]),
         "1 problem: 4 machines of prod/r7 are disconnected for 2m, all at once (the same switch or power \
          supply?)."
     );
-    let apart = [(How::Silent, 5), (How::Silent, 4000)];
+    let apart = [(DisconnectCause::Silent, 5), (DisconnectCause::Silent, 4000)];
     assert_eq!(summary(10, &apart), "1 problem: 2 machines of prod/r7 are disconnected.");
-    assert_eq!(evaluate(&mk_pool(2000, &[(How::Silent, 400); 40]), &mk_status()).problems.len(), 1);
+    assert_eq!(evaluate(&mk_pool(2000, &[(DisconnectCause::Silent, 400); 40]), &mk_status()).problems.len(), 1);
 }
 
 #[test]
@@ -122,19 +124,20 @@ fn rejoining_machines_are_grouped_apart_from_pending_approval() {
 #[test]
 fn disconnects_after_server_restart_get_grace_period() {
     assert_eq!(
-        summary(40, &[(How::Unseen, 45); 40]),
+        summary(40, &[(DisconnectCause::Unseen, 45); 40]),
         "No action needed yet, but 40 machines of prod/r7 are disconnected."
     );
-    assert!(summary(40, &[(How::Unseen, 60); 40]).starts_with("1 problem"));
-    assert!(summary(1, &[(How::Closed, 1)]).starts_with("No action needed yet"), "it may be reconnecting");
+    assert!(summary(40, &[(DisconnectCause::Unseen, 60); 40]).starts_with("1 problem"));
+    assert!(summary(1, &[(DisconnectCause::Closed, 1)]).starts_with("No action needed yet"), "it may be reconnecting");
 }
 
 #[test]
 fn long_disconnected_machine_suggests_removal_first() {
-    let next = |seconds| evaluate(&mk_pool(1, &[(How::Silent, seconds)]), &mk_status()).problems.remove(0).next;
+    let next =
+        |seconds| evaluate(&mk_pool(1, &[(DisconnectCause::Silent, seconds)]), &mk_status()).problems.remove(0).next;
     assert!(next(300 * 86_400).starts_with("if it is gone for good: muster node remove w0"));
     assert!(next(600).starts_with("check its power"));
-    let only = Node { only_control_plane: true, ..mk_pool(1, &[(How::Silent, 300 * 86_400)]).remove(0) };
+    let only = Node { only_control_plane: true, ..mk_pool(1, &[(DisconnectCause::Silent, 300 * 86_400)]).remove(0) };
     assert!(!evaluate(&[only], &mk_status()).problems[0].next.contains("node remove"), "the fleet would refuse it");
 }
 
@@ -191,7 +194,7 @@ fn stale_keys_in_latest_snapshot_are_reported() {
 
 #[test]
 fn lost_quorum_suppresses_other_problems() {
-    let verdict = evaluate(&mk_pool(1, &[(How::Silent, 900)]), &Status { stale: true, ..mk_status() });
+    let verdict = evaluate(&mk_pool(1, &[(DisconnectCause::Silent, 900)]), &Status { stale: true, ..mk_status() });
     assert_eq!(verdict.sentence, "1 problem: the servers have no quorum.");
     assert_eq!(verdict.servers, "no quorum: changes are refused");
 }
@@ -215,7 +218,8 @@ fn host_name_cannot_inject_text_into_summary() {
 
 #[test]
 fn notices_are_marked_and_not_counted_in_summary() {
-    let verdict = evaluate(&mk_pool(40, &[(How::Closed, 300), (How::Closed, 10)]), &mk_status());
+    let verdict =
+        evaluate(&mk_pool(40, &[(DisconnectCause::Closed, 300), (DisconnectCause::Closed, 10)]), &mk_status());
     assert_eq!(verdict.sentence, "1 problem: w0 is disconnected for 5m.");
     let headings: Vec<String> = verdict.problems.iter().map(Problem::heading).collect();
     assert_eq!(headings, ["w0 is disconnected for 5m", "w1 is disconnected (no action needed yet)"]);

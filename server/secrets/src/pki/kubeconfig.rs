@@ -40,7 +40,7 @@ pub struct Kubeconfig {
     /// The API server's `host:port`, with an IPv6 address in brackets.
     pub server: String,
     /// The CA certificates that verify the API server, in PEM.
-    pub authority: String,
+    pub ca: String,
     /// The credentials of the user.
     pub login: KubeconfigCredentials,
 }
@@ -145,7 +145,7 @@ impl Kubeconfig {
             ),
         ])?;
         reject_forbidden_user_fields(user)?;
-        Ok(Self { server: server(cluster)?, authority: authority(cluster)?, login: login(user)? })
+        Ok(Self { server: server(cluster)?, ca: ca(cluster)?, login: login(user)? })
     }
 
     /// Returns the common name of the client certificate, or an empty string for token credentials.
@@ -188,7 +188,7 @@ impl Kubeconfig {
     #[must_use]
     pub fn trusts_only_cas_in(&self, bundle: &str) -> bool {
         let known: Vec<_> = certificates(bundle);
-        let own = certificates(&self.authority);
+        let own = certificates(&self.ca);
         !own.is_empty() && own.iter().all(|one| known.contains(one))
     }
 
@@ -214,7 +214,7 @@ impl Kubeconfig {
             "kind": "Config",
             "clusters": [{ "name": "cluster", "cluster": {
                 "server": format!("https://{}", self.server),
-                "certificate-authority-data": STANDARD.encode(&self.authority),
+                "certificate-authority-data": STANDARD.encode(&self.ca),
             } }],
             "users": [{ "name": "user", "user": user }],
             "contexts": [{ "name": "context", "context": { "cluster": "cluster", "user": "user" } }],
@@ -283,7 +283,7 @@ fn server(cluster: &Cluster) -> Result<String, KubeconfigError> {
     Ok(format!("{}:{}", authority.host(), port.unwrap_or(HTTPS)))
 }
 
-fn authority(cluster: &Cluster) -> Result<String, KubeconfigError> {
+fn ca(cluster: &Cluster) -> Result<String, KubeconfigError> {
     const FIELD: &str = "certificate-authority-data";
     let Some(data) = cluster.certificate_authority_data.as_deref().filter(|data| !data.is_empty()) else {
         return Err(KubeconfigError::Missing(format!(

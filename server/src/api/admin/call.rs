@@ -15,7 +15,7 @@ use crate::{
 const REQUEST_ID_MAX: usize = 128;
 
 /// The request body of a mutating RPC.
-pub(super) trait MutatingRequest: Message {
+pub(crate) trait MutatingRequest: Message {
     /// The name of the request type, for logging.
     const CALL: &'static str;
 
@@ -23,9 +23,9 @@ pub(super) trait MutatingRequest: Message {
     fn request_id(&self) -> &str;
 }
 
-macro_rules! read_mutation {
+macro_rules! impl_mutating_request {
     ($($body:ident),* $(,)?) => {
-        $(impl MutatingRequest for wire::$body {
+        $(impl MutatingRequest for muster_proto::admin::v1::$body {
             const CALL: &'static str = stringify!($body);
 
             fn request_id(&self) -> &str {
@@ -35,7 +35,7 @@ macro_rules! read_mutation {
     };
 }
 
-read_mutation!(
+impl_mutating_request!(
     RotateCaRequest,
     FinishCaRotationRequest,
     FinishServerUpgradeRequest,

@@ -38,7 +38,7 @@ pub(super) async fn run_join(
     }
     let certificate = admit::certificate(server, id).await?;
     server.store.read(|state| {
-        let fleet = state.fleet.as_ref().ok_or_else(|| EnrolError::Broken(Status::internal("no fleet")))?;
+        let fleet = state.fleet.as_ref().ok_or_else(|| EnrolError::Failed(Status::internal("no fleet")))?;
         Ok(answer(ResponseMessage::Admitted(enrolment::wire::admitted(state, fleet, id, certificate))))
     })
 }

@@ -5,13 +5,13 @@ use muster_proto::join::v1::{Instruction as WireInstruction, Sealed};
 use muster_state::{Bytes, Digest, NodeId, State, command::Release};
 use muster_trust::sealing::SealedToNode;
 
-use crate::join::{self, payload};
 use crate::{
     context::Server,
     join::instruction::{self, Instruction, InstructionJob},
     peers::backend::SignError,
     store::ProposeError,
 };
+use crate::{enrolment::signing, join};
 
 /// A node's current instruction, and the data needed to build its wire message.
 pub(super) struct CurrentInstruction {
@@ -65,7 +65,7 @@ async fn release_payload(
 ) -> Result<Option<SealedToNode>, SignError> {
     let release = Release { node: node.clone(), attempt, job: step.id.clone(), key, caller: server.spiffe.clone() };
     match server.store.propose(release).await {
-        Ok(()) => payload(server, node, (attempt, step), sealing_key).await,
+        Ok(()) => signing::payload(server, node, (attempt, step), sealing_key).await,
         Err(ProposeError::Refused(refusal)) => {
             tracing::info!(%node, step = %step.id, why = %refusal, "payload release refused");
             Err(SignError::Moved)

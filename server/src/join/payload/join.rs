@@ -25,8 +25,8 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     let cluster = &records.cluster;
     let pool = cluster
         .spec
-        .pool(&records.place.pool)
-        .ok_or_else(|| anyhow!("pool {} no longer exists", records.place.pool))?;
+        .pool(&records.placement.pool)
+        .ok_or_else(|| anyhow!("pool {} no longer exists", records.placement.pool))?;
     let (mut scrub, mut files) = (Vec::new(), Vec::new());
     // Use the node's own credentials once it has them, because the token may be gone by then.
     let by_kubeconfig = || DiscoveryInputs { method: Discovery::File { path: ADMIN.into() }, tls_token: None };
@@ -46,7 +46,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
         by_kubeconfig()
     };
     let settings = records.node_settings();
-    let control_plane = match records.place.role {
+    let control_plane = match records.placement.role {
         Role::Worker => None,
         Role::ControlPlane => {
             let certificate_key = if pool.certificates == Certificates::Direct {

@@ -30,7 +30,12 @@ impl Records {
     /// Returns the settings of the node that this payload is for.
     pub(super) fn node_settings(&self) -> NodeSettings<'_> {
         let spec = &self.cluster.spec;
-        NodeSettings { spec, pool: spec.pool(&self.place.pool), name: &self.place.name, machine: Some(&self.node) }
+        NodeSettings {
+            spec,
+            pool: spec.pool(&self.placement.pool),
+            name: &self.placement.name,
+            machine: Some(&self.node),
+        }
     }
 }
 

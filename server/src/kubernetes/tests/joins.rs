@@ -14,7 +14,6 @@ use super::{
     start,
 };
 use crate::join::instruction;
-use crate::join::payload;
 
 /// Returns a kubelet's PKCS#10 request with 500 subject alternative names.
 fn endless_pkcs10(common_name: &str) -> String {
@@ -234,7 +233,7 @@ async fn payload_rendering_error_fails_node_with_reason() {
     let now = world.state(|state| instruction::for_node(state, &node)).unwrap();
     let step = now.jobs.iter().find(|step| step.needs_payload()).unwrap();
     let key = world.node(&node).identity.sealing_key;
-    let payload = payload(&world.server, &node, (now.attempt, step), &key).await;
+    let payload = crate::enrolment::signing::payload(&world.server, &node, (now.attempt, step), &key).await;
     assert!(payload.is_ok_and(|payload| payload.is_none()));
     let failure = world.node(&node).failure.unwrap();
     assert!(failure.cause == "InvalidConfiguration" && failure.message.contains("nonsense"), "{failure:?}");

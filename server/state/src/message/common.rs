@@ -2,8 +2,6 @@
 
 use muster_cluster::{claim, names};
 
-use super::messages;
-
 messages! {
     invalid_request_id(max) = "must be 1 to {max} characters, without control characters";
     at_least_one() = "must be at least 1";

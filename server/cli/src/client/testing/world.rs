@@ -18,7 +18,7 @@ pub(crate) struct World {
     pub(crate) events: Vec<Event>,
     pub(crate) logs: Vec<LogLine>,
     pub(crate) audit: Vec<String>,
-    pub(crate) authorities: CaStatus,
+    pub(crate) cas: CaStatus,
     pub(crate) applied: ApplyClusterResponse,
     pub(crate) apply_requests: Vec<ApplyClusterRequest>,
     /// Number of calls received.

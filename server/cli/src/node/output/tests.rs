@@ -2,7 +2,9 @@
 
 use muster_cluster::facts::Dropped;
 use muster_proto::Timestamp as At;
-use muster_proto::admin::v1::{Disconnection, Event, LastFailure, PhaseTime, disconnected::Cause as How, event};
+use muster_proto::admin::v1::{
+    Disconnection, Event, LastFailure, PhaseTime, disconnection::Cause as DisconnectCause, event,
+};
 
 use super::*;
 use crate::console::testing::noon;
@@ -65,7 +67,7 @@ fn table_marks_simulated_nodes_and_falls_back_to_id() {
 
 #[test]
 fn table_marks_disconnected_nodes() {
-    let disconnected = Disconnection { how: How::Silent.into(), since: at(300 * 86_400) };
+    let disconnected = Disconnection { how: DisconnectCause::Silent.into(), since: at(300 * 86_400) };
     let table = node_table(&[Node { connected: false, disconnected: Some(disconnected), ..mk_node() }], false, noon())
         .render(true);
     assert!(

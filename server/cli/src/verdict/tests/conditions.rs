@@ -63,7 +63,7 @@ impl Fleet {
         problems.remove(0)
     }
 
-    fn disconnected(mut self, at: usize, how: How, seconds: i64) -> Self {
+    fn disconnected(mut self, at: usize, how: DisconnectCause, seconds: i64) -> Self {
         (self.nodes[at].disconnected, self.nodes[at].connected) =
             (Some(Disconnection { how: how.into(), since: ago(seconds) }), false);
         self
@@ -188,7 +188,7 @@ fn down_etcd_member_is_attributed_to_disconnected_machine() {
     let conditions =
         [failed("EtcdMembersReady", "MemberDown", &["w0"]), failed("APIServersReady", "NotReady", &["w0"])];
     // On its own, this machine would be only a notice.
-    let mut fleet = mk_fleet(3, &conditions).disconnected(0, How::Unseen, 40);
+    let mut fleet = mk_fleet(3, &conditions).disconnected(0, DisconnectCause::Unseen, 40);
     let problem = fleet.only();
     assert_eq!((problem.what.as_str(), problem.severity), ("w0 is disconnected", Severity::Broken));
     assert!(problem.reason.ends_with("Also affected: EtcdMembersReady, APIServersReady"), "{problem:#?}");
@@ -205,10 +205,13 @@ fn down_etcd_member_is_attributed_to_disconnected_machine() {
 #[test]
 fn disconnected_machine_explains_only_lost_api_access() {
     let unreachable = [failed("APIAccess", "Unreachable", &[]), unknown("DNSReady", 60)];
-    assert_eq!(mk_fleet(1, &unreachable).disconnected(0, How::Silent, 40).headings(), ["w0 is disconnected"]);
-    assert_eq!(mk_fleet(3, &unreachable).disconnected(0, How::Silent, 40).headings().len(), 2);
+    assert_eq!(
+        mk_fleet(1, &unreachable).disconnected(0, DisconnectCause::Silent, 40).headings(),
+        ["w0 is disconnected"]
+    );
+    assert_eq!(mk_fleet(3, &unreachable).disconnected(0, DisconnectCause::Silent, 40).headings().len(), 2);
     for condition in [failed("EtcdWritable", "NoSpace", &["w0"]), failed("EtcdQuorum", "QuorumLost", &["w0"])] {
-        let headings = mk_fleet(1, &[condition]).disconnected(0, How::Silent, 40).headings();
+        let headings = mk_fleet(1, &[condition]).disconnected(0, DisconnectCause::Silent, 40).headings();
         assert!(headings.len() == 2 && headings[0].starts_with("the etcd of prod"), "{headings:?}");
     }
 }
@@ -225,7 +228,7 @@ fn maintenance_downgrades_only_affected_control_plane_to_notice() {
 
     let mk_down = || mk_fleet(3, &[failed("EtcdMembersReady", "MemberDown", &["w0"])]);
     let (mut joining, mut renewing, mut rebooting) =
-        (mk_down(), mk_down(), mk_down().disconnected(0, How::Stopped, 90));
+        (mk_down(), mk_down(), mk_down().disconnected(0, DisconnectCause::Stopped, 90));
     joining.nodes[0].set_phase(Phase::JoiningEtcd);
     let plane =
         ControlPlaneCertificates { node: "id-0".into(), renewal: Renewal::Running.into(), ..Default::default() };

@@ -48,7 +48,7 @@ fn partly_applied_cancelled_upgrade_needs_attention() {
 #[test]
 fn rebooting_machines_are_ignored_until_deadline() {
     let summarize = |left_s: i64| {
-        let mut pool = mk_pool(10, &[(How::Stopped, 400); 2]);
+        let mut pool = mk_pool(10, &[(DisconnectCause::Stopped, 400); 2]);
         let maintenance = NodeMaintenance { reconnect_deadline: ago(-left_s), ..NodeMaintenance::default() };
         pool[..2].iter_mut().for_each(|node| node.maintenance = Some(maintenance.clone()));
         evaluate(&pool, &mk_status()).sentence

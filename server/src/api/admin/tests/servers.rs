@@ -144,7 +144,7 @@ async fn single_voter_keeps_leadership_and_takes_raft_snapshot() {
     }
     let applied = served.server().store.status().applied_index.unwrap();
     let request = TakeRaftSnapshotRequest { request_id: "r4".into() };
-    let created = served.admin.take_snapshot(served.request(request)).await.unwrap().into_inner();
+    let created = served.admin.take_raft_snapshot(served.request(request)).await.unwrap().into_inner();
     assert_eq!(created.server_id, 1);
     assert!(created.snapshot_index >= applied, "{} < {applied}", created.snapshot_index);
     served.stop().await;
