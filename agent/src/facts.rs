@@ -73,7 +73,7 @@ pub fn simulated(name: &str) -> Facts {
     let address = format!("198.{}.{}.{}", 18 + (digest[10] & 1), digest[11], 1 + digest[12] % 254);
     Facts {
         uuid: format!("{}-{}-4{}-8{}-{}", &hex[0..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32]),
-        serial: format!("REHEARSED-{}", hex[0..12].to_uppercase()),
+        serial: format!("SIMULATED-{}", hex[0..12].to_uppercase()),
         manufacturer: "Muster".to_owned(),
         product: "Simulated machine".to_owned(),
         macs: vec![mac.clone()],

@@ -43,7 +43,7 @@ check_round() { # NODE…: checks a round of renewals. These nodes have a runnin
     works "$n: etcd serves the new one" serves "$n" 2379 etcd/server.crt
     works "$n: etcd serves the new one to its peers" peer_serves "$n"
   done
-  check "a kubeconfig has kept its second authority" "$(authorities | grep -c BEGIN)" 2
+  check "a kubeconfig has kept its second CA" "$(authorities | grep -c BEGIN)" 2
   OLD_END=$LAST_END LAST_END=$(tail -n 1 "$WORK/now" | cut -d' ' -f1)
 }
 own_api() { local n=$1; shift; node exec "$n" kubectl --kubeconfig /etc/kubernetes/admin.conf --server "https://192.0.2.1${n#n}:6443" "$@"; }

@@ -53,7 +53,7 @@ agents n1 n2 n3
 muster wait cluster/lab --for control-planes=1,workers=1 --timeout 5m
 check "the newer machine is held back" "$(muster get nodes | grep -c 'n3 .*Preflight')" 1
 
-section "a second authority; a label and two taints are taken off; kubeadm-config forgets that kube-proxy is left out"
+section "add a second CA, remove a label and two taints, and drop the kube-proxy setting from kubeadm-config"
 node exec n1 sh -c 'cd /etc/kubernetes; both=$(cat pki/ca.crt pki/front-proxy-ca.crt | base64 -w0)
   sed -i "s|certificate-authority-data: .*|certificate-authority-data: $both|" admin.conf scheduler.conf'
 kubectl label node n2 rack-; kubectl taint node n2 muster.example/lab- muster.example/agent-not-ready-

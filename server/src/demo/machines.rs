@@ -123,7 +123,7 @@ impl Machines {
         let [first, second] = run.to_be_bytes();
         Facts {
             uuid: format!("{run:08x}-0000-4000-8000-{number:012x}"),
-            serial: format!("REHEARSED-{run:04x}-{number}"),
+            serial: format!("SIMULATED-{run:04x}-{number}"),
             macs: vec![format!("02:{first:02x}:{second:02x}:{high:02x}:{middle:02x}:{low:02x}")],
             hostname: name.to_owned(),
             addresses: vec![Ipv4Addr::from_bits(Ipv4Addr::new(198, 18, 0, 0).to_bits() + number).to_string()],

@@ -2,8 +2,8 @@
 //! module, and listed here.
 //!
 //! A command performs all checks before it changes anything, so a rejected command has no effect.
-//! To add a command, add a file, a `mod` line, an entry in `commands!` with its effect on the state
-//! size, and a golden encoding.
+//! To add a command, re-export it here, list it in `commands!` with its effect on the state size,
+//! and add a golden encoding.
 
 use serde::{Deserialize, Serialize};
 

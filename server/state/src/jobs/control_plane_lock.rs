@@ -1,7 +1,7 @@
 //! Ensures that jobs that may briefly stop a control plane run on only one control plane at a time.
 //! A job kind opts in by naming [`LockKind::ControlPlane`].
 //!
-//! This permit is not stored: the node with such an open job holds it. It is therefore released
+//! This lock is not stored: the node with such an open job holds it. It is therefore released
 //! whenever that job ends or is cancelled, and when the node is locked or removed.
 
 use std::fmt;
