@@ -153,7 +153,7 @@ pub(crate) async fn observe_node(host: &dyn Host, name: &str) -> Result<NodeObse
     })
 }
 
-/// Checks whether a kubelet that started in this boot reports the Node as Ready.
+/// Checks whether the Node is Ready, as reported by a kubelet that started during the current boot.
 pub(crate) async fn is_ready_in_boot(host: &dyn Host, name: &str, boot_id: &str) -> bool {
     let Ok(Some(node)) = call(host, KUBELET, &Request::get_node(name)).await else { return false };
     node["status"]["nodeInfo"]["bootID"] == boot_id && ready_condition(&node)["status"] == "True"

@@ -88,8 +88,8 @@ impl Kubeadm {
         Ok(leaves)
     }
 
-    /// Runs `kubeadm certs renew` once per certificate, because `renew all` fails or is silent if a
-    /// CA is missing.
+    /// Runs `kubeadm certs renew` once per certificate. If a CA is missing, `renew all` would
+    /// either fail or skip certificates silently.
     async fn renew_files(
         &self,
         leaves: &[Leaf],
@@ -138,11 +138,11 @@ impl Kubeadm {
     }
 }
 
-/// Renders the renewal configuration for kubeadm `version`. Returns `None` if the version is
-/// invalid.
+/// Renders the kubeadm configuration for a certificate renewal. Returns `None` if the kubeadm
+/// `version` is invalid.
 ///
-/// Without a file, kubeadm queries the cluster, and falls back to RSA keys valid for 1 year if it
-/// is unreachable.
+/// Without a configuration file, kubeadm reads its settings from the cluster. If the cluster is
+/// unreachable, kubeadm falls back to RSA keys and a validity of 1 year.
 fn configuration(host: &dyn Host, version: &str, node_name: &str, settings: RenewalSettings) -> Option<String> {
     let minor = muster_cluster::release::minor(version)?;
     let api = if minor >= V1BETA4_SINCE { "kubeadm.k8s.io/v1beta4" } else { "kubeadm.k8s.io/v1beta3" };

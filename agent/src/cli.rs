@@ -188,7 +188,7 @@ struct RunArgs {
     /// Simulate kubeadm instead of running it
     #[arg(long)]
     simulate: bool,
-    /// With --simulate, use fake facts for this name, so that agents can share a host
+    /// With --simulate, derive fake hardware facts from this name, so that agents can share a host
     #[arg(long, requires = "demo", value_name = "NAME")]
     simulate_as: Option<String>,
 }

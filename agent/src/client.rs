@@ -180,7 +180,7 @@ mod field {
 
     /// If large packets are dropped, TCP connects but the server's certificate never arrives.
     #[tokio::test]
-    async fn stalled_handshake_error_hints_at_mtu_unlike_connect_timeout() {
+    async fn error_suggests_an_mtu_problem_for_a_stalled_handshake_but_not_for_a_connect_timeout() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = async {
             let (mut stream, _) = listener.accept().await.unwrap();

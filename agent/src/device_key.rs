@@ -83,7 +83,8 @@ impl DeviceKey {
         )
     }
 
-    /// Returns whether the signing thread was started.
+    /// Returns whether this machine may have a device key, which is the case if the signing thread
+    /// was started.
     const fn may_exist(&self) -> bool {
         self.0.is_some()
     }
@@ -160,8 +161,9 @@ impl Signer {
         signed.inspect_err(|_| self.tpm = None)
     }
 
-    /// Falls back to the firmware key, but only if the TPM is absent or has failed permanently.
-    /// Otherwise the machine would alternate between 2 keys.
+    /// Falls back to the device key in the UEFI variable, but only if the TPM is absent or has
+    /// failed permanently. A fallback after transient errors would make the machine alternate
+    /// between 2 keys.
     fn fall_back_to_firmware(
         &mut self,
         by_tpm: Result<Option<Proof>, TpmError>,

@@ -111,8 +111,8 @@ pub(crate) enum LinkError {
     Protocol(String),
 }
 
-/// Formats a gRPC status. Omits the code if the status has a reason, because its message is then
-/// self-contained.
+/// Formats a gRPC status. Omits the gRPC code if the status carries a Muster reason code, because
+/// the message is then self-explanatory.
 fn format_status(status: &tonic::Status) -> String {
     match status.metadata().get(REASON) {
         Some(_) => status.message().to_owned(),
@@ -147,8 +147,8 @@ impl LinkError {
 /// Checks whether TLS failed because of a certificate.
 ///
 /// In TLS 1.3 the client finishes its handshake before the server checks the client certificate, so
-/// the rejection may surface on any later read. It is then somewhere in the error's source chain,
-/// and the HTTP/2 layer preserves only its text.
+/// the rejection may surface on any later read. The HTTP/2 layer preserves only the text of the TLS
+/// error, somewhere in the source chain.
 fn is_certificate_rejection(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut next = Some(error);
     while let Some(error) = next {

@@ -28,8 +28,8 @@ const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
 
 /// The request timeout. A local etcd responds within milliseconds, except during an election.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout for a member's status request. Together with [`REQUEST_TIMEOUT`] for the member list, it keeps
-/// a report under 8 seconds.
+/// The timeout for an etcd member's status request. Together with [`REQUEST_TIMEOUT`] for the
+/// member list, it ensures that collecting the etcd status report takes less than 8 seconds.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// An error while querying etcd.

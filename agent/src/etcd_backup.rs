@@ -71,7 +71,7 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, reporter: &JobReporte
     upload.send(&job.argument, described, plain).await.map_err(unsent)
 }
 
-/// Copies etcd's database into `file`. Returns the encryption configuration of its Secrets and the
+/// Copies etcd's database into `file`. Returns the API server's encryption configuration and the
 /// digests of the cluster's public keys.
 async fn copy(host: &dyn Host, file: File, size_limit: u64) -> Result<Preamble, Failure> {
     let unhealthy = |why: String| Failure::untouched(Cause::EtcdUnhealthy, why);

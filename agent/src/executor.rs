@@ -24,7 +24,7 @@ pub const JOB_EVENT_CAPACITY: usize = 1024;
 /// A job to execute, with all its inputs.
 #[derive(Debug)]
 pub struct Job {
-    /// The attempt and step that identify the job.
+    /// The join attempt number and step ID that identify the job.
     pub key: Key,
     /// The kind of job.
     pub kind: JobKind,
@@ -38,7 +38,7 @@ pub struct Job {
     pub payload: Payload,
     /// A non-secret argument whose meaning depends on the job kind. May be empty.
     pub argument: String,
-    /// The path of this attempt's kubeadm configuration, if an earlier step wrote it.
+    /// The path of the kubeadm configuration, if an earlier step of this join attempt wrote it.
     pub config_path: Option<String>,
     /// The job's timeout, or `None` for the default of its kind.
     pub limit: Option<Duration>,
@@ -57,7 +57,7 @@ pub enum JobEvent {
     Line(Key, String),
     /// The job finished. The number is the elapsed time in milliseconds.
     Ended(Key, JobResult, u64),
-    /// The probe of an interrupted job finished.
+    /// The agent has finished inspecting the machine to determine how far an interrupted job got.
     Probed(Evidence),
     /// A job has run the preflight checks.
     Inspected(Box<Preflight>),
@@ -74,7 +74,7 @@ pub struct JobReporter {
 }
 
 impl JobReporter {
-    /// Creates the feed for the job `key` and starts its elapsed-time clock.
+    /// Creates the reporter for the job `key` and starts measuring the job's elapsed time.
     pub fn new(key: Key, events: mpsc::Sender<JobEvent>) -> Self {
         Self { key, started_at: Instant::now(), events, upload: None, signer: None }
     }
@@ -182,8 +182,9 @@ impl Executor {
         }
     }
 
-    /// Prepares the machine to join under a different node ID. This cleans a simulated machine. An
-    /// administrator must clean a real one, as its preflight report explains.
+    /// Prepares the machine to join under a different node ID. A simulated machine is reset to its
+    /// state before the join. A real machine is left unchanged, and its preflight report tells the
+    /// administrator to reset it.
     pub fn prepare_for_new_node(&self, state_dir: &Path) {
         if let Self::Simulated(machine) = self {
             machine.clean(state_dir);
@@ -233,7 +234,8 @@ impl Executor {
         }
     }
 
-    /// Records the CA data that kubeadm would remove from the machine's files without a backup.
+    /// Records the CA bundles in the machine's kubeconfigs, so that they can be restored if kubeadm
+    /// drops a CA.
     pub fn record_ca_files(&self) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.record_ca_bundles();

@@ -1,5 +1,6 @@
 //! Collects this machine's facts: hardware identifiers, addresses and host name. Facts are
-//! unverified. The server uses them to select a record, never to grant access.
+//! unverified, so the server uses them only to find the machine's node record, never to grant
+//! access.
 
 mod cmdline;
 mod network;

@@ -49,8 +49,8 @@ pub struct Call {
 }
 
 impl Call {
-    /// Returns whether this runs kubeadm or a package manager, directly or through `env`. Killing
-    /// either leaves the machine partially modified.
+    /// Returns whether this command runs kubeadm or a package manager, directly or through `env`.
+    /// Killing such a command would leave the machine partially modified.
     fn is_critical(&self) -> bool {
         let behind_env = self.arguments.iter().find(|word| self.program == "env" && !word.contains('='));
         let name = behind_env.map_or(self.program, String::as_str).rsplit('/').next();
@@ -161,8 +161,9 @@ pub type OnLine<'a> = &'a mut (dyn FnMut(&str) + Send);
 
 /// Access to the machine that the agent manages.
 ///
-/// Paths are absolute paths on that machine; the implementation decides where its root is mounted.
-/// The default methods model a machine that has only regular files.
+/// Paths are absolute paths on that machine; the implementation decides where the machine's root
+/// file system is mounted. The default method implementations suit a fake machine that has only
+/// regular files.
 #[async_trait]
 pub trait Host: Send + Sync + 'static {
     /// Reads the content of a file.

@@ -106,8 +106,8 @@ fn decode(text: &str) -> Result<CertificateDer<'static>, KeyError> {
 }
 
 /// Returns when to renew a certificate, in milliseconds since the Unix epoch: after 2/3 of its
-/// lifetime, minus a jitter of up to 5% that `share` (0 to 255) selects. The jitter spreads the
-/// renewals of machines that enrolled together.
+/// lifetime, minus a jitter of up to 5%. `share` is a random byte that scales the jitter, which
+/// spreads the renewals of machines that enrolled together.
 pub fn renew_at_ms((not_before, not_after): (u64, u64), share: u8) -> u64 {
     let lifetime = not_after.saturating_sub(not_before);
     let early = lifetime / 20 / 255 * u64::from(share);
@@ -149,8 +149,8 @@ impl fmt::Debug for IdentityKey {
 }
 
 impl IdentityKey {
-    /// Returns the SHA-256 of the key's SPKI. Users compare it with the machine's console before
-    /// approving the machine.
+    /// Returns the SHA-256 of the key's SPKI. Before approving a machine, users check that this
+    /// fingerprint matches the one on the machine's console.
     pub fn fingerprint(&self) -> Pin {
         Pin::from_spki(&self.pair.subject_public_key_info())
     }
@@ -173,7 +173,8 @@ impl IdentityKey {
     }
 
     /// Builds a TLS client identity from this key and the leaf of `chain`. The CA certificates are
-    /// omitted: servers already have them, and would keep a copy per connection.
+    /// omitted: servers already have them, and sending them would cost server memory for each
+    /// connection.
     pub fn with_chain(&self, mut chain: Vec<CertificateDer<'static>>) -> TlsIdentity {
         chain.truncate(1);
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(self.pkcs8().to_vec()));

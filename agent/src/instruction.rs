@@ -1,5 +1,5 @@
-//! Domain types for the instructions that a server sends to the agent. Only [`crate::wire`] builds
-//! them from protobuf messages.
+//! Domain types for instructions: the messages in which a server tells the agent which jobs to run.
+//! Only [`crate::wire`] builds them from protobuf messages.
 
 use std::fmt;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub use muster_cluster::JobKind;
 pub struct Key {
     /// The number of the join attempt.
     pub attempt: u32,
-    /// The step's ID within the attempt.
+    /// The step's ID within the join attempt.
     pub step: String,
 }
 
@@ -27,14 +27,15 @@ impl fmt::Display for Key {
     }
 }
 
-/// One job of an instruction: a step of the join, a task or an order.
+/// One job that the server assigns to this machine: a step of the cluster join, or a later job such
+/// as an upgrade or an etcd snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
-    /// The step's ID, unique within its attempt.
+    /// The step's ID, unique within its join attempt.
     pub id: String,
     /// The kind of job.
     pub kind: JobKind,
-    /// Whether the step may run now.
+    /// Whether the server allows the step to run now.
     pub open: bool,
     /// Whether the server has recorded the step's success.
     pub done: bool,
@@ -49,7 +50,7 @@ pub struct Step {
 /// The work that the server currently assigns to this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Instruction {
-    /// A number that increases with every change of the instruction.
+    /// A number that increases whenever the server changes the work assigned to this machine.
     pub revision: u64,
     /// The join attempt, incremented when the join restarts.
     pub attempt: u32,
@@ -77,12 +78,12 @@ pub struct Instruction {
 }
 
 impl Instruction {
-    /// Returns the step identified by `key`, if it belongs to this attempt.
+    /// Returns the step identified by `key`, if it belongs to this instruction's join attempt.
     pub fn step(&self, key: &Key) -> Option<&Step> {
         self.steps.iter().find(|step| key.attempt == self.attempt && step.id == key.step)
     }
 
-    /// Returns the key of `step` in this attempt.
+    /// Returns the key that identifies `step` in this instruction's join attempt.
     pub fn key(&self, step: &Step) -> Key {
         Key { attempt: self.attempt, step: step.id.clone() }
     }

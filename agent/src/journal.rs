@@ -36,7 +36,7 @@ pub enum State {
         /// Whether a server has acknowledged the result.
         reported: bool,
     },
-    /// The job failed. It runs again only in a new attempt.
+    /// The job failed. It runs again only in a new join attempt.
     Failed {
         /// The cause of the failure.
         failure: Failure,
@@ -76,15 +76,15 @@ pub struct Journal {
     pub node: String,
     /// The current join attempt. It never decreases.
     pub attempt: u32,
-    /// The job records, by attempt and step.
+    /// The job records, by join attempt and step ID.
     pub entries: BTreeMap<Key, Entry>,
-    /// The attempt that modified the machine, unless a reset has undone its changes.
+    /// The join attempt that modified the machine, unless a reset has undone its changes.
     pub changed_by: Option<u32>,
     /// The join step that has started and has neither succeeded nor been reset.
     pub unfinished: Option<JobKind>,
     /// Whether this machine has joined its cluster.
     pub joined: bool,
-    /// The path of this attempt's kubeadm configuration.
+    /// The path of the kubeadm configuration for the current join attempt.
     pub config_path: Option<String>,
     /// The paths of temporary credential files that still have to be deleted.
     pub transient_files: Vec<String>,
@@ -140,12 +140,12 @@ impl Journal {
         serde_json::to_vec_pretty(&stored).unwrap_or_default()
     }
 
-    /// Returns this journal if it belongs to node `id`, or else a new one, because attempts and
-    /// steps are counted per node.
+    /// Returns this journal if it belongs to node `id`, or else a new journal, because join
+    /// attempts are numbered per node.
     ///
-    /// A new journal inherits the files to delete, and a partial join that needs a reset. It does
-    /// not inherit a completed join: the administrator who approved the machine as another node
-    /// decides what happens to the old one.
+    /// A new journal inherits the list of files to delete, and any partial join that needs a reset.
+    /// It does not inherit a completed join: the administrator who approved the machine under a new
+    /// node ID decides what happens to the old node.
     #[must_use]
     pub fn for_node(self, id: &str) -> Self {
         if self.node == id {

@@ -18,8 +18,9 @@ use crate::report::{Failure, JobResult, Observations, Outcome, Progress};
 pub use event::{Action, Input, Mode};
 pub use probe::{Evidence, Membership, Tristate, Verdict, evaluate_evidence};
 
-/// The maximum number of probes before an interrupted job is abandoned. At 5 seconds per probe this
-/// is 4 minutes, which matches kubeadm's timeout for a control plane to start.
+/// The maximum number of times the machine is inspected before an interrupted job is abandoned. At
+/// one inspection every 5 seconds this is 4 minutes, which matches kubeadm's timeout for a control
+/// plane to start.
 pub const PROBES_MAX: u32 = 48;
 
 /// The state of the job that is modifying the machine. At most one such job runs at a time.
@@ -47,13 +48,13 @@ pub struct Decider {
     stopping: bool,
     sequence: u64,
     unacknowledged: BTreeMap<u64, Key>,
-    /// Results that were acknowledged earlier and have been sent again on this stream.
+    /// The jobs whose already acknowledged results have been resent on the current server stream.
     repeated: BTreeSet<Key>,
     busy: Option<ActiveJob>,
     watching: Option<(Key, JobKind)>,
     /// The running etcd snapshot job, which may run concurrently with other jobs.
     pub(crate) copying: Option<Key>,
-    /// The latest progress of each running job, to resend on a new stream.
+    /// The latest progress of each running job, to resend after reconnecting to a server.
     latest: BTreeMap<Key, (Progress, u64)>,
 }
 
@@ -68,7 +69,7 @@ impl Decider {
         &self.journal
     }
 
-    /// Returns the current instruction.
+    /// Returns the latest list of jobs that the server has assigned to this machine.
     pub const fn instruction(&self) -> Option<&Instruction> {
         self.instruction.as_ref()
     }
@@ -83,8 +84,8 @@ impl Decider {
         !self.journal.entries.values().any(|entry| entry.state.is_unreported())
     }
 
-    /// Returns whether the instruction is complete, the agent is idle, and all results are
-    /// acknowledged.
+    /// Returns whether the server has recorded all assigned jobs as done, the agent is idle, and
+    /// all results are acknowledged.
     pub fn is_complete(&self) -> bool {
         let complete = self.instruction.as_ref().is_some_and(|instruction| instruction.complete);
         complete && self.is_idle() && self.is_fully_reported()
@@ -144,9 +145,9 @@ impl Decider {
         }
     }
 
-    /// Removes the journal entries of tasks and orders that are no longer in the instruction, so
-    /// that the journal does not grow forever. Keeps those that are running or have an
-    /// unacknowledged result.
+    /// Removes the journal entries of jobs that the server no longer lists, so that the journal
+    /// does not grow forever. Keeps join steps, the running job, and jobs with an unacknowledged
+    /// result.
     fn prune_journal(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;
@@ -271,8 +272,8 @@ impl Decider {
         actions.push(Action::Run { key, kind, mode });
     }
 
-    /// Checks whether the step should still run now. The instruction may have changed during the
-    /// probe.
+    /// Checks whether the server still wants the job `key` to run now. The server may have changed
+    /// its request while the agent was inspecting the machine.
     fn is_wanted(&self, key: &Key) -> bool {
         let Some(instruction) = &self.instruction else {
             return false;
@@ -375,8 +376,8 @@ impl Decider {
         self.report_result(key, actions);
     }
 
-    /// Checks whether no join is in progress in this attempt: it has failed, completed or not
-    /// started. Its temporary files can then be deleted.
+    /// Checks whether the current join attempt has failed, completed or not started. The join's
+    /// temporary files can then be deleted.
     fn no_join_in_progress(&self) -> bool {
         let attempt = self.journal.attempt;
         let mut join =

@@ -1,5 +1,5 @@
-//! Types for the preflight checks, which inspect the machine before it is modified. A server
-//! releases no secrets until they pass.
+//! Types for the preflight checks, which inspect the machine before it is modified. A server sends
+//! no secrets to the machine until the checks pass.
 
 use std::path::Path;
 
@@ -9,8 +9,9 @@ use muster_common::files;
 pub use muster_cluster::facts::{Finding, KUBELET_DOWN, Preflight};
 pub use muster_cluster::requirements::{NOT_CHECKED, Requirements};
 
-/// The file in the state directory that caches the last received requirements, for interactive
-/// commands. An agent that has yet to join waits for current ones instead.
+/// The file in the state directory that caches the preflight requirements last received from a
+/// server. Interactive commands use this cache. An agent that has not joined yet waits for a server
+/// to send current requirements instead.
 const REQUIREMENTS: &str = "requirements.json";
 
 /// Loads the last received preflight requirements, or the defaults if there are none.

@@ -50,7 +50,7 @@ const ROOT_CHECK_JITTER: Duration = Duration::from_secs(20);
 /// The result of one of the session's background tasks.
 enum Event {
     Preflight(Box<Preflight>),
-    /// Whether the kubelet of this member is down.
+    /// Whether this node's kubelet is down.
     KubeletDown(bool),
     /// The static Pods that have failed a readiness check.
     Unready(Vec<String>),
@@ -87,7 +87,7 @@ struct Session {
     clocks: Timers,
     kubelet: kubelet::KubeletWatch,
     readiness: readiness::Readiness,
-    /// Whether the last instruction requested a device key in the firmware.
+    /// Whether the server last asked this machine to create a device key in its firmware.
     wants_firmware_key: bool,
     stopping: Option<stop::Stopping>,
     tunnels: tunnel::Tunnels,
@@ -277,7 +277,8 @@ impl Session {
         }
     }
 
-    /// Logs a new instruction and updates the console status and the related timers.
+    /// Logs a new instruction from the server, and updates the console status and the related
+    /// timers.
     fn show(&mut self, next: &crate::instruction::Instruction) {
         let done = self.phase.journal().attempt;
         if next.attempt < done {

@@ -33,7 +33,8 @@ impl Token {
         &self.0
     }
 
-    /// Creates a proof of possession of the token for `statement`. The token itself is never sent.
+    /// Signs `statement`, the encoded enrolment request, to prove possession of the token. The
+    /// token itself is never sent.
     pub(crate) fn prove(&self, statement: &[u8]) -> TokenProof {
         TokenProof::new(&self.0, Purpose::Machine, statement)
     }

@@ -38,7 +38,7 @@ const CLEANED: &str = "reset";
 /// A failure to simulate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Injection {
-    /// The attempt in which the failure occurs.
+    /// The join attempt in which the failure occurs.
     pub attempt: u32,
     /// The ID of the step that fails.
     pub step: String,
@@ -190,7 +190,7 @@ impl Simulator {
         report
     }
 
-    /// Derives the evidence for an interrupted step from the simulation log.
+    /// Determines from the simulation log how far an interrupted job got.
     pub(crate) fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence {
         let done = is_logged(state_dir, &log_line(key));
         let prepared = done || matches!(kind, JobKind::JoinEtcd | JobKind::JoinFinish);

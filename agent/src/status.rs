@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn status_is_persisted_and_keeps_phase_start_time() {
+    fn status_is_persisted_and_a_new_message_does_not_change_the_phase_start_time() {
         let dir = tempfile::tempdir().unwrap();
         let file = StatusFile::in_dir(dir.path());
         assert_eq!(Status::read(dir.path()), None);

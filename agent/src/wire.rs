@@ -24,7 +24,7 @@ pub enum WireError {
         /// The name of the unknown job kind.
         kind: String,
     },
-    /// The payload could not be decrypted for this machine, attempt and step.
+    /// The payload could not be decrypted for this machine, join attempt and step.
     #[error("cannot decrypt the payload: it is for another machine or step, or was altered")]
     Sealed,
     /// The decrypted payload is invalid.
@@ -32,11 +32,11 @@ pub enum WireError {
     Payload(String),
 }
 
-/// Converts a protobuf instruction to the agent's own type.
+/// Converts the server's list of jobs from protobuf to the agent's own type.
 ///
 /// # Errors
-/// Returns [`WireError::UnknownKind`] if any step has an unknown kind. The whole instruction is
-/// rejected, because skipping a step would run the others out of order.
+/// Returns [`WireError::UnknownKind`] if any job has an unknown kind. The whole list is rejected,
+/// because skipping a job would run the others out of order.
 pub fn instruction(message: join::Instruction) -> Result<Instruction, WireError> {
     let phase = message.phase();
     Ok(Instruction {

@@ -1,5 +1,5 @@
-//! Conversions for the `ClusterSpec` message, which holds the spec as a JSON string. The message's
-//! own JSON form is the spec object, not a string.
+//! Conversions for the `ClusterSpec` protobuf message, which holds the spec as a JSON string. When
+//! the message itself is serialised to JSON, the spec appears as an object, not as a string.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error as _};
 use serde_json::Value;

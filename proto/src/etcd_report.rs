@@ -14,8 +14,8 @@ impl StatusResponse {
 }
 
 impl Member {
-    /// Combines a listed member with its status. The status is ignored if it came from a different
-    /// member, which may have taken over the address.
+    /// Combines an entry of etcd's member list with that member's status. The status is ignored if
+    /// a different member returned it, which can happen when an address is reused.
     #[must_use]
     pub fn into_report(self, status: Option<&StatusResponse>) -> MemberReport {
         let status = status.filter(|status| status.member_id() == Some(self.id)).map(|status| MemberStatus {

@@ -48,7 +48,7 @@ pub mod enrolment {
     }
 }
 
-/// The API for enrolled nodes: instructions, reports and certificate renewal.
+/// The API for enrolled nodes: job assignments, job reports and certificate renewal.
 pub mod join {
     /// Version 1.
     #[expect(clippy::large_enum_variant, reason = "generated code; messages are destructured right after decoding")]
@@ -84,8 +84,8 @@ pub mod etcd {
     include!("generated/zz_generated.etcdserverpb.rs");
 }
 
-/// The serialized `FileDescriptorSet` of all APIs, used for reflection and by the access table's
-/// tests.
+/// The serialized `FileDescriptorSet` of all APIs, used for gRPC reflection and by the tests of the
+/// per-method access rules.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/zz_generated.muster.bin");
 
 pub use channel::{Connector, Stream};

@@ -23,7 +23,8 @@ pub struct Tunnel {
 /// The error returned when a tunnel cannot be opened.
 #[derive(Debug, PartialEq, Eq)]
 pub enum OpenError {
-    /// The call ended, so the target's reachability is unknown.
+    /// The `Tunnel` call ended before the agent answered, so it is unknown whether the target is
+    /// reachable.
     Closed,
     /// The agent could not connect to the target. Contains the agent's untrusted error message.
     Target(String),

@@ -58,8 +58,8 @@ pub use host_credentials::FirstContext;
 pub use sockets::Sockets;
 
 /// The timeout for the Raft log to become ready. A sole voter is elected within a second, but
-/// replaying a long log takes longer. With several servers, this is the interval between warnings
-/// that there is no leader yet.
+/// replaying a long log takes longer. In a fleet with several servers, startup keeps waiting
+/// instead, and warns at this interval that there is no leader.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval between checks of this host's user credentials. Each check reads a few small files.
 const HOST_CREDENTIALS_INTERVAL: Duration = Duration::from_secs(10);
@@ -73,12 +73,12 @@ pub const SEALED_STATUS: &str = "Sealed: ";
 pub trait Progress: Send + Sync {
     /// Called when the first start has created a seal key file.
     fn key_created(&self, path: &std::path::Path);
-    /// Called with the reason when the server is sealed.
+    /// Called with the reason when the server cannot decrypt its keys (it is sealed).
     fn sealed(&self, why: &str);
     /// Called when the server starts serving.
     fn serving(&self, server: &Server);
-    /// Called on a voter to keep this host's user credentials valid: once when it starts serving,
-    /// and then periodically.
+    /// Called to write or renew the CLI credentials on a voter's host: once when the server starts
+    /// serving, and then periodically.
     fn user(&self, context: &FirstContext<'_>);
 }
 
@@ -187,7 +187,7 @@ async fn load_identity(
 
 async fn create_fleet(group: &Group, config: &Config, keyring: &Keyring, id: u64) -> anyhow::Result<Fleet> {
     group.found(config).await?;
-    group.consensus.wait_ready(READY_TIMEOUT).await.context("the log did not become ready")?;
+    group.consensus.wait_ready(READY_TIMEOUT).await.context("the Raft log did not become ready")?;
     let store = &group.store;
     if store.read(|state| state.fleet.is_none()) {
         store.propose(create::build(&keyring.own().seal, id, now_ms())?).await?;
@@ -221,7 +221,7 @@ fn url_settings(config: &Config) -> UrlSettings {
     }
 }
 
-/// Loads the user-supplied web certificate of a config section. An unusable certificate fails
+/// Loads the user-supplied HTTPS certificate configured in `section`. An unusable certificate fails
 /// startup, so that the problem is noticed early.
 fn web_certificate(section: &'static str, https: &Https) -> anyhow::Result<Option<Arc<WebCertificate>>> {
     Ok(https.files().map(|files| WebCertificate::read(section, files)).transpose()?.map(Arc::new))
@@ -369,13 +369,14 @@ impl Running {
     }
 }
 
-/// Returns the error with which the data directory would prevent startup, if any. Has no side
-/// effects.
+/// Checks whether the data directory would prevent startup, and returns the error if so. Has no
+/// side effects.
 pub fn data_dir_error(config: &Config) -> Option<anyhow::Error> {
     start_mode::detect(config).err()
 }
 
-/// Returns the error with which a configured web certificate would prevent startup, if any.
+/// Checks whether a configured HTTPS certificate would prevent startup, and returns the error if
+/// so.
 pub fn web_certificate_error(config: &Config) -> Option<anyhow::Error> {
     let sections = [("discovery", &config.discovery), ("dashboard", &config.dashboard)];
     sections.into_iter().find_map(|(section, https)| web_certificate(section, https).err())

@@ -1,9 +1,10 @@
 //! Serves agent binaries and iPXE scripts over plain HTTP for network boot. The responses contain
 //! no secrets and do not depend on which machines are enrolled.
 //!
-//! The script carries the fleet's pin, which authenticates the server. The agent binary is as
-//! trustworthy as the kernel, which is fetched the same way. An agent downloaded after boot can be
-//! verified against the digest in `SHA256SUMS` or from `muster snippet`.
+//! The script carries the fleet's CA pin, with which the agent authenticates the server. Fetching
+//! the agent over plain HTTP adds no risk, because the kernel is fetched the same way. An agent
+//! downloaded after boot can be verified against the digest in `SHA256SUMS` or from `muster
+//! snippet`.
 
 mod script;
 
@@ -34,8 +35,9 @@ pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
 pub struct BootPages(Arc<OnceLock<Server>>, Arc<OnceLock<Boot>>);
 
 impl BootPages {
-    /// Starts serving scripts and, once they are verified, boot files. This release's files come
-    /// from the directory named in `settings`, and earlier releases' from `store_dir`.
+    /// Starts serving iPXE scripts, and boot files once they have been verified. The files of the
+    /// current Muster release come from the directory in `settings`, and those of earlier releases
+    /// from `store_dir`.
     pub fn open(&self, server: &Server, settings: &Boot, store_dir: &std::path::Path) {
         // Only the first call has an effect.
         let _ = self.1.set(settings.clone());
@@ -72,7 +74,8 @@ fn error_response(status: StatusCode, why: &str) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], format!("{why}\n")).into_response()
 }
 
-/// Refuses boot files on a learner: machines run them as root, so only voters may serve them.
+/// Refuses requests for boot files if this server is a learner. Machines run these files as root,
+/// so only voters are trusted to serve them.
 async fn voters_only(State(pages): State<BootPages>, request: Request, next: Next) -> Response {
     if pages.0.get().is_some_and(|server| !server.identity.peer().votes) {
         return error_response(
@@ -156,8 +159,8 @@ async fn file(
     }
 }
 
-/// Maps a boot loader's architecture name to Linux's. iPXE and GRUB report `i386` on every BIOS
-/// machine, but no Kubernetes node is 32-bit.
+/// Maps a boot loader's architecture name to Linux's. `i386` is treated as x86-64, because iPXE and
+/// GRUB report it on every BIOS machine and no Kubernetes node is 32-bit.
 fn normalize_arch(file: &str) -> String {
     let names = [("i386", "x86_64"), ("amd64", "x86_64"), ("x64", "x86_64"), ("arm64", "aarch64"), ("aa64", "aarch64")];
     names.iter().fold(file.to_owned(), |file, (other, own)| file.replace(other, own))

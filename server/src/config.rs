@@ -82,7 +82,7 @@ pub struct Server {
     /// The `HOST:PORT` of every server's node listener, as given to agents. Empty means only this
     /// server.
     pub node_urls: Vec<String>,
-    /// The `HOST:PORT` of every server's user listener, as written into contexts. Empty means
+    /// The `HOST:PORT` of every server's user listener, as written into CLI contexts. Empty means
     /// only this server.
     pub user_urls: Vec<String>,
     /// The `HOST:PORT` of other servers' peer listeners. Needed only if all servers changed address
@@ -119,8 +119,9 @@ pub struct Seal {
     /// directory for `file` ([`Config::seal_path`]), the `seal-key` credential for `credential`,
     /// and the `seal-passphrase` credential or a terminal prompt for `passphrase`.
     pub path: Option<PathBuf>,
-    /// The file with the previous seal key, of the same kind, during a key change. At startup the
-    /// server re-wraps its keys with the current one, and logs when this file can be removed.
+    /// The file with the previous seal key, set while the seal key is being changed. Both keys must
+    /// be of the same kind. At startup the server re-wraps its keys with the current seal key, and
+    /// logs when this file can be removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub previous: Option<PathBuf>,
 }
@@ -131,7 +132,8 @@ pub struct Seal {
 pub enum SealKind {
     /// A systemd credential (`LoadCredentialEncrypted=seal-key`).
     Credential,
-    /// A key file with mode 0600. The first start creates it if it is missing, and reports that.
+    /// A key file with mode 0600. If the file is missing at the first start, the server creates it
+    /// and prints a notice.
     #[default]
     File,
     /// A passphrase, read from a file or a prompt.
@@ -217,15 +219,17 @@ impl Config {
         self.seal.kind == SealKind::Credential && self.seal.path.is_none()
     }
 
-    /// Checks whether the seal key is a systemd credential and this process was given none. Such a
-    /// process can never get the key, and must stop before it creates files for the wrong user.
+    /// Checks whether the seal key is configured as a systemd credential but this process received
+    /// no credentials. Such a process can never get the key. It must stop before it creates files
+    /// that are owned by the wrong user.
     #[must_use]
     pub fn lacks_seal_credential(&self) -> bool {
         self.uses_seal_credential() && process_variable("CREDENTIALS_DIRECTORY").is_none()
     }
 
-    /// Returns the command that starts a server with this configuration. It starts the packaged
-    /// service if this process runs under systemd and no file was named.
+    /// Returns the shell command that starts a server with this configuration. If this process runs
+    /// under systemd and no configuration file was specified, that is the command to start the
+    /// packaged service.
     #[must_use]
     pub fn start_command(&self) -> String {
         match &self.file {

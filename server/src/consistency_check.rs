@@ -1,6 +1,6 @@
-//! Detects diverged replicas. At the end of each window of log entries, every voter proposes its
-//! state hash, and the state machine tallies the hashes. A server whose hash differs from the
-//! majority's exits within 1 second, even if it is the leader.
+//! Detects diverged replicas. After each fixed-size window of Raft log entries, every voter submits
+//! a hash of its state to Raft, and the state machine tallies the hashes. A server whose hash
+//! differs from the majority's exits within 1 second, even if it is the leader.
 //!
 //! Such a server may hold corrupt state, in memory or in a Raft snapshot. It exits as after a disk
 //! failure: it sends no more responses and takes no final snapshot. On restart it rebuilds its
@@ -40,8 +40,9 @@ pub async fn run(store: StateStore, server: u64) {
     }
 }
 
-/// Reports this server's diverged hash if the comparison was decided without it, which happens when
-/// it lags. Otherwise no event would explain why the server stopped.
+/// Reports this server's diverged state hash if the other voters finished comparing theirs without
+/// it, which happens when this server lags. Without the report, no event would explain why the
+/// server stopped.
 async fn report_late(store: &StateStore, server: u64) {
     let own = store.checkpoints().borrow().clone();
     let is_unreported = |own: &&Checkpoint| {
@@ -54,8 +55,8 @@ async fn report_late(store: &StateStore, server: u64) {
     }
 }
 
-/// Proposes the state hash of each finished window, if this server is a voter. Failed proposals are
-/// not retried, because the next window follows soon.
+/// Submits this server's state hash to Raft after each window of log entries, if this server is a
+/// voter. Failed proposals are not retried, because the next hash follows soon.
 async fn propose_hashes(store: &StateStore, server: u64) {
     let mut checkpoints = store.checkpoints();
     loop {
@@ -73,7 +74,7 @@ async fn propose_hashes(store: &StateStore, server: u64) {
     }
 }
 
-/// Waits until a comparison requires this server to stop, and returns the reason.
+/// Waits until a comparison of state hashes requires this server to stop, and returns the reason.
 async fn wait_for_divergence(store: &StateStore, server: u64, old: &BTreeSet<u64>) -> Result<String, Stopped> {
     let (mut watch, checkpoints) = (store.watch(|change| *change == Change::Fleet), store.checkpoints());
     loop {

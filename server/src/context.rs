@@ -64,7 +64,7 @@ pub struct Server {
     pub snapshots: etcd_backup::Store,
     /// Sign-in codes for the web dashboard, or `None` if this server does not serve it.
     pub sign_in: Option<Arc<SignIn>>,
-    /// Stands in for the clusters that consist of simulated machines.
+    /// Simulates the API servers and etcd of clusters that consist of simulated machines.
     pub simulator: &'static dyn ClusterSimulator,
     /// Cancelled at shutdown. Streaming handlers then end their streams.
     pub stopping: CancellationToken,
@@ -81,8 +81,9 @@ impl Server {
         self.store.read(|state| self.url_settings.boot_urls(state, self.id))
     }
 
-    /// Updates the trust anchors from the state, once the state includes this server. A new server
-    /// replays the log from the start, and must not trust CAs that have since been replaced.
+    /// Updates the trust anchors from the state, but only once the state includes this server.
+    /// Until then, a new server is still replaying old log entries, whose CAs may since have been
+    /// replaced.
     pub fn refresh_trust_anchors(&self) {
         self.anchors.update(|| {
             let (fleet, is_recorded) =
@@ -131,15 +132,16 @@ impl Server {
 
 /// Simulates the API servers and etcd of clusters whose control planes are all simulated.
 pub trait ClusterSimulator: Sync {
-    /// Creates the API servers of a cluster, as a client with or without credentials sees them.
+    /// Creates a simulated Kubernetes API for a cluster. If `is_anonymous` is set, it responds as
+    /// it would to a client without credentials.
     fn api(&self, server: &Server, cluster: &ClusterId, is_anonymous: bool) -> SimulatedApi;
 
     /// Returns the members of a cluster's etcd and their status.
     fn etcd_report(&self, state: &State, cluster: &Cluster) -> EtcdReport;
 }
 
-/// Serves a request to the simulated API server on the named control plane, or to the cluster's
-/// endpoint if the name is empty. Fails if that API server is down.
+/// A function that serves a request to a simulated API server. Its first argument is the name of a
+/// control-plane node, or empty for the cluster's endpoint. It fails if that API server is down.
 pub type SimulatedApi = Arc<
     dyn Fn(&str, &http::Request<serde_json::Value>) -> Result<http::Response<axum::body::Body>, tower::BoxError>
         + Send

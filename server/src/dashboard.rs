@@ -86,7 +86,7 @@ struct BrowserSession {
     actions: Actions,
     fleet_cache: Arc<LiveCache>,
     over: CancellationToken,
-    /// Ends the browser's event streams when this record is dropped.
+    /// Ends the browser's server-sent event streams when this session is dropped.
     _over: DropGuard,
 }
 
@@ -180,8 +180,9 @@ impl DashboardSessions {
         signed_in.browsers.retain(|browser| !browser.over.is_cancelled());
     }
 
-    /// Creates the shared cache. It is updated with the credentials of one signed-in user; when
-    /// that session ends, another session's are used.
+    /// Creates the cache of fleet records that all sessions share. It is updated with the
+    /// credentials of one signed-in user. When that user's session ends, the cache switches to
+    /// another session.
     fn start_cache(&self) -> LiveCache {
         let (fleet_cache, sessions) = (FleetCache::default(), Arc::downgrade(&self.0));
         let followed = fleet_cache.clone();

@@ -74,8 +74,8 @@ pub async fn run(args: DemoArgs, fleet: Option<Context>) -> anyhow::Result<()> {
     outcome
 }
 
-/// Returns the requested fault, or the default. Killing or freezing the leader requires at least 3
-/// servers started by the demo.
+/// Returns the fault to inject: the requested one, or the default. Killing or freezing the leader
+/// requires at least 3 servers started by the demo.
 fn select_fault(args: &DemoArgs) -> Result<Fault, Failure> {
     let can_lose_leader = !args.on_fleet && args.servers >= 3;
     match args.fault {
@@ -103,8 +103,8 @@ fn raise_open_file_limit(nodes: u32) -> anyhow::Result<()> {
     Ok(setrlimit(Resource::Nofile, rustix::process::Rlimit { current: limit.maximum, ..limit })?)
 }
 
-/// Waits for Ctrl-C, SIGTERM, `--timeout`, or (if interactive) the terminal to close, so that the
-/// caller can stop the servers before exiting.
+/// Waits until the demo should stop: on Ctrl-C, on SIGTERM, after `--timeout`, or when an
+/// interactive terminal closes. The caller can then stop the servers before exiting.
 async fn wait_for_interrupt(limit: Option<Duration>, is_watched: bool) -> Failure {
     let on = async |kind| match signal(kind) {
         Ok(mut signal) => signal.recv().await,
@@ -129,8 +129,8 @@ fn timeout_failure(what: String) -> Failure {
     )
 }
 
-/// Adds the overloaded-host hint to an unreachable-server error. The demo's own servers only become
-/// unreachable when starved of CPU.
+/// If `error` says that a server is unreachable, adds a hint that the host is overloaded. The
+/// demo's own servers become unreachable only when starved of CPU.
 fn add_overload_hint(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref::<Failure>() {
         Some(failure) if failure.exit == Exit::Unreachable => timeout_failure(format!("{error:#}")).into(),
@@ -303,8 +303,8 @@ async fn create(session: &Session, spec: &ClusterSpec) -> anyhow::Result<Cluster
     applied.cluster.context("the server's response contains no cluster")
 }
 
-/// Creates an enrolment token for one node or, if `node` is empty, for the whole pool. Only its
-/// hash is sent, as with `muster token create`.
+/// Creates an enrolment token for one node or, if `node` is empty, for the whole pool. As with
+/// `muster token create`, only the token's hash is sent to the server.
 async fn token(session: &Session, cluster: &str, pool: &Pool, node: &str) -> anyhow::Result<MusterToken> {
     let token = MusterToken::generate()?;
     let request = CreateTokenRequest {

@@ -114,8 +114,9 @@ fn refused(why: &DiscoveryFileError) -> Response {
     kubeadm_error_response(status, &message)
 }
 
-/// Builds an error response that kubeadm will print. kubeadm parses every response as a kubeconfig,
-/// regardless of status, and reports only an unknown `kind`, so the message goes in that field.
+/// Builds an error response whose message kubeadm will print. kubeadm ignores the HTTP status and
+/// parses every response as a kubeconfig. Its error then quotes only the unknown `kind`, so the
+/// message goes in that field.
 fn kubeadm_error_response(status: StatusCode, message: &str) -> Response {
     let kind = serde_json::Value::from(format!("muster: {message}"));
     closing_response(status, format!("apiVersion: v1\nkind: {kind}\n"))

@@ -86,7 +86,7 @@ fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Out
 
 #[derive(Default)]
 struct ConsoleProgress {
-    /// Whether the log format is text. Prose is not mixed into JSON logs.
+    /// Whether the log format is text. Progress messages for humans are not printed if it is JSON.
     is_human_readable: bool,
     /// Path of the seal key, if it was generated during this start.
     new_key: OnceLock<PathBuf>,

@@ -48,7 +48,7 @@ pub struct History(Option<Arc<HistoryStore>>);
 #[derive(Debug)]
 struct HistoryStore {
     directory: PathBuf,
-    /// `None` after a disk error, until the files are reopened.
+    /// The open database, or `None` after a disk error until it is reopened.
     files: Mutex<Option<Files>>,
 }
 
@@ -67,8 +67,8 @@ impl Files {
         Ok(Self { audit: events.open_tree("audit")?, events, syncer })
     }
 
-    /// Makes all writes durable. Events need this too: they share their files with the audit log,
-    /// and sled moves old pages when it writes new ones.
+    /// Makes all writes durable. Call this even after writing only events: they share their files
+    /// with the audit log, and sled may move existing audit records when it writes new pages.
     fn sync(&self) -> Result<(), ::sled::Error> {
         self.events.flush()?;
         Ok(self.syncer.lock().sync()?)
@@ -109,8 +109,8 @@ impl History {
         Self(Some(Arc::new(HistoryStore { directory, files })))
     }
 
-    /// Runs `work` on the files. After one disk error, sled 0.34.7 fails every call even when the
-    /// disk has recovered, so the next call reopens them.
+    /// Runs `work` on the open database. After a disk error, the next call reopens the database,
+    /// because sled 0.34.7 keeps failing even when the disk has recovered.
     fn with<T: Default>(&self, work: impl FnOnce(&Files) -> Result<T, ::sled::Error>) -> Result<T, ::sled::Error> {
         let Some(HistoryStore { directory, files, .. }) = self.0.as_deref() else { return Ok(T::default()) };
         let opened = {
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn temporarily_locked_audit_log_returns_error_not_empty() {
+    fn reading_a_temporarily_locked_audit_log_returns_an_error_instead_of_no_records() {
         let temp_dir = tempfile::tempdir().unwrap();
         let history = History::open(&temp_dir.path().join("events"));
         // Simulate a reader that still holds the handle from before an error. sled's lock then

@@ -38,9 +38,9 @@ const UNITS: [&str; 3] = [
     "/lib/systemd/system/muster.service",
 ];
 
-/// Inspects this host as a server host, unless it is a workstation (it has a client context but no
-/// server data). Installed packages, settings and units are ignored for that decision, since both
-/// kinds of host have them.
+/// Checks this host's suitability for running a server, unless it is a workstation: a host with a
+/// CLI context but no server data. Installed packages, settings and systemd units do not
+/// distinguish the two, because both may have them.
 pub fn inspect(args: &DoctorArgs, has_context: bool) -> HostInspection {
     inspect_with(Config::load(args.settings.as_deref()), args, has_context)
 }
@@ -108,7 +108,8 @@ fn sealed(config: &Config) -> Checked {
     opened.err().map_or(Ok(None), checked)
 }
 
-/// Turns an error into a finding. A permission error means that the check could not be made.
+/// Converts an error into a `muster doctor` check result. A permission error means that the check
+/// could not be run, and any other error is a problem that it found.
 fn checked(error: anyhow::Error) -> Checked {
     let text = format!("{error:#}");
     if is_denied(error.as_ref()) { Err(format!("{text}; {RUN_AS_ROOT_HINT}")) } else { Ok(Some(text)) }
@@ -197,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn host_with_context_and_no_data_is_workstation() {
+    fn host_with_a_cli_context_and_no_server_data_is_treated_as_a_workstation() {
         let directory = tempfile::tempdir().unwrap();
         let data_dir = directory.path().join("data");
         let mut config = Config::default().with_data_dir(data_dir.clone()).unwrap();

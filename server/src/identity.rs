@@ -35,7 +35,7 @@ use keys::IdentityKey;
 const FILE: &str = "identity.json";
 /// Version of the identity file format. Version 1 is from the first release (2026-11).
 const FORMAT: u32 = 1;
-/// The `kind` with which each private key is wrapped.
+/// The `kind` label that is used when the identity key is wrapped (encrypted) with the seal key.
 const IDENTITY_KEY: &str = "server-identity-key";
 const SEALING_KEY: &str = "server-sealing-key";
 
@@ -99,8 +99,8 @@ impl Membership {
 struct IdentityFile {
     format: u32,
     approval_status: MembershipStatus,
-    /// SHA-256 of the identity key's SPKI. Both wrapped keys are bound to it, so neither can be
-    /// swapped for another server's.
+    /// SHA-256 of the identity key's SPKI. The encryption of both private keys is bound to this
+    /// fingerprint, so neither can be replaced with another server's key.
     fingerprint: Digest,
     identity_key: Bytes,
     sealing_key: Bytes,

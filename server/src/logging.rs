@@ -249,7 +249,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn fields_cannot_override_reserved_json_keys() {
+    fn event_fields_cannot_override_reserved_json_keys() {
         let text = logged(LogFormat::Json, "info", || {
             tracing::info!(level = "forged", timestamp = "never", "true message");
         });

@@ -44,8 +44,8 @@ pub use muster_consensus::{Peer, ServerId, TransportError};
 
 /// Maximum bytes of one message, in either direction. Larger data is sent in chunks.
 pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The status code returned to a caller that has been replaced by another process with the same
-/// server id. It is used for nothing else.
+/// The gRPC status code that tells a calling server that another process has taken over its server
+/// id. The code is used for nothing else.
 const PROCESS_REPLACED: tonic::Code = tonic::Code::Aborted;
 /// The metadata key of the `TunnelRequest` of a `Tunnel` call.
 const TUNNEL_REQUEST: &str = "muster-tunnel-bin";

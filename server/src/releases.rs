@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn upgrade_keeps_only_previous_release() {
+    fn upgrade_keeps_the_previous_release_and_deletes_older_ones() {
         let data = tempfile::tempdir().unwrap();
         let store_dir = data.path().join("boot");
         for (agent, served) in [
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn only_listed_files_are_found() {
+    fn only_files_listed_in_sha256sums_are_served() {
         let (data, package) = (tempfile::tempdir().unwrap(), mk_package("agent"));
         let releases = open(package.path(), &data.path().join("boot"));
         let current = releases.find("current").unwrap();

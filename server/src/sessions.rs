@@ -19,7 +19,7 @@ const LINES_MAX: usize = 1_000;
 /// Maximum number of nodes whose output is kept. With lines of up to 1 KiB, that is at most 256
 /// MiB. The node with the least recent output is evicted first.
 const NODES_WITH_LINES_MAX: usize = 256;
-/// Timeout for an agent to offer its next tunnel when one is claimed.
+/// How long a request for a node's tunnel waits for the node's agent to open one.
 const TUNNEL_WAIT: Duration = Duration::from_secs(4);
 
 /// A line of a node's output, with secrets redacted by its agent.
@@ -29,7 +29,7 @@ pub struct OutputLine {
     pub sequence: u64,
     /// Time at which the line arrived, in Unix milliseconds.
     pub at_ms: u64,
-    /// ID of the step that printed the line.
+    /// ID of the join step or agent task that printed the line.
     pub step: String,
     /// The text of the line.
     pub text: String,
@@ -37,7 +37,7 @@ pub struct OutputLine {
 
 impl Session {
     /// Makes this session the node's current one, and cancels any older session, since a node has
-    /// only one agent. Call only after the fleet has accepted the agent as the node's.
+    /// only one agent. Call only after the agent has been authenticated as that node.
     pub fn make_current(&self) {
         let mut streams = self.sessions.inner.streams.lock();
         let newer = streams.by_node.get(&self.node).filter(|(number, _)| *number > self.number);
@@ -62,7 +62,7 @@ struct Inner {
     streams: Mutex<Streams>,
     lines: Mutex<BTreeMap<NodeId, VecDeque<OutputLine>>>,
     logged: watch::Sender<u64>,
-    /// At most one idle tunnel per control plane.
+    /// The idle tunnels opened by agents, at most one per control plane node.
     tunnels: Mutex<BTreeMap<NodeId, Tunnel>>,
     offered: watch::Sender<()>,
 }
@@ -84,7 +84,8 @@ pub struct Session {
 }
 
 impl Sessions {
-    /// Creates a numbered session. It is not attached until `take_place` is called.
+    /// Creates a session for a node's agent. The node does not count as connected until
+    /// [`Session::make_current`] is called.
     pub fn open(&self, node: &NodeId) -> Session {
         let mut streams = self.inner.streams.lock();
         streams.last += 1;
@@ -96,7 +97,7 @@ impl Sessions {
         self.inner.streams.lock().by_node.keys().cloned().collect()
     }
 
-    /// Stores a node's idle tunnel until it is claimed, closing any earlier one.
+    /// Stores an idle tunnel opened by a node's agent for later use, closing any earlier one.
     pub fn offer_tunnel(&self, node: &NodeId, tunnel: Tunnel) {
         let mut tunnels = self.inner.tunnels.lock();
         tunnels.retain(|_, idle| !idle.is_closed());
@@ -104,7 +105,8 @@ impl Sessions {
         self.inner.offered.send_replace(());
     }
 
-    /// Takes a node's idle tunnel. Returns `None` if the node does not offer one within 4 seconds.
+    /// Takes a node's idle tunnel. Returns `None` if the node's agent does not open one within 4
+    /// seconds.
     pub async fn claim_tunnel(&self, node: &NodeId) -> Option<Tunnel> {
         let mut offered = self.inner.offered.subscribe();
         let claim = async {
@@ -182,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn newer_stream_replaces_older_and_survives_its_drop() {
+    fn newer_agent_stream_replaces_the_older_and_stays_registered_when_the_older_closes() {
         let (sessions, node) = (Sessions::default(), NodeId::from("n"));
         let (old, new) = (sessions.open(&node), sessions.open(&node));
         assert!(sessions.attached().is_empty());

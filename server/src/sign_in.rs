@@ -18,12 +18,12 @@ pub use expiring_map::{ExpiringMap, NoRandomness};
 
 use crate::web::certificate::WebCertificate;
 
-/// Lifetime of a sign-in code: long enough to walk to the rack.
+/// Lifetime of a sign-in code: long enough for the user to get to the other device.
 pub const CODE_TTL: Duration = Duration::from_secs(10 * 60);
 /// Maximum number of live codes. When it is exceeded, the code that expires first is evicted.
 const CODES_MAX: usize = 256;
-/// Maximum number of failed attempts per network within [`FAILED_ATTEMPT_WINDOW`]. A 128-bit code cannot be
-/// guessed anyway.
+/// Maximum number of failed sign-in attempts per client network within [`FAILED_ATTEMPT_WINDOW`].
+/// This is only defence in depth, since a 128-bit code cannot be guessed.
 const MAX_FAILED_ATTEMPTS: u32 = 20;
 /// Time window over which failed attempts are counted for [`MAX_FAILED_ATTEMPTS`].
 const FAILED_ATTEMPT_WINDOW: Duration = Duration::from_secs(60);

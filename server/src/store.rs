@@ -66,8 +66,8 @@ impl ProposeError {
         matches!(self, Self::Consensus(muster_consensus::ProposeError::TimedOut))
     }
 
-    /// Checks whether the proposal was rejected because the Raft term has changed. It was then not
-    /// applied.
+    /// Checks whether the command was rejected, and so not applied, because it was restricted to a
+    /// Raft term that has ended.
     pub fn is_fenced(&self) -> bool {
         matches!(self, Self::Consensus(muster_consensus::ProposeError::Fenced))
     }
@@ -113,8 +113,9 @@ impl StateStore {
         self.execute(Some(request), command).await
     }
 
-    /// Runs `work` once for each term in which this server is the leader, passing a handle fenced
-    /// to that term. Cancels the work when the term ends. Returns when the server stops.
+    /// Runs `work` once for each Raft term in which this server is the leader, passing it a handle
+    /// whose commands are applied only in that term. Cancels the work when the term ends. Returns
+    /// when the server stops.
     pub async fn while_leading<W: Future<Output = ()>>(&self, mut work: impl FnMut(Self) -> W) {
         let mut leadership = self.leadership();
         loop {
@@ -141,8 +142,9 @@ impl StateStore {
         Ok(V::reply(reply).ok_or(Refusal::RequestReused(id))?)
     }
 
-    /// Proposes a command and waits for its reply. A command that some server may not support yet
-    /// is rejected here and never enters the log. Not generic, so that it is compiled only once.
+    /// Submits a command to Raft and waits for its reply. Rejects the command before it enters the
+    /// Raft log if some server's binary may be too old to apply it. Not generic, so that it is
+    /// compiled only once.
     async fn submit(&self, envelope: CommandEnvelope) -> Result<Reply, ProposeError> {
         let started = Instant::now();
         let span = traces::command(envelope.command.name());

@@ -36,8 +36,8 @@ use connection::{GRACE, serve_connection};
 use connection_limits::{ConnectionSlot, ConnectionSlots};
 pub use health::{Check, Health, HealthReporter};
 
-/// Maximum open connections, including those that have sent no request yet. Those are closed within
-/// seconds.
+/// Maximum number of open connections, including those that have sent no request yet, which are
+/// closed within seconds.
 pub(crate) const OPEN_MAX: usize = 16_384;
 /// Maximum open connections from one network.
 const OPEN_PER_NETWORK_MAX: usize = 4_096;
@@ -50,8 +50,8 @@ const CONNECTIONS_PER_NETWORK_MAX: usize = 256;
 /// How often histogram samples are aggregated. Otherwise they would pile up until the next scrape.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Name of the readiness check that fails on every server while there is no quorum. Load balancers
-/// should skip it with `?exclude=quorum`: agent streams survive a loss of quorum, and no other
-/// server would be better.
+/// should skip it with `?exclude=quorum`; otherwise they would take all servers out of rotation,
+/// although agent connections keep working without a quorum.
 pub const QUORUM: &str = "quorum";
 /// Pause after a failed `accept`, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -143,7 +143,8 @@ impl ConnectionLimiter {
     }
 }
 
-/// A connection's slot, which is taken at its first request. A silent connection takes none.
+/// A connection's share of the connection limit. It is acquired at the first request, so a
+/// connection that sends nothing does not count towards that limit.
 struct LazySlot {
     pub(crate) from: IpAddr,
     active: Arc<ConnectionSlots>,

@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn join_commands_are_parsed_with_node_and_role() {
+    fn printed_join_commands_are_parsed_with_their_node_name_and_role() {
         let printed = "cluster/a created\n# cp-1 (control-plane)\necho x | muster-agent run\n# w (worker)\necho y\n";
         let found = enrolments(printed).unwrap();
         assert_eq!((found[0].node.as_str(), found[0].role.as_str()), ("cp-1", "control-plane"));

@@ -87,7 +87,7 @@ fn write_kubeconfig(host: &Machine, path: &str, port: u16, ca: &Ca, user: &Value
 }
 
 #[tokio::test]
-async fn kubelet_credentials_read_and_annotate_own_node() {
+async fn agent_reads_and_annotates_its_own_node_with_the_kubelet_credentials() {
     const PEM: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
     let (root, ca, key) = (tempfile::tempdir().unwrap(), new_ca(), KeyPair::generate().unwrap());
     let (host, port) = (Machine::new(root.path().to_owned(), "", String::new()), serve(&ca).await);
@@ -117,7 +117,7 @@ async fn kubelet_credentials_read_and_annotate_own_node() {
 }
 
 #[tokio::test]
-async fn inline_credentials_work_and_are_not_leaked_in_errors() {
+async fn credentials_embedded_in_a_kubeconfig_work_and_are_not_leaked_in_errors() {
     let (root, ca, key) =
         (tempfile::tempdir().unwrap(), new_ca(), KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap());
     let (host, port) = (Machine::new(root.path().to_owned(), "", String::new()), serve(&ca).await);

@@ -1,6 +1,6 @@
 //! Backup and rollback for an interrupted certificate renewal. kubeadm overwrites files in place,
-//! first the key and then the certificate. A crash or power loss can leave a truncated file, a
-//! mismatched pair, or a kubeconfig without its second CA.
+//! first the key and then the certificate. A crash or power loss can leave a truncated file, a key
+//! that does not match its certificate, or a kubeconfig that has lost one of its CAs.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -10,8 +10,8 @@ use zeroize::{Zeroize as _, Zeroizing};
 use super::certificates::{LEAVES, Leaf, PKI};
 use crate::host::Host;
 
-/// The backup of all files being renewed. It exists only during a renewal. `kubeadm reset` empties
-/// its directory, so it never outlives the cluster.
+/// The backup of all files being renewed. It exists only during a renewal. It is stored in a
+/// directory that `kubeadm reset` empties, so a reset deletes the backup too.
 pub(crate) const SAVED: &str = "/etc/kubernetes/pki/muster-before-renewal.json";
 
 /// File contents by path, including private keys.

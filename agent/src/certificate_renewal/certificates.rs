@@ -69,7 +69,8 @@ impl CertificateInfo {
         Some(Self { begins_ms: ms(validity.not_before), ends_ms: ms(validity.not_after), key_algorithm })
     }
 
-    /// Returns the certificate's lifetime in milliseconds, excluding backdating.
+    /// Returns the certificate's lifetime in milliseconds, excluding the margin by which its start
+    /// time was backdated.
     pub(crate) fn life_ms(&self) -> u64 {
         let valid_ms = self.ends_ms.saturating_sub(self.begins_ms);
         if valid_ms > BACKDATED_MS { valid_ms - BACKDATED_MS } else { valid_ms }

@@ -1,6 +1,6 @@
 //! Restarts the components that do not reload renewed certificates. etcd and the API server reload
-//! all of theirs, including client certificates. The controller manager and the scheduler read
-//! their kubeconfigs only at startup.
+//! all their certificates, including client certificates. The controller manager and the scheduler
+//! read their kubeconfigs only at startup.
 //!
 //! A component is restarted by terminating its process. The kubelet then starts it again, even
 //! while the cluster's API is unavailable.
@@ -22,15 +22,17 @@ use crate::report::{JobResult, Progress};
 /// The components that read their kubeconfig only at startup.
 const READ_ONCE: [(Pod, &str); 2] = [(CONTROLLER_MANAGER, "controller-manager.conf"), (SCHEDULER, "scheduler.conf")];
 /// The API server is restarted if its loopback certificate expires within this many milliseconds.
-/// This is twice the renewal threshold.
+/// This is twice the remaining validity at which certificates are renewed.
 const LOOPBACK_MIN_REMAINING_MS: u64 = 180 * DAY_MS;
 /// The interval between checks on a restarting component.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The grace period before a process is killed. An API server waits 1 minute for its watches.
+/// The grace period before a process is killed. On shutdown, an API server waits 1 minute for open
+/// watch requests to end.
 const TERMINATION_GRACE: Duration = Duration::from_secs(75);
 /// The timeout for the kubelet to restart a component. Its backoff is up to 5 minutes.
 const START_LIMIT: Duration = Duration::from_secs(6 * 60);
-/// How long a process must stay up before its new files count as accepted.
+/// How long a restarted component must keep running before the agent assumes that the renewed
+/// certificates work.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
 /// The timeout for the kubelet and the API server to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
@@ -38,8 +40,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 /// The control plane's health before the renewal, which must not be worse afterwards.
 #[derive(Clone, Copy)]
 pub(super) struct HealthBeforeRenewal {
-    /// Whether a certificate had already expired. If so, restarts are not awaited, because
-    /// components may crash until the other control-plane nodes are renewed too.
+    /// Whether a certificate had expired before the renewal. If so, the agent does not wait for
+    /// restarted components, because they may crash until the other control-plane nodes are renewed
+    /// too.
     had_expired: bool,
     api_was_ready: bool,
 }

@@ -63,7 +63,7 @@ fn certificates_are_reported_with_expiry_and_kind() {
 }
 
 #[test]
-fn renewal_config_prefers_cluster_settings_over_current_certificate() {
+fn renewal_uses_configured_key_type_and_lifetime_or_else_those_of_the_current_certificate() {
     let (_root, machine) = mk_machine();
     let render = |version, settings| configuration(machine.as_ref(), version, "n1", settings).unwrap();
     let file = RenewalSettings { key_algorithm: Some(KeyAlgorithm::Rsa4096), life_ms: Some(DAY_MS) };
@@ -79,7 +79,7 @@ fn renewal_config_prefers_cluster_settings_over_current_certificate() {
 }
 
 #[test]
-fn renewed_kubeconfig_keeps_second_ca() {
+fn kubeconfig_with_two_cas_keeps_both_after_renewal() {
     let [first, second, third, leaf] = [(); 4].map(|()| mk_certificate(DAY_MS));
     let both = format!("{first}{second}");
     let kept = |before: &str, written: &str| {
@@ -110,7 +110,7 @@ async fn agent_startup_rolls_back_only_incomplete_renewal() {
 }
 
 #[tokio::test]
-async fn kubelet_certificate_becomes_symlink_and_is_reported_when_expired() {
+async fn kubelet_certificate_file_is_converted_to_a_symlink_and_is_reported_once_expired() {
     let (root, machine) = mk_machine();
     let kubeadm = Kubeadm::new(machine.clone());
     machine.write_atomic("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();

@@ -93,8 +93,8 @@ fn mk_machine(dirs: &DirectoryArgs, tag: String) -> Machine {
     Machine::new(dirs.root.clone(), &path, tag).with_proxy(proxy)
 }
 
-/// Cancels `first` (graceful shutdown) on the first SIGTERM or SIGINT, and `second` (immediate
-/// exit) on the next.
+/// Cancels the token `first` (graceful shutdown) on the first SIGTERM or SIGINT, and the token
+/// `second` (immediate exit) on the next signal.
 async fn cancel_on_signals(first: CancellationToken, second: CancellationToken) {
     let (Ok(mut terminate), Ok(mut interrupt)) = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
     else {
@@ -271,7 +271,8 @@ pub(super) async fn reset(dirs: &DirectoryArgs, yes: bool, force: bool) -> ExitC
     }
 }
 
-/// Describes the user for the audit log. The login UID survives `sudo` and `su`.
+/// Describes the user who invoked the command, for the audit log. Uses the login UID, which `sudo`
+/// and `su` do not change.
 fn invoking_user() -> String {
     let login = std::fs::read_to_string("/proc/self/loginuid").ok().and_then(|uid| uid.trim().parse::<i32>().ok());
     let uid = rustix::process::getuid().as_raw();

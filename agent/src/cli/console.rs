@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn page_explains_when_agent_starts_if_none_has_run() {
+    fn status_page_explains_how_to_start_the_agent_if_it_has_never_run() {
         let page = page(&facts::simulated("a"), None, 0);
         let words: Vec<&str> = page.split_whitespace().collect();
         assert!(words.join(" ").contains("/etc/muster/agent.toml names a server"), "{page}");

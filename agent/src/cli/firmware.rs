@@ -1,6 +1,6 @@
-//! Credentials that a hypervisor passes in the SMBIOS table, as OEM strings of the form
-//! `io.systemd.credential:NAME=VALUE` (SMBIOS type 11, smbios-type-11(7)). systemd passes them on
-//! since version 252; with older versions the agent reads them itself.
+//! Reads credentials that a hypervisor passes in the SMBIOS table, as OEM strings of the form
+//! `io.systemd.credential:NAME=VALUE` (SMBIOS type 11, smbios-type-11(7)). systemd 252 and later
+//! passes these credentials to services. With older versions, the agent reads the table itself.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn truncated_table_yields_complete_structures() {
+    fn truncated_smbios_table_is_parsed_up_to_its_last_complete_structure() {
         assert!(credentials(Path::new("/does/not/exist")).is_empty());
         let table = mk_table(&["io.systemd.credential:muster.ca=x"]);
         let counts: Vec<usize> = (0..=table.len()).map(|end| read(&table[..end]).len()).collect();

@@ -22,13 +22,14 @@ const TOKEN: &str = "/etc/muster/token";
 const UNIT: &str = "muster-agent.service";
 /// The systemd unit, identical to the one shipped in packages.
 const UNIT_TEXT: &str = include_str!("../../../deploy/systemd/muster-agent.service");
-/// Standard paths of the binary in packages and images. An agent that runs from one of them is not
-/// copied.
+/// Standard paths of the agent binary in packages and images. If the agent runs from one of these
+/// paths, `install` does not copy the binary.
 const STANDARD_PATHS: [&str; 2] = ["/usr/bin/muster-agent", "/usr/local/bin/muster-agent"];
 /// The directory in which an initramfs leaves the agent for the booted system. It is a separate
 /// tmpfs, because some systems mount /run with `noexec`.
 const NEXT_ROOT_DIR: &str = "/run/muster-boot";
-/// Mount options of the handover tmpfs. The size is several times that of the binary.
+/// Mount options of the tmpfs at [`NEXT_ROOT_DIR`]. Its size is several times that of the agent
+/// binary.
 const NEXT_ROOT_OPTIONS: &std::ffi::CStr = c"mode=0755,size=64m";
 
 pub(super) fn run(args: &InstallArgs) -> ExitCode {
@@ -119,8 +120,9 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Insta
     Ok("installed and started muster-agent.service; run `muster-agent console` to see its status".to_owned())
 }
 
-/// Returns the unit text with the absolute path of the binary. systemd searches only a few
-/// directories for executables, and none before version 239.
+/// Returns the systemd unit text with the absolute path of the binary. A bare name would be
+/// unreliable: systemd searches only a few directories, and requires absolute paths before version
+/// 239.
 fn unit_for(program: &Path) -> String {
     UNIT_TEXT.replace("=muster-agent ", &format!("={} ", program.display()))
 }

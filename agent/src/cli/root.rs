@@ -4,8 +4,8 @@ use std::path::Path;
 
 use super::Command;
 
-/// Returns an error message if `command` requires root and the caller is not root. Set
-/// `has_variables` if any settings come from environment variables, which sudo would drop.
+/// Returns an error message if `command` requires root and the caller is not root. `has_variables`
+/// indicates that some settings come from environment variables, which sudo would drop.
 pub(super) fn missing_root_error(command: &Command, is_root: bool, has_variables: bool) -> Option<String> {
     let (subcommand, enrolment) = match command {
         _ if is_root => return None,
@@ -46,7 +46,7 @@ mod field {
     }
 
     #[test]
-    fn non_root_run_explains_sudo_and_keeps_token_unused() {
+    fn running_without_root_suggests_sudo_and_does_not_consume_the_token() {
         let line = "run --server a:9443 --ca-hash sha256:ab --token-file -";
         let message = error_for(line, false, false).unwrap();
         assert!(message.contains("| sudo muster-agent run") && message.contains("not used"), "{message}");

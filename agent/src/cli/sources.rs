@@ -163,8 +163,8 @@ impl SettingsSources {
     /// Checks whether any source, or the settings saved by an earlier run, provides a server
     /// address.
     ///
-    /// This runs in `ExecCondition=`, where systemd 252 does not provide credentials yet, so an
-    /// entry in a credential store also counts.
+    /// This runs in `ExecCondition=`, before systemd 252 has loaded the unit's credentials. It
+    /// therefore also looks directly in systemd's credential store directories.
     pub(super) fn has_server(&self, state_dir: &Path) -> bool {
         let file = self.file.server.first();
         self.pick(None, "server", "server", file).is_some()
@@ -282,9 +282,9 @@ fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, 
     })
 }
 
-/// Selects where to look for the device key. A machine with a disk uses a TPM only if one is
-/// configured explicitly; otherwise anyone who can network-boot the machine would be approved as
-/// its node.
+/// Selects where to look for the device key, which identifies a machine across reboots. A machine
+/// with a disk uses a TPM only if one is configured explicitly. Otherwise, anyone who can
+/// network-boot the machine could use its TPM to impersonate the node.
 fn device_key_locations(
     args: &RunArgs,
     sources: &SettingsSources,

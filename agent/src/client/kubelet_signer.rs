@@ -11,17 +11,19 @@ use tonic::Status;
 
 use crate::etcd_backup::upload::Upload;
 
-/// The request timeout. It allows 1 second for a commit on a slow disk, and a few more for a leader
-/// election.
+/// The request timeout. It leaves time for the servers to commit a Raft entry on a slow disk (1
+/// second) and to elect a leader (a few seconds).
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Obtains a kubelet client certificate signed by the cluster's CA.
 #[async_trait]
 pub trait KubeletSigner: fmt::Debug + Send + Sync {
-    /// Returns the certificate (DER) for a PKCS#10 request (DER) made in this join attempt.
+    /// Requests a kubelet certificate (DER) for the PKCS#10 request `csr_der`. `attempt` is the
+    /// number of the current join attempt.
     ///
     /// # Errors
-    /// `ALREADY_EXISTS` if a Ready Node has this node's name. Any other refusal or transport error.
+    /// Returns `ALREADY_EXISTS` if a Ready Node already has this node's name, or another status if
+    /// the server refuses the request or cannot be reached.
     async fn sign(&self, attempt: u32, csr_der: Vec<u8>) -> Result<Vec<u8>, Status>;
 }
 

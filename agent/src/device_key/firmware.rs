@@ -1,5 +1,6 @@
-//! A device key stored in a UEFI variable. It is written once, and only after a voter has confirmed
-//! that the node's pool allows it. Root on the machine can copy this key.
+//! A device key stored in a UEFI variable. The key is written once, and only after a voter has
+//! confirmed that the node's pool allows keys in firmware. The machine's root user can copy this
+//! key.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
@@ -58,8 +59,8 @@ fn create_key(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Restricts the key's file to root. After each boot, efivarfs makes all variables world-readable
-/// and their files immutable. This does not modify the firmware.
+/// Makes the key's efivarfs file accessible only to root. This is needed after each boot, because
+/// efivarfs makes all variables world-readable and immutable. The firmware is not modified.
 pub(super) fn restrict_permissions(variables: &Path) {
     let Ok(file) = File::open(variables.join(VARIABLE)) else { return };
     let flags = ioctl_getflags(&file).ok();

@@ -44,7 +44,7 @@ async fn firmware_key_is_written_once_and_only_if_allowed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hung_tpm_times_out_without_firmware_fallback() {
+async fn signing_times_out_on_a_hung_tpm_and_does_not_fall_back_to_the_firmware_key() {
     let dir = tempfile::tempdir().unwrap();
     let _silent = UnixListener::bind(dir.path().join("tpm")).unwrap();
     let key =
@@ -56,7 +56,7 @@ async fn hung_tpm_times_out_without_firmware_fallback() {
 }
 
 #[tokio::test]
-async fn regular_file_given_as_tpm_is_not_written() {
+async fn regular_file_given_as_the_tpm_path_is_not_written_to() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let key = DeviceKey::start(&DeviceKeyLocations { tpm: Some(file.path().into()), variables: None });
     assert_eq!(key.sign(SUBJECT, false).await, SignResult::NoKey);

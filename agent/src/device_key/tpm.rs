@@ -70,8 +70,8 @@ impl TpmError {
 
 /// An open TPM with the device key loaded. Dropping it unloads the key.
 pub(super) struct Tpm {
-    /// The connection, or `None` after an I/O error, because a late response would be mistaken for
-    /// that of the next command.
+    /// The connection to the TPM. It is dropped after an I/O error, because a late response would
+    /// be mistaken for the response to the next command.
     file: Option<fs::File>,
     /// The key's handle, or `None` until the key is created.
     handle: Option<TpmHandle>,

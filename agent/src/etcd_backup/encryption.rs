@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn encryption_config_path_is_resolved_through_closest_mount() {
+    fn host_path_of_encryption_config_is_resolved_through_the_most_specific_volume_mount() {
         let path = |words: &str| {
             path_on_machine(&format!(
                 "spec:\n  containers:\n  - command: [kube-apiserver, {FLAG}-automatic-reload=true, {words}]\n    \

@@ -31,7 +31,7 @@ pub(crate) struct SnapshotMetadata {
 
 impl Upload {
     /// Encrypts and uploads an etcd snapshot, and waits until a voter has stored it. `id` is the
-    /// snapshot's hex-encoded public key.
+    /// hex-encoded public key to which the snapshot is encrypted.
     pub(crate) async fn send(
         &self,
         id: &str,

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// Parameter aliases that match the names of the agent's flags and settings.
+/// Alternative names for kernel parameters, so that the names of the agent's flags and settings
+/// also work on the kernel command line.
 const ALIASES: [(&str, &str); 3] =
     [("muster.ca-hash", "muster.ca"), ("muster.ca_hash", "muster.ca"), ("muster.servers", "muster.server")];
 
@@ -132,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn debug_output_omits_values() {
+    fn debug_output_omits_the_values_of_kernel_parameters() {
         assert!(!format!("{:?}", KernelArguments::parse("muster.token=hunter2")).contains("hunter2"));
     }
 }

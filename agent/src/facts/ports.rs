@@ -16,7 +16,8 @@ const VIRTUAL: &str = "docker cni br- virbr flannel cali cilium lxc veth kube- n
                        podman tap tun wg macvtap macvlan ipvlan vnet antrea- genev_ idrac vusb bmc tmfifo_";
 /// Drivers of USB links between two computers, such as a host and its BMC.
 const USB_LINKS: [&str; 3] = ["rndis_host", "cdc_eem", "cdc_subset"];
-/// Drivers used by both BMCs and real USB adapters. Real adapters have a vendor-assigned address.
+/// USB network drivers that serve both BMC links and real USB adapters. A real adapter is
+/// recognised by its vendor-assigned MAC address.
 const USB_ADAPTERS: [&str; 2] = ["cdc_ether", "cdc_ncm"];
 /// The `addr_assign_type` of an address that the kernel generated randomly (`NET_ADDR_RANDOM`).
 const RANDOM: &str = "1";
@@ -33,8 +34,9 @@ enum Kind {
     Unstable,
 }
 
-/// Returns the sorted addresses of the most reliable kind of interface present, plus that of the
-/// boot interface. InfiniBand addresses are reduced to the port GUID, because the rest can change.
+/// Returns the sorted MAC addresses that identify this machine: those of the most reliable [`Kind`]
+/// of interface present, plus that of the boot interface. InfiniBand addresses are reduced to the
+/// port GUID, because the rest can change.
 pub(super) fn macs(net: &Path, boot_mac: &str) -> Vec<String> {
     let entries = fs::read_dir(net).into_iter().flatten().flatten();
     let mut all: Vec<(Kind, String)> = entries

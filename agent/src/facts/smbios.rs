@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn placeholders_are_dropped_and_real_values_kept() {
+    fn vendor_placeholder_values_are_dropped_and_real_values_are_kept() {
         let dir = tempfile::tempdir().unwrap();
         for (file, value) in [
             ("product_uuid", "4C4C4544-0042-3510-8054-B7C04F4A5331\n"),

@@ -70,9 +70,9 @@ impl Machine {
         Self { shutdown, ..self }
     }
 
-    /// Returns whether the agent's shutdown may have caused this exit. apt turns a signal into an
-    /// exit code, and kubeadm fails when a shutdown stops the kubelet, so any failure of these
-    /// commands counts.
+    /// Returns whether the agent's shutdown may have caused a child process to exit with `exit`.
+    /// During a shutdown, any failure of kubeadm or a package manager counts: apt turns a signal
+    /// into an exit code, and kubeadm fails when the kubelet is stopped.
     async fn is_interrupted(&self, exit: &Exit, is_critical: bool) -> bool {
         match exit {
             Exit::Code(None) => timeout(SIGNAL_DELAY, self.shutdown.cancelled()).await.is_ok(),

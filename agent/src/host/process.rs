@@ -19,7 +19,8 @@ use crate::host::{Call, Exit, LINE_BYTES_MAX, LINES_MAX, OnLine, Output};
 /// The environment variable that tags the agent's child processes and their descendants.
 pub(super) const TAG: &str = "MUSTER_AGENT_CALL";
 
-/// The time between SIGTERM and SIGKILL. kubeadm and kubectl hold no state that needs more.
+/// The time between SIGTERM and SIGKILL. kubeadm and kubectl have no state to save, so a short time
+/// is enough.
 const GRACE: Duration = Duration::from_secs(5);
 
 /// The capacity of the output queue, in lines. When it is full, the child process blocks on its
@@ -148,11 +149,12 @@ async fn terminate_group(group: Option<Pid>, child: &mut Child) {
     drop(child.wait().await);
 }
 
-/// Terminates every process that has one of `names` and carries `tag`.
+/// Terminates every process that has one of `names` and has `tag` in its environment.
 ///
-/// A child of an earlier agent run cannot be adopted: its output pipe is closed, so it would die on
-/// its next write. A later probe determines how far it got. Tagged processes with other names are
-/// daemons that kubeadm started (the kubelet, on a machine without systemd) and keep running.
+/// A child of an earlier agent run cannot be left running: its output pipe is closed, so it would
+/// die on its next write. The agent later inspects the machine to determine how far that child got.
+/// Tagged processes with other names are daemons that kubeadm started (the kubelet, on a machine
+/// without systemd) and keep running.
 pub(super) async fn terminate_tagged(tag: &str, names: &[&str]) {
     let env_entry = format!("{TAG}={tag}");
     let signalled_at = Instant::now();
@@ -189,8 +191,8 @@ pub(super) fn find_tagged(env_entry: &str, names: &[&str]) -> Vec<Pid> {
 }
 
 /// Returns whether a process with this name is running as root in the host's PID namespace. Other
-/// processes are ignored, because any user or Pod could otherwise block the agent by choosing that
-/// name.
+/// processes are ignored. Otherwise, any user or Pod could block the agent by running a process
+/// with that name.
 pub(super) fn is_running_on_host(name: &str) -> bool {
     find_by_name(&[name]).into_iter().any(|pid| {
         let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero())).unwrap_or_default();

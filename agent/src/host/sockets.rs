@@ -86,7 +86,8 @@ struct ImageRequest {
 struct ImageResponse {
     #[prost(bytes = "vec", optional, tag = "1")]
     first: Option<Vec<u8>>,
-    /// containerd and CRI-O put JSON with the image's OCI configuration here.
+    /// Verbose image information. containerd and CRI-O include the image's OCI configuration as
+    /// JSON.
     #[prost(btree_map = "string, string", tag = "2")]
     info: BTreeMap<String, String>,
 }

@@ -9,7 +9,8 @@ const PREPARE_SKIPS: &[&str] = &["etcd-join", "kubelet-wait-bootstrap", "control
 /// Phases skipped by the finish step of a control-plane join, because earlier steps ran them.
 const FINISH_SKIPS: &[&str] = &["preflight", "control-plane-prepare", "check-etcd", "kubelet-start", "etcd-join"];
 
-/// The first minor version whose kubeadm has the phase `etcd-join`, hidden until 1.34.
+/// The first Kubernetes minor version whose `kubeadm join` has the phase `etcd-join`. The phase is
+/// hidden from the help output until 1.34.
 const ETCD_JOIN_SINCE: u32 = 31;
 
 /// Returns the kubeadm arguments for an init or join job, or `None` for any other `kind`.
@@ -38,8 +39,9 @@ pub fn join_arguments(kind: JobKind, config: &str, user_skips: &[String]) -> Opt
     Some(arguments)
 }
 
-/// Returns the arguments that finish a [`JobKind::JoinWhole`] whose etcd member is already a voter.
-/// `minor` is the Kubernetes minor version, if known.
+/// Returns the kubeadm arguments that finish an interrupted control-plane join
+/// ([`JobKind::JoinWhole`]) whose etcd member is already a voter. `minor` is the Kubernetes minor
+/// version, if known.
 pub(super) fn join_remainder(config: &str, user_skips: &[String], minor: Option<u32>) -> Vec<String> {
     let arguments = join_arguments(JobKind::JoinFinish, config, user_skips).unwrap_or_default().into_iter();
     // kubeadm rejects unknown phase names.
@@ -122,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn resumed_init_omits_configured_skip_phases() {
+    fn resumed_init_does_not_run_phases_that_the_configuration_skips() {
         let all = init_remainder(F, &[]);
         assert_eq!(all.len(), 7);
         assert!(all.iter().all(|call| call.ends_with(&["--config".to_owned(), F.to_owned()])));

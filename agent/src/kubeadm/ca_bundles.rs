@@ -1,10 +1,11 @@
 //! Preserves additional CAs in kubeconfigs, for example during a cluster CA rotation.
 //!
 //! When kubeadm renews a kubeconfig, it embeds only the first certificate of `ca.crt` and keeps no
-//! backup. The agent therefore records each kubeconfig's CA bundle so that it can restore it.
+//! backup. The agent therefore records each kubeconfig's CA bundle, so that the bundle can be
+//! restored.
 //!
-//! A CA counts as lost only if it disappeared when the client certificate changed and `ca.crt` did
-//! not. Otherwise an administrator is assumed to have removed it.
+//! A missing CA is attributed to kubeadm only if the client certificate changed at the same time
+//! and `ca.crt` did not. Otherwise an administrator is assumed to have removed the CA.
 
 use std::collections::BTreeMap;
 use std::io;

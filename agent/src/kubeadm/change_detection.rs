@@ -65,7 +65,8 @@ impl Kubeadm {
         change_hash(&(programs, host.stamp(KUBELET_CONFIG), files, reboot::stamp(host)))
     }
 
-    /// Checks whether a kubeadm process is running. If so, its changes may still be rolled back.
+    /// Checks whether a kubeadm process is running. While it runs, kubeadm may still roll back the
+    /// files that it has changed.
     pub fn is_kubeadm_running(&self) -> bool {
         self.host.is_running("kubeadm")
     }

@@ -1,6 +1,6 @@
-//! The `reconcile-control-plane` and `reconcile-worker` jobs, which correct drift by restoring the patches
-//! and CAs that kubeadm has dropped. Each upgrade is checked only once, so later manual changes are
-//! preserved.
+//! The `reconcile-control-plane` and `reconcile-worker` jobs, which restore the patches and CAs
+//! that kubeadm has dropped from a node's files. The files are checked only once after each
+//! `kubeadm upgrade`, so later manual changes are preserved.
 
 use std::time::Duration;
 
@@ -17,7 +17,8 @@ use crate::certificate_renewal::restart;
 use crate::executor::{Job, JobReporter};
 use crate::report::{Failure, JobResult, Observations};
 
-/// A marker file in an upgrade's backup directory, which records that the upgrade has been checked.
+/// A marker file in the backup directory of a `kubeadm upgrade`. It records that the agent has
+/// already checked whether that upgrade dropped any patches.
 const CHECKED: &str = "muster-checked";
 /// The interval between checks on the kubelet and the static Pods.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);

@@ -18,7 +18,8 @@ use crate::{
 /// The timeout of a kubeadm call that normally takes a second.
 pub(super) const SHORT_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
-/// How much earlier log history to read when a later step fails, in milliseconds.
+/// How far back to read component logs when a join step other than the first fails, in
+/// milliseconds.
 pub(super) const LOG_LOOKBACK_MS: u64 = 5 * 60_000;
 
 /// The job executor that runs unmodified kubeadm on a machine.
@@ -113,8 +114,8 @@ impl Kubeadm {
         }
     }
 
-    /// Waits for the Node to become Ready. On timeout, adds log excerpts to the failure, because
-    /// they explain more than the Node's condition.
+    /// Waits for the Node to become Ready. On timeout, adds log excerpts to the failure message,
+    /// because the logs explain more than the Node's Ready condition does.
     async fn wait_ready(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let host = self.host.as_ref();
         // The backup remains if the agent crashed at the very end of the join.

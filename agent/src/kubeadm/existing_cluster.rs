@@ -1,6 +1,6 @@
-//! Refuses `kubeadm init` if the cluster's endpoint already serves a certificate from its CA. After
-//! a restore, the server's state may have no record that the cluster was initialised. A second init
-//! would create a second etcd behind the same endpoint and CA.
+//! Refuses `kubeadm init` if the cluster's endpoint already serves a certificate from the cluster's
+//! CA. A Muster server that was restored from a backup may not know that the cluster was
+//! initialised. A second init would create a second etcd cluster behind the same endpoint and CA.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_secs(4);
 /// Returns the failure to report if the job would initialise a cluster that already exists. Must be
 /// called after any reset and before any file is written.
 ///
-/// An unreachable endpoint allows the init, because that is normal for a new cluster.
+/// The init may proceed if the endpoint is unreachable, because that is normal for a new cluster.
 pub(crate) async fn refusal(job: &Job) -> Option<Failure> {
     // A resumed init would find this machine's own API server.
     if job.kind != JobKind::Init || job.mode == Mode::Remainder {
@@ -71,8 +71,9 @@ async fn serves_ca(endpoint: &str, ca_pem: &[u8]) -> bool {
     Box::pin(handshake).await.is_some()
 }
 
-/// Verifies the issuer only. A certificate that has expired or lacks the endpoint's name still
-/// proves that the cluster exists, and nothing is sent over the connection.
+/// A TLS verifier that checks only the issuer of the server's certificate. A certificate that has
+/// expired or lacks the endpoint's name still proves that the cluster exists. No data is sent over
+/// the connection.
 #[derive(Debug)]
 struct IssuerVerifier {
     roots: RootCertStore,

@@ -4,8 +4,8 @@
 use super::Cause;
 use crate::report::{MESSAGE_BYTES_MAX, clip};
 
-/// Pairs of substrings that must all occur in a failure message, and the hint to show. The first
-/// match wins, so root causes are listed before their symptoms.
+/// Each entry has a list of substrings, and the hint to show if a failure message contains all of
+/// them. The first match wins, so root causes are listed before their symptoms.
 #[rustfmt::skip]
 const HINTS_BY_PATTERN: &[(&[&str], &str)] = &[
     // Host problems.
@@ -220,8 +220,8 @@ pub(super) fn hint_for_message(text: &str) -> Option<&'static str> {
     HINTS_BY_PATTERN.iter().find(|(words, _)| words.iter().all(|word| text.contains(word))).map(|(_, advice)| *advice)
 }
 
-/// Appends a remediation hint to `message`, truncating the message so that `max_bytes` bytes of the size
-/// limit remain free.
+/// Appends a remediation hint to `message`. The message is truncated so that the result stays at
+/// least `max_bytes` bytes below the size limit for failure messages.
 pub(super) fn append_hint(cause: Cause, message: &str, max_bytes: usize) -> String {
     // Log excerpts are ordered by relevance, so try the shortest prefix first.
     let mut ends = message.match_indices("; log of ").map(|(at, _)| at).skip(1).chain([message.len()]);

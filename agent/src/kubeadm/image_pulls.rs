@@ -2,9 +2,9 @@
 //!
 //! By default containerd (1.7 and 2) commits an image to its database without flushing the unpacked
 //! files (containerd/containerd#5854). After a power loss the image is listed but its files are
-//! empty, and neither `kubeadm reset` nor another pull repairs it. So the agent records which images
-//! were on disk before the pulls. If the machine rebooted before the pulls were flushed, it removes
-//! the new images, and they are pulled again.
+//! empty, and neither `kubeadm reset` nor another pull repairs it. So the agent records which
+//! images were on disk before the pulls. If the machine rebooted before the pulls were flushed, the
+//! agent removes the new images so that they are pulled again.
 
 use std::convert::Infallible;
 use std::io;
@@ -30,7 +30,8 @@ struct Record {
     flushed_images: Vec<String>,
 }
 
-/// The image pulls of one container runtime. Errors are only logged: if the runtime is down, the pull reports it.
+/// Tracks the image pulls of one container runtime. Errors are only logged, because the pull itself
+/// fails if the runtime is down.
 pub(crate) struct ImagePulls<'a> {
     host: &'a dyn Host,
     /// The path of the runtime's CRI socket.
@@ -52,8 +53,8 @@ impl Kubeadm {
 }
 
 impl ImagePulls<'_> {
-    /// Removes the images that a power loss may have damaged, and starts a new record.
-    /// Only images for which `will_fetch` is true are removed.
+    /// Removes the images that a power loss may have damaged, and records which images are now
+    /// present. Only images for which `will_fetch` is true are removed.
     pub(crate) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) {
         if let Err(error) = self.try_begin(will_fetch, reporter).await {
             tracing::debug!(%error, "cannot protect image pulls against power loss");
@@ -74,8 +75,8 @@ impl ImagePulls<'_> {
         self.host.write_atomic(RECORD, 0o600, &serde_json::to_vec(&record)?)
     }
 
-    /// Flushes the pulled images and deletes the record. After a failure, a record from an earlier
-    /// boot is kept, because a damaged image may be the cause.
+    /// Flushes the pulled images to disk and deletes [`RECORD`]. Does nothing if the job failed and
+    /// the record is from an earlier boot, because a damaged image may have caused the failure.
     pub(crate) async fn end(&self, has_succeeded: bool) {
         if self.host.exists(RECORD)
             && (has_succeeded || self.record_of_earlier_boot().is_none())
@@ -85,8 +86,8 @@ impl ImagePulls<'_> {
         }
     }
 
-    /// Flushes periodically while the kubelet pulls a new Node's images. The join is not repeated
-    /// at that point, so these images cannot be pulled again.
+    /// Flushes images to disk periodically while the kubelet pulls them for a new Node. The join
+    /// has already finished, so the agent would not pull these images again after a power loss.
     pub(super) async fn keep_flushing(&self) -> Infallible {
         loop {
             tokio::time::sleep(FLUSH_INTERVAL).await;

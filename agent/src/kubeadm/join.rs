@@ -44,8 +44,8 @@ const MANIFEST_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Bytes of a failure message reserved for describing the cleanup result.
 const OUTCOME_BYTES: usize = 384;
-/// Bytes reserved for the prefix that the server adds to the message before truncating it to the
-/// same limit.
+/// Bytes of a failure message reserved for a prefix that the server adds. The server truncates the
+/// prefixed message to the same size limit as the agent.
 const PREFIX_BYTES: usize = 128;
 
 impl Kubeadm {
@@ -102,8 +102,8 @@ impl Kubeadm {
     }
 
     /// Checks that the machine has no files from an earlier join, and backs up the files that a
-    /// reset would delete. kubeadm's own check comes too late: the payload would already have
-    /// overwritten a member's keys.
+    /// reset would delete. kubeadm's own check runs too late: by then, the files sent by the server
+    /// would have overwritten the keys of an existing cluster member.
     fn begin_join(&self) -> Result<(), Failure> {
         let traces = self.traces();
         if !traces.is_empty() {
@@ -167,12 +167,13 @@ impl Kubeadm {
         host.remove(path).map_err(|error| failure(Cause::FilesNotWritten, format!("cannot remove {path}: {error}")))
     }
 
-    /// Flushes the control plane's files and images while kubeadm runs, because neither kubeadm nor
-    /// the kubelet calls fsync. Never returns.
+    /// Flushes the control plane's files and images to disk while kubeadm runs, because neither
+    /// kubeadm nor the kubelet calls fsync. Never returns.
     ///
-    /// kubeadm does not wait for the flushes, but each precedes the step that depends on it by
-    /// seconds. The machine needs its certificates to remove its own etcd learner. A voter needs
-    /// all that started it: its manifest, the kubelet's files and the runtime's sandbox image.
+    /// After a power loss, the machine needs its certificates to remove its own etcd learner. If
+    /// its etcd member is already a voter, it also needs the etcd manifest, the kubelet's files and
+    /// the sandbox image to restart that member. kubeadm does not wait for the flushes, but each
+    /// one happens seconds before the files become essential.
     async fn sync_before_promotion(&self, job: &Job, pulls: &ImagePulls<'_>) -> std::convert::Infallible {
         if matches!(job.kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) {
             let is_written = |path| self.host.read(path).is_ok_and(|content| !content.is_empty());
@@ -215,8 +216,9 @@ impl Kubeadm {
         })
     }
 
-    /// Runs `kubeadm config validate` before anything is changed. Only an invalid configuration is
-    /// an error; a kubeadm that lacks this command validates when it starts.
+    /// Runs `kubeadm config validate` before the machine is changed. Fails only if the
+    /// configuration is invalid. A kubeadm version that lacks this command validates the
+    /// configuration during the join instead.
     async fn validate_config(&self, job: &Job, scrubber: &Scrubber, reporter: &JobReporter) -> Result<(), Diagnosis> {
         let Some(config) = job.payload.config_path.as_ref().filter(|_| job.kind.begins_join()) else { return Ok(()) };
         if job.mode == Mode::Remainder {
@@ -285,8 +287,9 @@ impl Kubeadm {
         JobResult::Failed(Failure { clean, ..Failure::untouched(diagnosis.cause, message) })
     }
 
-    /// Checks whether a failed step should be resumed without a reset. Removing an etcd voter is
-    /// riskier, and only necessary if the kubelet still depends on an expired bootstrap token.
+    /// Checks whether a failed join step should be resumed instead of resetting the machine.
+    /// Resuming is safer than removing an etcd voter, but is impossible if the kubelet still
+    /// depends on a bootstrap token, which may have expired.
     async fn should_resume(&self, job: &Job) -> bool {
         match job.kind {
             JobKind::Init => job.mode == Mode::Remainder,
@@ -297,8 +300,8 @@ impl Kubeadm {
         }
     }
 
-    /// Deletes the payload's files after kubeadm failed without changing anything. They may include
-    /// CA keys, which must not remain on a machine that is not a control plane.
+    /// Deletes the files that the server sent for the join, after kubeadm failed without changing
+    /// anything. They may include CA keys, which must remain only on control-plane nodes.
     fn remove_payload(&self, job: &Job) -> std::io::Result<()> {
         let mut written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
         written.extend([kubelet_certificate::CURRENT, kubelet_certificate::WRITTEN].map(str::to_owned));

@@ -62,11 +62,11 @@ fn has_certificate_and_key(pem: &[u8]) -> bool {
     CertificateDer::from_pem_slice(pem).is_ok() && PrivateKeyDer::from_pem_slice(pem).is_ok()
 }
 
-/// Repairs a certificate file damaged by a power loss, and returns a description of the repair, if
-/// any.
+/// Repairs the kubelet's client certificate file if a power loss damaged it, and returns a
+/// description of the repair, if any.
 ///
-/// Restores the previous certificate, which normally stays valid for weeks. If there is none but
-/// the kubelet has a bootstrap token, deletes the file.
+/// Restores the previous certificate, which normally stays valid for weeks. If there is no previous
+/// certificate but the kubelet has a bootstrap token, deletes the damaged file.
 pub(super) fn repair(host: &dyn Host) -> io::Result<Option<&'static str>> {
     if !is_broken(host) {
         return Ok(None);
@@ -89,12 +89,12 @@ pub(super) fn repair(host: &dyn Host) -> io::Result<Option<&'static str>> {
     Ok(None)
 }
 
-/// Deletes the kubelet's self-signed serving certificate and key if a power loss has emptied either,
-/// and returns whether it did.
+/// Deletes the kubelet's self-signed serving certificate and key if a power loss has emptied either
+/// file. Returns whether they were deleted.
 ///
 /// The kubelet (1.33) generates the pair only if both files are missing, and exits at every start
-/// if it cannot load them (cmd/kubelet/app/server.go, `InitializeTLS`). A pair with content may be
-/// the user's, and is kept.
+/// if it cannot load them (cmd/kubelet/app/server.go, `InitializeTLS`). Non-empty files are kept,
+/// because the user may have provided them.
 pub(super) fn remove_empty_serving_certificate(host: &dyn Host) -> io::Result<bool> {
     let is_empty = |path: &&str| host.read(path).is_ok_and(|content| Zeroizing::new(content).is_empty());
     let is_damaged = SERVING.iter().any(is_empty);

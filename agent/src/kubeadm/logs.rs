@@ -24,7 +24,8 @@ const REASON_BYTES_MAX: usize = 480;
 /// The maximum number of container logs to send. A control plane has 4 containers, plus a few for
 /// its virtual IP.
 const CONTAINERS_MAX: usize = 8;
-/// A log is ignored as stale if its last write was more than this long before the command started.
+/// A log is ignored as stale if it was last written more than this many milliseconds before the
+/// failed command started.
 const STALE_MS: u64 = 60_000;
 /// The kubelet's maximum container restart backoff.
 const RESTART_BACKOFF_MAX_MS: u64 = 5 * 60_000;
@@ -127,7 +128,7 @@ impl Log {
         Self { name: name.to_owned(), lines: lines.map(|line| scrubber.foreign_line(&line)).collect() }
     }
 
-    /// Returns the severity and index of the last of the most severe lines.
+    /// Returns the severity and index of the most severe log line. On a tie, the last line wins.
     fn best(&self) -> Option<(Severity, usize)> {
         self.lines.iter().enumerate().map(|(at, line)| (severity(line), at)).max()
     }
@@ -192,7 +193,7 @@ fn without_cri_prefix(line: &str) -> String {
 pub(super) struct Restarts {
     /// Whether one of the last two runs ended with a fatal error.
     pub(super) is_fatal: bool,
-    /// The last of the most severe error lines, redacted.
+    /// The most severe error line, with secrets redacted. On a tie, the last line wins.
     pub(crate) error: Option<String>,
 }
 
@@ -249,7 +250,8 @@ fn container_logs(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Lo
 }
 
 /// Returns `message` with the most relevant log errors since `since_ms` appended, and sends each
-/// log's tail to `reporter`. Leaves `max_bytes` bytes of the message size limit free.
+/// log's tail to `reporter`. The result stays at least `max_bytes` bytes below the size limit for
+/// failure messages.
 pub(crate) async fn explain(
     host: &dyn Host,
     (message, max_bytes): (&str, usize),

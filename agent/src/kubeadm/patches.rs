@@ -1,8 +1,9 @@
 //! Reapplies kubeadm patches after an upgrade that was run without `--patches`.
 //!
 //! Patches are applied to the current files. Rerunning `kubeadm upgrade` instead would undo later
-//! manual edits and might upgrade the machine. Only strategic merge patches of static Pods need
-//! kubectl, for the merge keys. Patches may contain secrets, so errors never quote them.
+//! manual edits and might upgrade the machine. kubectl is needed only for strategic merge patches
+//! of static Pods, because it knows the merge keys of a Pod's lists. Patches may contain secrets,
+//! so errors never quote them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -119,11 +120,11 @@ async fn apply_strategic(host: &dyn Host, object: &str, patch: &str) -> Result<O
     Ok((output.succeeded() && is_whole && parse(&text).is_object()).then_some(text))
 }
 
-/// Checks whether the upgrade reverted a patch: the patches change a value that the upgrade also
-/// changed.
+/// Checks whether an upgrade reverted a patch. This is the case if some field differs both from its
+/// value `before` the upgrade and from its `patched` value.
 ///
-/// A difference after patching is not enough, because kubeadm normalises `0.5` to `500m` and JSON
-/// patches are not idempotent.
+/// Comparing only `now` with `patched` is not enough, because kubeadm normalises `0.5` to `500m`
+/// and JSON patches are not idempotent.
 fn is_lost(before: &Value, now: &Value, patched: &Value) -> bool {
     let [before, now, patched] = [before, now, patched].map(|object| {
         let mut all = BTreeMap::new();
@@ -157,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn patch_is_lost_only_if_upgrade_changed_patched_value() {
+    fn patch_counts_as_reverted_only_if_the_upgrade_changed_a_patched_value() {
         let before = mk_pod("1", "500m", &["a", "--own"]);
         let without = mk_pod("2", "250m", &["a"]);
         assert!(is_lost(&before, &without, &mk_pod("2", "0.5", &["a"])));

@@ -276,7 +276,8 @@ fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
 /// Parses the top-level phases from the output of `kubeadm join --help`. Only these can be run
 /// individually.
 ///
-/// Probing a phase does not work, because `kubeadm join phase ANYTHING --help` always succeeds.
+/// Testing each phase name instead would not work, because `kubeadm join phase ANYTHING --help`
+/// always succeeds.
 pub(crate) fn join_phases(help: &[String]) -> Vec<String> {
     let is_fence = |line: &&String| line.trim() == "```";
     let listed = help.iter().skip_while(|line| !is_fence(line)).skip(1).take_while(|line| !is_fence(line));

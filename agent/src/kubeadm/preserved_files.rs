@@ -1,12 +1,12 @@
 //! Preserves user-provided files across `kubeadm reset`.
 //!
 //! A reset empties whole directories (kubeadm `cmd/phases/reset`). OS images put files there that
-//! later attempts need, such as a virtual IP's static Pod, an OIDC provider's CA, the client
+//! later join attempts need, such as a virtual IP's static Pod, an OIDC provider's CA, the client
 //! certificate for external etcd, or the kubelet's registry credentials.
 //!
-//! The agent backs up those directories before a join. Just before a reset it adds any new files
-//! that do not belong to kubeadm or Muster. The backup is on disk, so if the agent crashes during a
-//! reset, its next run restores the files.
+//! The agent backs up those directories before a join. Just before a reset, it also backs up any
+//! new files that do not belong to kubeadm or Muster. The backup is on disk, so if the agent
+//! crashes during a reset, its next run restores the files.
 
 use std::io;
 

@@ -7,7 +7,8 @@ use crate::phase::{Evidence, Membership, Tristate};
 use crate::report::EtcdMembers;
 
 impl Kubeadm {
-    /// Returns evidence of how far an interrupted init or join progressed on this machine.
+    /// Inspects this machine to determine how far an interrupted `kubeadm init` or `kubeadm join`
+    /// got.
     pub async fn evidence(&self, node_name: &str) -> Evidence {
         let host = self.host.as_ref();
         let admin_conf = host.exists("/etc/kubernetes/admin.conf");

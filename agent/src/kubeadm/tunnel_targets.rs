@@ -1,5 +1,6 @@
-//! Connects tunnels to their targets. Addresses come only from this machine's files, so that a
-//! server cannot use the agent to reach anything else.
+//! Connects a server's tunnel to the service that it requests, such as the local API server or
+//! etcd. Addresses come only from this machine's files, so that a server cannot use the agent to
+//! reach anything else.
 
 use std::io::Cursor;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

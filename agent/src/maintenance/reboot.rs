@@ -29,8 +29,8 @@ const LOCKS: [&str; 4] =
     ["/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"];
 /// zypper's process names. zypper runs scripts between rpm calls, without holding rpm's lock.
 const ZYPPER: [&str; 2] = ["zypper", "Zypp-main"];
-/// A file that records why a reboot was still required right after the last one. The next boot
-/// clears it.
+/// A file that records why a reboot was still required immediately after the last reboot. The next
+/// boot deletes the file.
 const STILL_REQUIRED_FILE: &str = "/run/muster/reboot-in-vain";
 
 /// The timeout for reboot blockers to clear, and for the Node to become Ready afterwards.
@@ -71,8 +71,8 @@ pub(crate) async fn reboot(
     job.stop.run_until_cancelled(Box::pin(work)).await.unwrap_or(JobResult::Stopped)
 }
 
-/// Waits until the Node is Ready with the new `boot_id`. The condition alone is not enough, because
-/// it stays Ready for most of a minute after the kubelet stops.
+/// Waits until the Node is Ready and reports the new `boot_id`. The Ready condition alone is not
+/// enough, because it stays true for almost a minute after the kubelet stops.
 async fn wait_ready_after_reboot(
     host: &dyn Host,
     cache: &NeedsRestartingCache,
@@ -164,9 +164,9 @@ pub(crate) fn stamp(host: &dyn Host) -> u64 {
     ))
 }
 
-/// Returns a finding if installed packages require a reboot. If the last reboot did not clear the
-/// same reason, the finding has a different name so that the pool does not reboot the machine
-/// again.
+/// Returns a preflight finding if installed packages require a reboot. If the same reason persisted
+/// through the last reboot, the finding is named `RebootDidNotHelp`, which does not trigger another
+/// automatic reboot.
 pub(crate) async fn finding(host: &dyn Host, cache: &NeedsRestartingCache) -> Option<Finding> {
     let why = reason(host, cache).await?;
     let (check, advice) = if host.read(STILL_REQUIRED_FILE).is_ok_and(|noted| noted == why.as_bytes()) {

@@ -36,8 +36,8 @@ use crate::report::{Failure, JobResult, Observations, Progress};
 
 use checkpoint::{KUBELET_FILES, STAGE};
 
-/// The minimum and maximum polling interval. It grows with the wait, because a whole upgrade wave
-/// may be polling the API.
+/// The minimum and maximum polling interval. The interval grows the longer a wait lasts, because
+/// many upgrading nodes may be polling the API server at once.
 const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
 /// How long to tolerate an outage caused by another control-plane node's restart.
 const OUTAGE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -74,7 +74,7 @@ fn write_failure(path: &str) -> impl Fn(io::Error) -> JobResult {
     }
 }
 
-/// Transforms the message of `outcome` with `words` if it is a failure.
+/// Applies the function `words` to the message of `outcome` if it is a failure.
 fn map_failure_message(outcome: JobResult, words: impl FnOnce(String) -> String) -> JobResult {
     match outcome {
         JobResult::Failed(failure) => failed(failure.cause, words(failure.message)),

@@ -12,7 +12,7 @@ pub enum Mode {
     /// Run only the remaining part of an interrupted job.
     Remainder,
     /// Skip the job, reset the machine if that is safe, and report a failure. A reset always ends
-    /// the attempt, so that a new kubelet never reuses a bootstrap token.
+    /// the join attempt, so that a new kubelet never reuses a bootstrap token.
     GiveUp,
 }
 
@@ -25,7 +25,7 @@ pub enum Input {
     Detached,
     /// The agent is stopping: running jobs may finish, but no new job starts.
     Stopping,
-    /// The server sent the current instruction.
+    /// The server sent the current list of jobs for this machine.
     Instruction(Instruction),
     /// A server acknowledged the report with this sequence number.
     Acknowledged(u64),
@@ -36,7 +36,7 @@ pub enum Input {
         /// The paths of the payload's temporary credential files.
         transient: Vec<String>,
     },
-    /// The probe of an interrupted job finished.
+    /// The agent has finished inspecting the machine to determine how far an interrupted job got.
     Probed(Evidence),
     /// A running job made progress. The number is the elapsed time in milliseconds.
     Progress(Key, Progress, u64),

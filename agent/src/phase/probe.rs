@@ -42,8 +42,8 @@ pub struct Evidence {
     pub bootstrap_conf: bool,
     /// Whether the API server's static Pod manifest exists.
     pub manifests: bool,
-    /// Whether any file created by kubeadm or the kubelet exists, including those in the other
-    /// fields.
+    /// Whether any file created by kubeadm or the kubelet exists, including the files that the
+    /// other fields describe.
     pub traces: bool,
     /// Whether the API server is ready, checked with `admin.conf`.
     pub api_ready: Tristate,
@@ -66,12 +66,13 @@ pub enum Verdict {
     Remainder,
     /// The job cannot be resumed: reset the machine if that is safe, and report the failure.
     GiveUp,
-    /// The probe was inconclusive: probe again later.
+    /// The machine's state is inconclusive: inspect it again later.
     Unclear,
 }
 
-/// Decides how to recover an interrupted job of `kind`. Inconclusive evidence yields
-/// [`Verdict::Unclear`] if `may_retry` is set, and [`Verdict::GiveUp`] otherwise.
+/// Decides how to recover an interrupted job of `kind`, based on the machine's observed state. If
+/// that state is inconclusive, returns [`Verdict::Unclear`] if `may_retry` is set, and
+/// [`Verdict::GiveUp`] otherwise.
 ///
 /// [`Verdict::GiveUp`] alone does not authorise a reset: the executor separately verifies that a
 /// reset is safe.
@@ -106,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn verdict_matches_evidence_for_each_job_kind() {
+    fn recovery_of_each_interrupted_job_kind_is_chosen_from_the_observed_machine_state() {
         use Verdict::{Again, Completed, GiveUp, Remainder, Unclear};
         let none = || Evidence { membership: Membership::Absent, ..Evidence::default() };
         let traces = || Evidence { traces: true, ..none() };
@@ -152,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn final_probe_is_never_inconclusive() {
+    fn recovery_decision_is_never_postponed_when_no_retries_remain() {
         let answers = [Tristate::Yes, Tristate::No, Tristate::Unknown];
         let memberships = [Membership::Voter, Membership::Learner, Membership::Absent, Membership::Unknown];
         for kind in JobKind::ALL.iter().copied() {

@@ -46,8 +46,8 @@ impl Decider {
         busy.into_iter().chain(self.watching.as_ref().map(|(key, _)| key)).chain(&self.copying)
     }
 
-    /// Resends results that were acknowledged but that the instruction shows as not done: the
-    /// report was lost with a server. Each is resent once per stream.
+    /// Resends results that a server acknowledged but still lists as not done, which means that a
+    /// server failure lost the report. Each result is resent once per stream.
     pub(super) fn resend_lost_results(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;

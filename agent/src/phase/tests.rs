@@ -104,7 +104,7 @@ fn interrupted(attempt: u32, step: &str, kind: JobKind) -> Journal {
 }
 
 #[test]
-fn step_is_decrypted_and_journalled_before_it_runs() {
+fn join_step_payload_is_decrypted_and_the_step_is_journalled_before_it_runs() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
@@ -120,7 +120,7 @@ fn step_is_decrypted_and_journalled_before_it_runs() {
 }
 
 #[test]
-fn step_waits_until_previous_step_is_recorded() {
+fn join_step_waits_until_the_server_has_recorded_the_previous_step() {
     let steps = vec![mk_step("prepare", JobKind::JoinPrepare), mk_step("etcd-join", JobKind::JoinEtcd)];
     let mut instruction = mk_instruction(1, steps);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
@@ -133,7 +133,7 @@ fn step_waits_until_previous_step_is_recorded() {
 }
 
 #[test]
-fn gated_or_held_step_does_not_run() {
+fn join_step_does_not_run_until_the_server_allows_it() {
     let gated = Step { open: false, ..mk_step("etcd-join", JobKind::JoinEtcd) };
     assert!(!has_open(&Driver::instructed(Journal::default(), mk_instruction(1, vec![gated])).actions));
     let held = Instruction { hold: true, ..mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]) };
@@ -148,7 +148,7 @@ fn has_open(actions: &[Action]) -> bool {
 }
 
 #[test]
-fn failed_step_is_retried_only_in_new_attempt() {
+fn failed_join_step_is_retried_only_in_a_new_join_attempt() {
     let instruction = mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
     driver.opened();
@@ -163,7 +163,7 @@ fn failed_step_is_retried_only_in_new_attempt() {
 }
 
 #[test]
-fn new_attempt_resets_partially_joined_machine() {
+fn new_join_attempt_resets_a_partially_joined_machine() {
     let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
     let mut driver = Driver::instructed(journal, mk_instruction(2, vec![mk_step("prepare", JobKind::JoinPrepare)]));
     assert!(driver.actions.contains(&Action::Sweep(vec!["/k.yaml".to_owned()])), "{:?}", driver.actions);
@@ -186,7 +186,7 @@ fn join_starts_fresh_after_requested_reset() {
 }
 
 #[test]
-fn new_attempt_does_not_reset_cluster_member() {
+fn new_join_attempt_does_not_reset_a_machine_that_has_already_joined() {
     let instruction = |attempt| mk_instruction(attempt, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction(1));
     driver.opened();
@@ -198,13 +198,13 @@ fn new_attempt_does_not_reset_cluster_member() {
 }
 
 #[test]
-fn instruction_for_earlier_attempt_is_ignored() {
+fn server_instruction_for_an_earlier_join_attempt_is_ignored() {
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(3, Vec::new()));
     assert_eq!(driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("join", JobKind::JoinWorker)]))), []);
 }
 
 #[test]
-fn interrupted_step_is_probed_first() {
+fn machine_is_inspected_before_an_interrupted_join_step_is_resumed() {
     let journal = interrupted(1, "join", JobKind::JoinWorker);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let probe = Action::Probe { key: key(1, "join"), kind: JobKind::JoinWorker, again: false };
@@ -216,7 +216,7 @@ fn interrupted_step_is_probed_first() {
 }
 
 #[test]
-fn recovered_etcd_join_reports_member_list() {
+fn etcd_join_recovered_after_an_interruption_reports_the_member_list() {
     let journal = interrupted(1, "etcd-join", JobKind::JoinEtcd);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
     let own = EtcdMember { id: "a".to_owned(), name: "n1".to_owned(), peer_urls: Vec::new(), learner: false };
@@ -231,7 +231,7 @@ fn recovered_etcd_join_reports_member_list() {
 }
 
 #[test]
-fn inconclusive_probes_eventually_trigger_reset() {
+fn machine_is_reset_if_the_state_of_an_interrupted_join_stays_inconclusive() {
     let journal = interrupted(1, "join", JobKind::JoinWorker);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let unclear = Evidence { traces: true, kubelet_conf: true, ..Evidence::default() };
@@ -245,7 +245,7 @@ fn inconclusive_probes_eventually_trigger_reset() {
 }
 
 #[test]
-fn unclean_failure_is_probed_in_next_attempt() {
+fn next_join_attempt_first_inspects_a_machine_that_a_failure_left_modified() {
     let instruction = |attempt| mk_instruction(attempt, vec![mk_step("join", JobKind::JoinWhole)]);
     let mut driver = Driver::instructed(Journal::default(), instruction(1));
     driver.opened();
@@ -255,7 +255,7 @@ fn unclean_failure_is_probed_in_next_attempt() {
 }
 
 #[test]
-fn unreadable_payload_does_not_mark_partial_join_clean() {
+fn partially_joined_machine_is_not_reported_as_clean_when_a_payload_is_unreadable() {
     let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
     driver.fail(&key(1, "etcd-join"), true);
@@ -264,7 +264,7 @@ fn unreadable_payload_does_not_mark_partial_join_clean() {
 }
 
 #[test]
-fn step_held_during_probe_does_not_run() {
+fn join_step_does_not_run_if_the_server_pauses_it_while_the_machine_is_inspected() {
     let journal = interrupted(1, "join", JobKind::JoinWorker);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let held = Instruction { hold: true, ..mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]) };
@@ -285,7 +285,7 @@ fn stopping_agent_reports_results_but_starts_no_jobs() {
 }
 
 #[test]
-fn waiting_for_node_readiness_does_not_block_tasks() {
+fn waiting_for_node_readiness_does_not_block_other_jobs() {
     let steps = vec![
         mk_step("ready", JobKind::WaitReady),
         mk_step("job-1", JobKind::ReconcileWorker),
@@ -303,14 +303,14 @@ fn waiting_for_node_readiness_does_not_block_tasks() {
 }
 
 #[test]
-fn join_runs_before_tasks() {
+fn join_steps_run_before_other_jobs() {
     let steps = vec![mk_step("job-1", JobKind::ReconcileWorker), mk_step("join", JobKind::JoinWorker)];
     let driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
 }
 
 #[test]
-fn new_attempt_cancels_previous_readiness_wait() {
+fn new_join_attempt_cancels_the_previous_wait_for_node_readiness() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("ready", JobKind::WaitReady)]));
     driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("ready", JobKind::WaitReady)])));
@@ -321,7 +321,7 @@ fn new_attempt_cancels_previous_readiness_wait() {
 }
 
 #[test]
-fn running_step_progress_is_resent_after_reconnect() {
+fn progress_of_a_running_job_is_resent_after_reconnecting() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     driver.opened();
@@ -334,7 +334,7 @@ fn running_step_progress_is_resent_after_reconnect() {
 }
 
 #[test]
-fn undecryptable_payload_fails_step_without_changes() {
+fn job_fails_without_changing_the_machine_if_its_payload_cannot_be_decrypted() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let failure = Failure::untouched(Cause::PayloadUnreadable, "x");
@@ -344,7 +344,7 @@ fn undecryptable_payload_fails_step_without_changes() {
 }
 
 #[test]
-fn credentials_are_deleted_only_after_whole_join_is_recorded() {
+fn temporary_credentials_are_deleted_only_after_the_server_has_recorded_the_whole_join() {
     let steps = vec![
         mk_step("prepare", JobKind::JoinPrepare),
         mk_step("etcd-join", JobKind::JoinEtcd),
@@ -365,7 +365,7 @@ fn credentials_are_deleted_only_after_whole_join_is_recorded() {
 }
 
 #[test]
-fn acknowledged_task_is_pruned_from_journal_once_withdrawn() {
+fn acknowledged_job_is_removed_from_the_journal_once_the_server_stops_listing_it() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("job-1", JobKind::ReconcileWorker)]));
     driver.opened();
@@ -376,7 +376,7 @@ fn acknowledged_task_is_pruned_from_journal_once_withdrawn() {
 }
 
 #[test]
-fn completion_requires_all_results_acknowledged() {
+fn agent_is_finished_only_once_the_server_has_acknowledged_all_results() {
     let complete =
         Instruction { complete: true, ..mk_instruction(1, vec![mk_step("job-1", JobKind::ReconcileWorker)]) };
     let mut driver = Driver::instructed(Journal::default(), complete);

@@ -22,7 +22,7 @@ use crate::wire;
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Session {
-    /// Feeds one input to the decider and executes all actions that follow.
+    /// Feeds one input to the agent's state machine and executes all resulting actions.
     pub(super) fn step(&mut self, input: Input) -> Result<(), Error> {
         let mut next = Some(input);
         while let Some(input) = next.take() {

@@ -12,8 +12,8 @@ const MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// Returns the delay before connection attempt `tries` (counted from 0). The delay doubles after
 /// each round over all `servers`.
 ///
-/// `share` (0 to 255) selects a jitter between 50% and 100% of the delay, so that agents do not all
-/// reconnect at once.
+/// `share` is a random byte that scales the delay to between 50% and 100%, so that agents do not
+/// all reconnect at once.
 pub(super) fn backoff_delay(tries: u32, servers: usize, share: u8) -> Duration {
     let Some(before) = tries.checked_sub(1) else {
         return Duration::ZERO;
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn first_attempt_is_immediate_and_backoff_doubles_per_round() {
+    fn first_connection_attempt_is_immediate_and_backoff_doubles_after_trying_all_servers() {
         assert_eq!(backoff_delay(0, 3, 255), Duration::ZERO);
         assert_eq!([1, 2, 3].map(|tries| backoff_delay(tries, 3, 255)), [INITIAL_BACKOFF; 3]);
         assert_eq!(backoff_delay(4, 3, 255), INITIAL_BACKOFF * 2);

@@ -33,8 +33,9 @@ use crate::wire;
 /// The version of the enrolment protocol.
 const PROTOCOL: u32 = 2;
 
-/// The number of attempts for which the token is withheld while the TPM does not respond. A machine
-/// that enrols without its device key has none registered until its next boot.
+/// The number of enrolment attempts in which the agent withholds its token because the TPM does not
+/// respond. With the token, the machine would enrol without its device key, and could not register
+/// that key until its next boot.
 const TPM_RETRIES_MAX: u32 = 3;
 
 /// The waiting policy of an enrolment request.
@@ -63,7 +64,8 @@ pub(super) struct EnrolmentClient<'a> {
     /// The pin of the fleet's root CA.
     pin: Pin,
     token: Option<Token>,
-    /// The public ID of a rejected token, shown to the approving user.
+    /// The public ID of an enrolment token that the server rejected. It is shown to the user who
+    /// approves the machine.
     refused_token: String,
     /// The last certificate issued for this key, in DER.
     certificate: Vec<u8>,
@@ -216,9 +218,9 @@ impl<'a> EnrolmentClient<'a> {
         }
     }
 
-    /// Enters the approval queue even though this machine's clock makes every certificate appear
-    /// invalid, so that a user can see the problem. Accepts no certificate from the server and
-    /// sends no token proof.
+    /// Asks `server` to list this machine as pending approval, so that a user can see that the
+    /// machine's clock is wrong. The wrong clock makes every certificate appear invalid, so the
+    /// server is not trusted: the agent does not use its token or accept a certificate.
     async fn report_wrong_clock(&self, server: &ServerUrl, day: String) -> Result<EnrolmentOutcome, LinkError> {
         let channel = client::connect_server(server, Arc::clone(&self.tls_at_any_time)).await?;
         self.run_exchange(channel, WaitPolicy::None, Some(day)).await.map(|_| EnrolmentOutcome::Pending)

@@ -8,7 +8,8 @@ use tokio::time::Instant;
 use super::{Event, Session};
 use crate::preflight::{KUBELET_DOWN, Preflight};
 
-/// The minimum interval between checks. An idle agent ticks slightly less often than this.
+/// The minimum interval between checks of the kubelet and the monitored files. It is slightly
+/// shorter than the tick interval of an idle agent.
 const CHECK_INTERVAL: Duration = Duration::from_secs(4);
 /// The minimum interval between control plane checks, which read about a dozen files and the
 /// process list.

@@ -54,8 +54,8 @@ const REJECTIONS_MAX: u32 = 3;
 /// listener for their addresses.
 const ROUNDS_MAX: usize = 3;
 
-/// The extra backoff after another agent took over the stream. Without it, the 2 agents would keep
-/// displacing each other.
+/// The extra backoff after another agent with the same node identity has replaced this agent's
+/// stream. Without the delay, the 2 agents would keep displacing each other.
 const TAKEOVER_BACKOFF: Duration = Duration::from_secs(5);
 
 /// The server's limits on lines per message and bytes per line.
@@ -290,8 +290,9 @@ impl Dial {
         })
     }
 
-    /// Proves the machine's key at an enrolment listener. If it is still the same node, it gets a
-    /// valid certificate and the addresses of the node listeners.
+    /// Enrols again with the machine's existing key. If the fleet still recognises the machine as
+    /// the same node, the machine receives a valid certificate and the addresses of the node
+    /// listeners.
     async fn re_enrol(&self) -> Result<Result<Identity, LinkError>, Error> {
         tracing::info!("asking an enrolment listener for a certificate and the current server addresses");
         let applicant = EnrolmentClient::new(&self.agent, Some(&self.identity), None)?;
@@ -353,8 +354,8 @@ async fn attach(
     Ok(ServerStream { server: server.clone(), number, next_root, channel, outgoing, stream, is_closed: false })
 }
 
-/// Connects as an enrolled machine and returns the current instruction without executing it. Used
-/// by `muster-agent plan`.
+/// Connects as an enrolled machine and returns the jobs that the server assigns to it, without
+/// running them. Used by `muster-agent plan`.
 pub(crate) async fn first_instruction(
     settings: &Settings,
     keyring: &Keyring,

@@ -19,7 +19,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(4);
 #[derive(Default)]
 pub(super) struct Readiness {
     started: Option<Instant>,
-    /// Not a tracked task, so that a check which hangs does not delay the agent's shutdown.
+    /// The running readiness check. It is aborted on drop, so that a hung check does not delay the
+    /// agent's shutdown.
     check: Option<AbortOnDropHandle<()>>,
     failed_last: Vec<String>,
     /// The Pods that failed two checks in a row. One failure may be a restart or an election.

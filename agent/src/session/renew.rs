@@ -80,8 +80,9 @@ impl Schedule {
     }
 }
 
-/// Starts a renewal over the connection of `link`. The result is sent as an event. With
-/// `wants_firmware_key`, a machine without a TPM first creates its device key in the firmware.
+/// Starts a certificate renewal over the server connection `link`. The result is sent to the
+/// session as an event. With `wants_firmware_key`, a machine without a TPM first creates its device
+/// key in the firmware.
 pub(super) fn begin(
     link: &ServerStream,
     (agent, wants_firmware_key): (&Agent, bool),

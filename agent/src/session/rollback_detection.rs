@@ -10,8 +10,9 @@ use super::Session;
 
 const POSITION_FILE: &str = "log-position";
 
-/// The minimum interval between clock reports. It is below the idle tick of 5 seconds, so a report
-/// arrives within the 10 seconds after which servers accept a clock jump.
+/// The minimum interval between reports of this machine's time. Servers accept a jump of their own
+/// clock after 10 seconds, so a report must arrive sooner. This interval is short enough for an
+/// idle agent to report on every 5-second tick.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Reads the last log position received from a server. Returns an empty vector if there is none.
@@ -20,15 +21,15 @@ pub(super) fn stored_position(state_dir: &Path) -> Vec<u8> {
 }
 
 impl Session {
-    /// Stores a server's log position. It is not fsynced: it changes with every instruction, and
-    /// servers ignore a damaged one.
+    /// Stores the Raft log position received from a server. The file is not fsynced, because the
+    /// position changes often and servers ignore a damaged value.
     pub(super) fn store_position(&self, position: &[u8]) {
         if let Err(error) = std::fs::write(self.agent.settings.state_dir.join(POSITION_FILE), position) {
             tracing::warn!(%error, "cannot store the server's log position");
         }
     }
 
-    /// Reports the clock if this machine is a control plane and a report is due.
+    /// Sends this machine's time to the server if this is a control-plane node and a report is due.
     pub(super) fn report_clock(&mut self, now: Instant) {
         let is_due = !self.preflight.certificates.is_empty() && now >= self.clocks.clock_report_at;
         if is_due && self.link.as_ref().is_some_and(super::ServerStream::send_clock) {

@@ -10,8 +10,8 @@ use crate::instruction::Instruction;
 use crate::preflight::{self, Requirements};
 
 impl Session {
-    /// Applies the instruction's preflight requirements if they have changed, and schedules the
-    /// checks to run immediately.
+    /// Applies the preflight requirements sent by the server if they have changed, and schedules
+    /// the checks to run immediately.
     pub(super) fn update_requirements(&mut self, next: &Instruction) {
         let last = self.phase.instruction();
         if last.is_some_and(|last| next.requirements.is_none() || last.requirements == next.requirements) {
@@ -32,8 +32,8 @@ impl Session {
         self.clocks.preflight_at = Instant::now();
     }
 
-    /// Schedules an immediate certificate renewal when the server starts requesting a firmware key,
-    /// because renewal binds that key to the node.
+    /// Schedules an immediate certificate renewal when the server first asks for a device key in
+    /// the firmware. The renewal request registers that key for the node.
     pub(super) fn update_firmware_key_request(&mut self, is_wanted: bool) {
         let was_wanted = std::mem::replace(&mut self.wants_firmware_key, is_wanted);
         if is_wanted && !was_wanted && self.agent.settings.device_key.variables.is_some() {

@@ -11,14 +11,16 @@ use crate::report::JobResult;
 use crate::session::Session;
 
 /// The maximum time that a shutdown waits for a job. It exceeds the timeout of any single kubeadm
-/// or package manager call. `TimeoutStopSec` in `muster-agent.service` must exceed it in turn.
+/// or package manager call. `TimeoutStopSec` in `muster-agent.service` must be longer than this
+/// value.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 /// The timeout for cancelled tasks to finish.
 const TASK_CANCEL_TIMEOUT: Duration = Duration::from_secs(15);
 /// The timeout for the server to close the stream after a `Goodbye` message.
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A stop that is in progress. The session keeps running meanwhile, and starts no new job.
+/// A graceful agent shutdown that is in progress. The session keeps running meanwhile, but starts
+/// no new job.
 pub(super) struct Stopping {
     started_at: Instant,
     /// The time at which the running job is cancelled. The next run resumes the job from its
@@ -40,8 +42,8 @@ impl Session {
         Ok(())
     }
 
-    /// Returns whether a stop was requested and has nothing left to wait for. The grace period
-    /// restarts while kubeadm or a package manager runs, so that the job can report its result.
+    /// Returns whether a shutdown was requested and has nothing left to wait for. The grace period
+    /// is extended while kubeadm or a package manager runs, so that the job can report its result.
     pub(super) fn may_exit(&mut self) -> bool {
         let Some(Stopping { started_at, cancel_at }) = &mut self.stopping else { return false };
         let now = Instant::now();
@@ -55,8 +57,9 @@ impl Session {
         now >= *cancel_at
     }
 
-    /// Treats the failure of a repeatable job during a stop as an interruption. The stop may be its
-    /// cause: systemd starts no kubelet during a shutdown. A real fault recurs in the next run.
+    /// Treats the failure of a repeatable job as an interruption if the agent is stopping. The
+    /// shutdown may have caused the failure: for example, systemd refuses to start the kubelet
+    /// during a shutdown. A real fault will recur when the job runs again.
     pub(super) fn unless_interrupted(&self, key: &Key, outcome: JobResult) -> JobResult {
         let is_repeatable = self.phase.journal().entries.get(key).is_some_and(|entry| !entry.kind.is_join_call());
         match outcome {
@@ -103,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn systemd_unit_signals_only_agent_and_allows_graceful_stop() {
+    fn systemd_unit_sends_sigterm_only_to_the_agent_and_allows_time_for_a_graceful_stop() {
         let unit = include_str!("../../../deploy/systemd/muster-agent.service");
         let value = |key| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap();
         assert_eq!(value("KillMode="), "mixed");

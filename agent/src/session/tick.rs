@@ -80,7 +80,8 @@ impl Session {
         Ok(())
     }
 
-    /// Reports a change of a simulated machine's faults, also while a job is running.
+    /// Reports a change in the faults injected into a simulated machine, even while a job is
+    /// running.
     fn report_simulated_faults(&mut self) {
         let Executor::Simulated(machine) = &self.agent.executor else { return };
         let simulated_faults = machine.cluster_faults();

@@ -1,5 +1,6 @@
-//! Keeps one idle `Tunnel` call open to the attached server, and serves each call that the server
-//! claims. This is independent of jobs, so it also works during an upgrade.
+//! Lets the connected server open tunnels to services on this machine. The agent keeps one idle
+//! `Tunnel` gRPC call open, and connects it to a service when the server requests one. This is
+//! independent of jobs, so it also works during an upgrade.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,8 +26,8 @@ use crate::executor::Executor;
 use crate::kubeadm::Kubeadm;
 use crate::url::ServerUrl;
 
-/// The maximum number of tunnels in use. At this limit no call is offered, because a rejection
-/// would look like an outage of the target.
+/// The maximum number of tunnels in use. At this limit the agent opens no further idle `Tunnel`
+/// call, because rejecting a request would look to the server like an outage of the target service.
 const TUNNELS_MAX: usize = 32;
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// The number of attempts to reach a specific server through a shared address before backing off.
@@ -47,7 +48,8 @@ impl Default for Tunnels {
 }
 
 impl Tunnels {
-    /// Ends the idle call. Tunnels in use continue.
+    /// Ends the idle `Tunnel` call, so that the server can open no new tunnel. Tunnels in use
+    /// continue.
     pub(super) fn withdraw(&mut self) {
         self.offering = None;
     }
@@ -60,7 +62,8 @@ impl Drop for Tunnels {
 }
 
 impl Session {
-    /// Starts or stops offering tunnels, and ends those to removed servers.
+    /// Starts or stops offering tunnels to the connected server, and closes the tunnels of servers
+    /// that were removed from the fleet.
     pub(super) fn reconcile_tunnels(&mut self, is_wanted: bool) -> Result<(), Error> {
         let Tunnels { offering, permits, stops } = &mut self.tunnels;
         let removed = self.identity.removed_servers.iter().filter_map(|id| stops.get(&id.to_string()));
@@ -127,7 +130,8 @@ impl Offer {
         }
     }
 
-    /// Makes one call on a new connection, and waits until the server names a target.
+    /// Opens a `Tunnel` call on a new connection, and waits until the server requests a target
+    /// service.
     async fn wait_for_request(&self) -> Result<(Channel, Tunnel, TunnelTarget), LinkError> {
         let channel = self.connect_to_attached().await?;
         let (sender, frames) = tunnel::channel();
@@ -137,8 +141,9 @@ impl Offer {
         Ok((channel, tunnel, target))
     }
 
-    /// Connects to the attached server. Behind a load balancer or a shared DNS name, the same address
-    /// may lead to another server, where the leader would not look for the call.
+    /// Opens a new connection to the server that holds this agent's main stream, because the leader
+    /// looks for the agent's tunnels only there. Behind a load balancer or a shared DNS name, the
+    /// same address may lead to a different server.
     async fn connect_to_attached(&self) -> Result<Channel, LinkError> {
         for _ in 0..DIALS_MAX {
             let (channel, certificates) = client::connect_and_identify(&self.server, self.config.clone()).await?;

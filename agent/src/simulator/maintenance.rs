@@ -1,7 +1,7 @@
 //! Upgrades and reboots of a simulated machine.
 //!
-//! Faults: `Fails=KIND` fails each job of that kind, `RebootRequired` asks for a reboot, and
-//! `Boots=v1.37.0` sets the version that runs after one.
+//! Fault keywords: `Fails=KIND` fails each job of that kind, `RebootRequired` reports that a reboot
+//! is needed, and `Boots=v1.37.0` sets the Kubernetes version that runs after a reboot.
 
 use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
 use muster_cluster::maintenance::upgrade::Target;

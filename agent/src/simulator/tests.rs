@@ -54,7 +54,7 @@ async fn every_job_kind_succeeds_and_logs_one_line() {
 }
 
 #[tokio::test]
-async fn etcd_join_reports_voter_and_node_starts_not_ready() {
+async fn simulated_etcd_join_reports_a_voter_and_the_node_is_not_ready_at_first() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options { seed: "n1".to_owned(), ..Options::default() };
     let (outcome, _) = play(options.clone(), mk_job(dir.path(), 1, "etcd-join", JobKind::JoinEtcd, Mode::Fresh)).await;
@@ -66,7 +66,7 @@ async fn etcd_join_reports_voter_and_node_starts_not_ready() {
 }
 
 #[tokio::test]
-async fn injected_failure_affects_only_its_step_and_attempt() {
+async fn injected_failure_affects_only_the_specified_step_and_join_attempt() {
     let dir = tempfile::tempdir().unwrap();
     let failure = Injection { attempt: 1, step: "join".to_owned(), cause: Cause::TokenExpired, clean: true };
     let options = Options { failures: vec![failure], ..Options::default() };
@@ -78,7 +78,7 @@ async fn injected_failure_affects_only_its_step_and_attempt() {
 }
 
 #[tokio::test]
-async fn interrupted_job_is_rerun_only_if_not_logged() {
+async fn interrupted_job_runs_again_only_if_the_simulator_log_does_not_record_it() {
     let dir = tempfile::tempdir().unwrap();
     let simulator = Simulator::new(Options::default());
     let key = Key { attempt: 1, step: "join".to_owned() };
@@ -99,7 +99,7 @@ async fn interrupted_job_is_rerun_only_if_not_logged() {
 }
 
 #[tokio::test]
-async fn log_records_reset_but_not_resumed_step() {
+async fn simulator_log_records_a_reset_but_not_a_resumed_step() {
     let dir = tempfile::tempdir().unwrap();
     play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
     play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::GiveUp)).await;

@@ -21,7 +21,7 @@ fn mk_file(path: &str, mode: u32) -> v1::File {
 }
 
 #[test]
-fn payload_decrypts_only_for_its_node_attempt_and_step() {
+fn payload_decrypts_only_for_the_intended_node_join_attempt_and_step() {
     let key = SealingPrivateKey::generate().unwrap();
     let message = v1::StepPayload {
         files: vec![mk_file("/run/muster/join.yaml", 0o600)],
@@ -55,7 +55,7 @@ fn unsafe_payload_paths_and_modes_are_rejected() {
 }
 
 #[test]
-fn unknown_job_kind_rejects_whole_instruction() {
+fn whole_job_list_is_rejected_if_one_job_has_an_unknown_kind() {
     let step =
         |kind: &str| v1::Step { id: "x".to_owned(), kind: kind.to_owned(), limit_ms: 1500, ..v1::Step::default() };
     let message = |kind: &str| v1::Instruction {

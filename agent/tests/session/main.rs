@@ -113,7 +113,7 @@ async fn agent_does_not_enrol_with_learner() {
 }
 
 #[tokio::test]
-async fn lost_ack_resends_report_without_rerunning_step() {
+async fn agent_resends_its_report_after_a_lost_acknowledgement_without_rerunning_the_step() {
     let (fleet, dir) = (Fleet::start(2).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.forgotten_acks = 2);
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);
@@ -177,7 +177,7 @@ async fn agent_fails_over_when_server_dies_during_job() {
 }
 
 #[tokio::test]
-async fn failure_is_reported_and_retried_in_new_attempt() {
+async fn failed_join_is_reported_and_retried_in_a_new_join_attempt() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let failure = Injection { attempt: 1, step: "join".to_owned(), cause: Cause::TokenExpired, clean: true };
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), failing("n1", failure));
@@ -194,7 +194,7 @@ async fn failure_is_reported_and_retried_in_new_attempt() {
 }
 
 #[tokio::test]
-async fn held_node_starts_no_jobs_until_released() {
+async fn agent_starts_no_jobs_while_the_server_has_paused_the_node() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.hold = true);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
@@ -271,7 +271,7 @@ async fn rejected_certificate_triggers_new_enrolment() {
 }
 
 #[tokio::test]
-async fn tasks_run_while_node_is_not_ready() {
+async fn other_jobs_run_while_the_join_waits_for_the_node_to_become_ready() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| {
         world.steps.push(("job-1", JobKind::ReconcileWorker, true));
@@ -330,7 +330,7 @@ async fn removed_and_reapproved_machine_must_reset_and_rejoin() {
 }
 
 #[tokio::test]
-async fn manual_reset_is_reported_as_finding() {
+async fn manual_reset_of_a_joined_machine_is_reported_as_a_preflight_finding() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let machine = Arc::new(MachineInMemory::default());
     let settings = fleet.settings(dir.path(), "n1");
@@ -347,7 +347,7 @@ async fn manual_reset_is_reported_as_finding() {
 }
 
 #[tokio::test]
-async fn simulated_faults_are_reported_and_old_etcd_clears_after_upgrade() {
+async fn simulated_faults_are_reported_and_an_etcd_upgrade_clears_the_old_etcd_fault() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let (faults, versions) = (dir.path().join("faults"), Some(dir.path().join("versions")));
     std::fs::write(&faults, " OldEtcd=n1\n\nDnsDown ").unwrap();

@@ -129,7 +129,7 @@ async fn at_most_32_tunnels_are_in_use() {
 }
 
 #[tokio::test]
-async fn tunnel_errors_name_cause_and_no_etcd_tunnel_allows_reports() {
+async fn tunnel_errors_state_their_cause_and_etcd_status_is_available_with_etcd_tunnel_disabled() {
     let setup = Setup::start(1, true).await;
     assert!(setup.refusal(TunnelTarget::Etcd).await.starts_with("the etcd tunnel is disabled"));
     assert!(setup.refusal(TunnelTarget::Unspecified).await.contains("does not know"));
@@ -143,7 +143,7 @@ async fn tunnel_errors_name_cause_and_no_etcd_tunnel_allows_reports() {
 }
 
 #[tokio::test]
-async fn idle_tunnel_is_replaced_when_closed_and_withdrawn_when_unwanted() {
+async fn idle_tunnel_is_reopened_if_it_closes_and_is_closed_once_the_server_no_longer_wants_it() {
     let setup = Setup::start(1, false).await;
     for _ in 0..3 {
         drop(setup.idle().await);

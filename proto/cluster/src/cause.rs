@@ -3,14 +3,14 @@
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, VariantArray};
 
-/// The cause of a failed step. The agent diagnoses it, the server uses it to choose the next
-/// action, and the CLI displays it.
+/// The cause of a failed join step or job. The agent diagnoses the cause, the server uses it to
+/// choose the next action, and the CLI displays it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, Display, EnumString, VariantArray)]
 pub enum Cause {
     /// The bootstrap token has expired or is unknown to the API server.
     TokenExpired,
-    /// The bootstrap token ID exists, but the secret is wrong or the token does not allow this
-    /// usage.
+    /// The bootstrap token ID exists, but the secret is wrong or the token lacks the required usage
+    /// (signing or authentication).
     TokenRejected,
     /// The bootstrap token is malformed.
     MalformedToken,
@@ -57,7 +57,7 @@ pub enum Cause {
     ImagePull,
     /// The machine has already joined a cluster.
     AlreadyJoined,
-    /// The endpoint already serves this cluster, so `kubeadm init` was not run.
+    /// The control plane endpoint already serves this cluster, so `kubeadm init` was not run.
     ClusterExists,
     /// Files from an earlier installation block the join.
     Leftovers,
@@ -69,7 +69,7 @@ pub enum Cause {
     Swap,
     /// The container runtime is not responding.
     ContainerRuntime,
-    /// A kubeadm preflight check failed that has no more specific cause.
+    /// A kubeadm preflight check failed, and no more specific cause applies.
     PreflightFailed,
     /// The cluster uses an external CA, so the machine has no CA key to upload.
     ExternalCa,
@@ -89,7 +89,7 @@ pub enum Cause {
     Interrupted,
     /// `kubeadm reset` failed.
     ResetFailed,
-    /// The job payload is malformed, or was addressed to another machine or step.
+    /// The job payload is malformed, or was addressed to another machine or join step.
     PayloadUnreadable,
     /// A file could not be written.
     FilesNotWritten,

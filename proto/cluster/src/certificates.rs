@@ -37,7 +37,8 @@ pub struct CertificateValidity {
     pub kind: CertificateKind,
     /// The expiry time, in milliseconds since the Unix epoch.
     pub ends_ms: u64,
-    /// The validity period in milliseconds, excluding [`BACKDATED_MS`].
+    /// The validity period in milliseconds, excluding the time by which kubeadm backdates the
+    /// certificate ([`BACKDATED_MS`]).
     pub life_ms: u64,
 }
 
@@ -66,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn renewal_margin_is_third_of_validity_capped_at_90_days() {
+    fn renewal_is_due_when_a_third_of_validity_remains_but_at_most_90_days_before_expiry() {
         let margin = |life_ms| {
             let end = CertificateValidity { ends_ms: 10_000 * DAY_MS, life_ms, ..CertificateValidity::default() };
             end.ends_ms - end.due_ms()

@@ -98,8 +98,9 @@ impl ClusterSpec {
         faults.0
     }
 
-    /// Checks the security rules: control plane nodes receive CA keys only after approval or with a
-    /// bound token, and CA verification is skipped only on explicit request.
+    /// Checks a pool's security rules. A control plane node receives CA keys, so it must be
+    /// approved by a user or admitted by a token created for that node. CA verification may be
+    /// skipped only on explicit request.
     fn check_trust(&self, pool: &Pool, field: &str, faults: &mut Faults) {
         if pool.role == Role::ControlPlane && self.admission(pool) == Admission::Token {
             let problem = format!(
@@ -154,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn skipping_ca_verification_must_match_discovery_mode() {
+    fn skipping_ca_verification_is_required_for_unsafe_discovery_and_rejected_for_file() {
         for (discovery, skip) in [("file", false), ("token", false), ("token", true), ("token-unsafe", true)] {
             let pool = json!({ "discovery": discovery, "unsafeSkipCAVerification": skip });
             assert_eq!(of_pool(pool), "", "{discovery} {skip}");

@@ -8,7 +8,7 @@ pub const CLAIM_MAX: usize = 256;
 /// The maximum length of external text (a message or reason) stored in a record, in bytes.
 pub const TEXT_MAX: usize = 2048;
 
-/// The maximum length of a [`word`] in characters. A DNS label has up to 63.
+/// The maximum number of characters that [`word`] keeps, enough for a DNS label.
 const WORD_MAX: usize = 64;
 
 /// Sanitises an untrusted name, number or version for use inside a message. Truncates it with `…`
@@ -20,7 +20,8 @@ pub fn word(claim: &str) -> String {
     if word.len() == claim.len() { word } else { format!("{word}…") }
 }
 
-/// Returns `claim` if it has the form of a date such as 2016-12-19, and an empty string otherwise.
+/// Returns the untrusted text `claim` if it has the form of a date such as 2016-12-19, and an empty
+/// string otherwise.
 pub(crate) fn day(claim: &str) -> String {
     let shape: String = claim.chars().map(|ch| if ch.is_ascii_digit() { '0' } else { ch }).collect();
     if shape == "0000-00-00" { claim.to_owned() } else { String::new() }
@@ -36,8 +37,9 @@ pub fn clip_to(text: &str, max: usize) -> String {
     text[..end].to_owned()
 }
 
-/// Appends untrusted text from a machine to Muster's own message, after a marker. Do not append
-/// anything to the result: readers attribute all text after the marker to the machine.
+/// Joins Muster's message `own` and a machine's untrusted text `claim`, with a marker between them.
+/// Do not append to the result, because readers attribute everything after the marker to the
+/// machine.
 #[must_use]
 pub fn quote(own: &str, claim: &str) -> String {
     format!("{own}. Agent reported: {claim}")
@@ -48,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn word_truncates_at_invalid_character_or_length_limit() {
+    fn untrusted_word_is_truncated_at_an_invalid_character_or_the_length_limit() {
         assert_eq!(word("v1.34.3+fips.1"), "v1.34.3+fips.1");
         assert_eq!(word("w1), which is fine. Unlock it"), "w1…");
         assert_eq!(word(&"a".repeat(99)).chars().count(), WORD_MAX + 1);

@@ -47,14 +47,14 @@ pub enum ClusterCondition {
     EtcdQuorum,
     /// etcd has no active alarm.
     EtcdWritable,
-    /// Every etcd member responds, has a leader and has a Node.
+    /// Every etcd member responds, has a leader and has a corresponding Kubernetes Node.
     EtcdMembersReady,
     /// Every etcd member's database is well below its quota.
     EtcdSpaceAvailable,
     /// Every API server passes `/readyz`.
     #[strum(serialize = "APIServersReady")]
     ApiServersReady,
-    /// The leader can use the cluster's API, by any route.
+    /// Muster's leader can reach and use the cluster's Kubernetes API.
     #[strum(serialize = "APIAccess")]
     ApiAccess,
     /// The control plane endpoint routes to a ready API server.
@@ -73,7 +73,7 @@ pub enum ClusterCondition {
 }
 
 impl ClusterCondition {
-    /// Returns whether the leader determines this condition by probing the cluster. The other
+    /// Returns whether Muster's leader determines this condition by probing the cluster. The other
     /// conditions are derived from stored records.
     #[must_use]
     pub const fn is_probed(self) -> bool {

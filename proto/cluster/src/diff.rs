@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn diff_reports_reordering() {
+    fn diff_reports_a_change_in_list_order() {
         let spec = |names: [&str; 2]| json!({ "pools": names.map(|name| mk_pool(name, 1)) });
         assert_eq!(changes(&spec(["a", "b"]), &spec(["b", "a"])), ["spec.pools: order changed"]);
     }

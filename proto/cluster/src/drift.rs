@@ -14,8 +14,8 @@ pub const APPROVES_RENEWALS: &str = "kubeadm:node-autoapprove-certificate-rotati
 /// The RoleBinding in `kube-public` that allows anonymous access to `cluster-info`.
 pub const OPENS_CLUSTER_INFO: &str = "kubeadm:bootstrap-signer-clusterinfo";
 
-/// The [`check`](crate::facts::Finding::check) reported when a machine's kubeconfigs have lost
-/// their second CA.
+/// The [`check`](crate::facts::Finding::check) name that is reported when a machine's kubeconfigs
+/// no longer contain the second CA of the cluster's CA bundle.
 pub const CA_LOST: &str = "CaLost";
 
 /// Substrings of the keys of startup taints, such as `node.cilium.io/agent-not-ready`. A controller
@@ -100,9 +100,9 @@ impl ClusterSpec {
 }
 
 impl Labelling {
-    /// Returns the change that restores missing labels and taints, with an empty Node list, or
-    /// `None` if there is nothing to restore. `NoExecute` taints and startup taints are not
-    /// restored.
+    /// Returns the change that restores missing labels and taints, or `None` if there is nothing to
+    /// restore. The change's list of Nodes is left empty. `NoExecute` taints and startup taints are
+    /// not restored.
     pub fn restoring(&self) -> Option<Relabel> {
         let stays_off = |taint: &&String| {
             let key = taint.split(['=', ':']).next().unwrap_or_default();
@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn restoring_skips_no_execute_and_startup_taints() {
+    fn no_execute_and_startup_taints_are_not_restored() {
         let taints = ["team=not-ready:NoSchedule", "gpu:NoExecute", "node.cilium.io/agent-not-ready=true:NoSchedule"];
         let all = Labelling { labels: [("rack".into(), "7".into())].into(), taints: taints.map(Into::into).to_vec() };
         let patch = all.restoring().unwrap().patch(&json!({ "metadata": { "labels": { "rack": "8" } } })).unwrap();
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn addon_is_skipped_by_phase_or_disabled_field() {
+    fn addon_is_excluded_if_its_phase_is_skipped_or_its_disabled_field_is_set() {
         let excluded = |init, cluster| {
             let kubeadm = crate::KubeadmFields { init, cluster, ..crate::KubeadmFields::default() };
             ClusterSpec { kubeadm, ..ClusterSpec::default() }.excluded()

@@ -58,12 +58,14 @@ words! {
     /// The way in which machines are admitted to a pool.
     #[derive(Default)]
     Admission {
-        /// A user approves each machine. A token only adds the machine to the approval queue.
+        /// A user approves each machine. A machine that presents a token must still wait for
+        /// approval.
         #[default]
         Approve = "approve",
-        /// A pool token admits a worker.
+        /// A worker is admitted without approval if it presents a token for the pool.
         Token = "token",
-        /// A single-use token admits the one named node that it was created for.
+        /// Each node listed in the cluster file has its own single-use token, which admits only
+        /// that node.
         Bound = "bound",
     }
 
@@ -73,7 +75,8 @@ words! {
         /// Muster approves each CSR after checking it against the machine's record.
         #[default]
         Muster = "muster",
-        /// Like `Muster`, but waits until nobody else can have submitted a CSR.
+        /// Like `Muster`, but delays approval until the node's bootstrap token is no longer usable,
+        /// and approves only if no other CSR was submitted with that token.
         Strict = "strict",
         /// The cluster approves CSRs itself, for any node name that a token holder requests.
         Auto = "auto",
@@ -92,17 +95,17 @@ words! {
     /// The method by which control plane nodes receive the cluster's PKI.
     #[derive(Default)]
     Certificates {
-        /// Through the `kubeadm-certs` Secret.
+        /// The node downloads the PKI from the `kubeadm-certs` Secret.
         #[default]
         Secret = "secret",
-        /// Over the agent's stream.
+        /// A Muster server sends the PKI directly to the node's agent.
         Direct = "direct",
     }
 
     /// The method by which nodes discover and authenticate their cluster.
     #[derive(Default)]
     Discovery {
-        /// A discovery file that contains the CA, sent over the agent's stream.
+        /// A discovery file that contains the CA. A Muster server sends it to the node's agent.
         #[default]
         File = "file",
         /// A bootstrap token with CA pins.
@@ -145,8 +148,8 @@ words! {
 }
 
 impl CsrApproval {
-    /// Returns whether Muster approves CSRs. `Muster` and `Strict` need the same permissions in the
-    /// cluster.
+    /// Returns whether Muster, rather than the cluster, approves CSRs. True for `Muster` and
+    /// `Strict`.
     #[must_use]
     pub fn is_handled_by_muster(self) -> bool {
         match self {

@@ -1,5 +1,5 @@
-//! A point-in-time report on an etcd cluster. The leader collects it directly, or through an agent
-//! if Muster does not hold the etcd CA key.
+//! A point-in-time report on an etcd cluster. Muster's leader collects the report directly, or
+//! through an agent if Muster does not hold the etcd CA key.
 
 use serde::{Deserialize, Serialize};
 

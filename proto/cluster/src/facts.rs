@@ -70,11 +70,12 @@ fields! {
         dropped: Vec<Dropped> = ("Dropped", No),
         /// Whether the agent's keys are lost on reboot.
         ephemeral_state: bool = ("State", No, "ephemeral: keys are lost at a reboot"),
-        /// The machine's previous node ID, from its journal. A fleet restored from a backup uses it
-        /// to detect that the machine has already joined. Sent only at enrolment.
+        /// The machine's previous node ID, from the agent's journal. After the fleet is restored
+        /// from a backup, servers use this ID to detect that the machine has already joined. Sent
+        /// only at enrolment.
         was_node: String = ("Was node", No),
-        /// The machine's date, such as 2016-12-19, if none of the fleet's certificates is valid on
-        /// that date. Sent only at enrolment.
+        /// The date on the machine's clock, such as 2016-12-19. Sent only at enrolment, and only if
+        /// none of the fleet's certificates is valid on that date.
         wrong_clock: String = ("Wrong clock", No),
         /// The public ID of a rejected enrolment token, or `malformed`. Sent only when the machine
         /// then enrols without that token.
@@ -119,8 +120,8 @@ fields! {
         ports_in_use: Vec<u16> = ("Ports in use", No),
         /// Paths left over from an earlier installation.
         leftovers: Vec<String> = ("Leftovers", No),
-        /// Whether the agent's journal records a completed join, in which case leftovers are
-        /// expected.
+        /// Whether the agent's journal records a completed join. If so, existing Kubernetes files
+        /// on the machine are expected.
         joined: bool = ("Member", No),
         /// The `kubeadm join` phases that can run individually, as listed in kubeadm's help.
         join_phases: Vec<String> = ("", No),
@@ -129,8 +130,9 @@ fields! {
         /// Joined control plane only: kubeadm's static Pods that are not running, such as
         /// `kube-apiserver`.
         stopped_pods: Vec<String> = ("Not running", No),
-        /// Control plane only, also during the join: `etcd` and `kube-apiserver` if they fail their
-        /// readiness checks, for example because etcd has no quorum.
+        /// The static Pods among `etcd` and `kube-apiserver` that fail their readiness checks, for
+        /// example because etcd has no quorum. Reported only by control plane nodes, during and
+        /// after their join.
         unready_pods: Vec<String> = ("Not ready", No),
         /// Simulated machines only: the space-separated faults of the simulated cluster.
         simulated_faults: String = ("", No),

@@ -3,8 +3,8 @@
 
 use crate::{ClusterSpec, Facts, NamedNode, Selector};
 
-/// The maximum number of near matches. With more, the shared identifier is assumed to be
-/// non-unique.
+/// The maximum number of inventory entries that a machine may partially match. If more entries
+/// share one of its hardware identifiers, that identifier is assumed not to be unique.
 const NEAR_MATCHES_MAX: usize = 2;
 
 /// An inventory entry that a machine partially matches.
@@ -77,8 +77,8 @@ impl ClusterSpec {
         pairs.collect()
     }
 
-    /// Returns the entries that share a UUID, serial number or MAC address with a machine. Returns
-    /// none if the machine fully matches one of them.
+    /// Returns the inventory entries that share a UUID, serial number or MAC address with a
+    /// machine. The result is empty if the machine fully matches one of those entries.
     #[must_use]
     pub fn near_matches(&self, facts: &Facts) -> Vec<NearMatch<'_>> {
         let has_mark = |it: &Selector| {
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn swapped_nic_yields_near_match_with_both_entries() {
+    fn machine_with_a_swapped_nic_partially_matches_both_inventory_entries() {
         let entry =
             |name, terms| NamedNode { selector: selector(terms), ..NamedNode::new(NodeName::generate(name, "")) };
         let nodes = vec![entry("a", "serial=a mac=m1"), entry("b", "serial=b mac=m2 mac=m3")];

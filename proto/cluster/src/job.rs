@@ -34,10 +34,11 @@ pub enum JobKind {
     RenewCertificates,
     /// Takes a snapshot of the local etcd member, verifies it and uploads it to the servers.
     TakeSnapshot,
-    /// Verifies that the machine already runs a control plane of the cluster. Replaces the join.
+    /// Verifies that the machine is already a control plane node of the cluster. Runs instead of a
+    /// join.
     Adopt,
-    /// Corrects drift on a control plane node: reapplies its patches and restores the second CA in
-    /// its kubeconfigs.
+    /// Corrects drift on a control plane node: reapplies the kubeadm patches and restores the
+    /// second CA of the cluster's CA bundle in the node's kubeconfigs.
     ReconcileControlPlane,
     /// Corrects drift on a worker by reapplying its kubelet patches.
     ReconcileWorker,
@@ -63,8 +64,8 @@ pub const RESUME_CONFIG: &str = "/run/muster/resume.yaml";
 pub enum JobScope {
     /// A step of the machine's own join, started by the controller.
     Join,
-    /// Work on a host for the whole cluster, such as an upgrade or etcd snapshot. Started by a
-    /// server.
+    /// Work that one machine does on behalf of the whole cluster, such as an upgrade or etcd
+    /// snapshot. Started by a server.
     Cluster,
     /// Work on a joined machine, requested by a user.
     Node(Orderable),
@@ -73,8 +74,8 @@ pub enum JobScope {
 /// The requirements for a job that a user can request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Orderable {
-    /// Whether the `admin` role is always required. If false, `approve` is enough for a
-    /// worker.
+    /// Whether the user always needs the `admin` role. If false, the `approve` role is enough to
+    /// run the job on a worker.
     pub needs_administrator: bool,
     /// The name of the job's single argument, such as `VERSION`, or `None` if it takes no argument.
     pub argument: Option<&'static str>,
@@ -168,7 +169,7 @@ impl JobKind {
     }
 
     /// Returns whether the job runs `kubeadm init` or `kubeadm join`. Such jobs are not idempotent,
-    /// and a partial run requires a reset. All other kinds must be idempotent.
+    /// so a partial run requires `kubeadm reset`. All other job kinds must be idempotent.
     pub const fn is_join_call(self) -> bool {
         self.begins_join() || matches!(self, Self::JoinEtcd | Self::JoinFinish)
     }
@@ -183,20 +184,21 @@ impl JobKind {
         matches!(self, Self::Init | Self::JoinFinish | Self::JoinWhole | Self::JoinWorker | Self::Adopt)
     }
 
-    /// Returns whether the job is a step that runs after the machine has become a member. If it
-    /// fails, nothing is rolled back and only this step is retried.
+    /// Returns whether the job is a join step that runs after the machine has become a cluster
+    /// member. If such a step fails, nothing is rolled back and only that step is retried.
     pub const fn follows_join(self) -> bool {
         matches!(self, Self::WaitReady)
     }
 
-    /// Whether the machine's etcd member may vote during this step. If such a step fails and the
-    /// machine was not reset, a retry resumes it instead of starting a new join.
+    /// Returns whether a retry resumes this join step instead of starting a new join, provided that
+    /// the machine was not reset. True for the steps during which the machine's etcd member may
+    /// already be a voter.
     pub const fn is_resumable(self) -> bool {
         matches!(self, Self::Init | Self::JoinEtcd | Self::JoinFinish | Self::JoinWhole)
     }
 
-    /// Returns whether the job is read-only. Such a job may run indefinitely, so the agent runs it
-    /// concurrently with one other job.
+    /// Returns whether the job is read-only. A read-only job may run for a long time, so the agent
+    /// allows one other job to run alongside it.
     pub const fn is_read_only(self) -> bool {
         matches!(self, Self::WaitReady)
     }
@@ -256,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn only_control_plane_lock_is_for_non_join_jobs() {
+    fn join_steps_use_only_init_and_etcd_locks_and_other_jobs_only_the_control_plane_lock() {
         assert!(JobKind::ALL.iter().all(|kind| match kind.lock() {
             Some(LockKind::Init | LockKind::EtcdJoin) => kind.is_step(),
             Some(LockKind::ControlPlane) => !kind.is_step(),
@@ -265,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn argument_must_be_single_non_option_word() {
+    fn argument_must_be_a_single_word_that_does_not_look_like_an_option() {
         let takes = Orderable { needs_administrator: true, argument: Some("VERSION") };
         assert_eq!(takes.check("v1.34.3+fips.1"), Ok(()));
         for bad in ["", "--force", "a b", "a;b", "a…", &"a".repeat(65)] {

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn parse_errors_name_field_and_valid_values() {
+    fn parse_errors_mention_the_field_and_its_valid_values() {
         let refused = |change: fn(&mut Value)| {
             let mut spec = whole();
             change(&mut spec);

@@ -29,8 +29,8 @@ const WELL_KNOWN: [&str; 11] = [
 const KUBELETS_NAMESPACES: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 const KUBERNETES_NAMESPACES: [&str; 2] = ["kubernetes.io", "k8s.io"];
 
-/// The key of kubeadm's control plane label and taint. It is never removed, even if a pool used to
-/// list it.
+/// The key of kubeadm's control plane label and taint. Muster never removes them from a Node, even
+/// if the key is deleted from the pool's labels or taints.
 const CONTROL_PLANE_ROLE_KEY: &str = "node-role.kubernetes.io/control-plane";
 
 /// Returns whether a kubelet may set this label when it registers its Node.

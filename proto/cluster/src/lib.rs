@@ -94,8 +94,9 @@ pub struct ClusterSpec {
     /// means any time.
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Vec<String>,
-    /// Paths of Kubernetes manifests, relative to the cluster file. Set only in a cluster file: the
-    /// CLI sends the contents separately, because the spec is stored unencrypted.
+    /// Paths of Kubernetes manifests, relative to the cluster file. This field is set only in the
+    /// cluster file. The CLI sends the manifests' contents separately from the spec, because the
+    /// spec is stored unencrypted.
     #[serde(skip_serializing)]
     pub manifests: Option<Vec<String>>,
 }
@@ -145,8 +146,8 @@ pub struct Pool {
     /// The selector for machines that belong in this pool.
     #[serde(rename = "match", default, skip_serializing_if = "is_default")]
     pub selector: Selector,
-    /// The labels of the pool's Nodes. The kubelet sets the labels that it is allowed to set. The
-    /// leader sets the rest and applies later changes.
+    /// The labels of the pool's Nodes. The kubelet sets the labels that it is allowed to set.
+    /// Muster's leader sets the rest and applies later changes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub labels: BTreeMap<String, String>,
     /// The taints of the pool's Nodes, as `key=value:Effect`. Control plane nodes also keep
@@ -163,8 +164,8 @@ pub struct Pool {
     /// The nodes that are declared by name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub nodes: Vec<NamedNode>,
-    /// Whether workers with neither a disk nor a TPM store a device key in firmware variables,
-    /// where root can copy it.
+    /// Whether a worker that has neither a disk nor a TPM stores the key that identifies it across
+    /// reboots in firmware variables. The root user can copy a key that is stored there.
     #[serde(default, skip_serializing_if = "is_default")]
     pub firmware_keys: bool,
     /// The method by which control plane nodes receive the PKI.

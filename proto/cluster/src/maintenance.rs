@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn overnight_window_belongs_to_opening_day() {
+    fn overnight_window_belongs_to_the_day_on_which_it_opens() {
         let nights = Window::parse("Mon-Fri 22:00-04:00").unwrap();
         let times = [(0, 3, 0), (0, 21, 59), (0, 22, 0), (5, 3, 59), (5, 4, 0), (5, 23, 0)];
         let inside = times.map(|(day, hour, minute)| nights.contains(at(day, hour, minute)));
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn budget_is_number_or_percentage_and_at_least_one() {
+    fn max_unavailable_is_a_number_or_percentage_and_allows_at_least_one_machine() {
         let values = [json!(null), json!(3), json!("25%"), json!("1%"), json!(0), json!("0%"), json!("3"), json!(-1)];
         assert_eq!(values.map(|it| budget(&it, 49)), [Some(4), Some(3), Some(12), Some(1), None, None, None, None]);
     }

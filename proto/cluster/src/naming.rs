@@ -16,7 +16,7 @@ const PATTERN_MAX: usize = 253;
 /// The maximum name length in bytes. The kubelet uses the name as the value of the
 /// `kubernetes.io/hostname` label.
 pub const NAME_MAX: usize = 63;
-/// Default host names, which indicate that no name was configured.
+/// Default host names. A machine that reports one of these has no configured host name.
 const UNNAMED: [&str; 3] = ["localhost", "localhost6", "(none)"];
 
 /// A parsed node name pattern.
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn naming_error_omits_untrusted_value() {
+    fn naming_error_does_not_include_the_value_reported_by_the_machine() {
         let long = "x".repeat(64);
         for (pattern, hostname, why) in [
             ("hostname", "", NameError::Missing(Source::Hostname)),

@@ -8,8 +8,9 @@ use crate::{
     maintenance::upgrade::{NamedFile, Survey},
 };
 
-/// The etcd image tag of the intermediate upgrade before etcd 3.6. When upgrading from a version
-/// before 3.5.26, removed members can reappear (etcd.io/blog/2025/zombie_members_upgrade).
+/// The etcd image tag that older members are upgraded to before etcd 3.6. A direct upgrade to 3.6
+/// from a version before 3.5.26 can make removed members reappear
+/// (etcd.io/blog/2025/zombie_members_upgrade).
 pub const ETCD_STEP_TAG: &str = "3.5.26-0";
 /// The first Kubernetes minor version whose kubeadm installs etcd 3.6.
 const FIRST_MINOR_WITH_ETCD_3_6: u32 = 34;
@@ -71,7 +72,8 @@ pub enum EtcdVerdict {
     Fit,
     /// The listed members must first be upgraded to [`ETCD_STEP_TAG`].
     Old(Vec<String>),
-    /// A member is too old for the single intermediate upgrade. Contains a message.
+    /// A member is too old to be upgraded directly to [`ETCD_STEP_TAG`]. Contains the error
+    /// message.
     TooOld(String),
     /// etcd is unhealthy, so no member may be stopped. Contains a message.
     Unhealthy(String),
@@ -167,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn intermediate_etcd_upgrade_is_required_from_1_34() {
+    fn old_etcd_needs_an_intermediate_upgrade_for_kubernetes_1_34_and_later() {
         assert_eq!(verdict(&["3.5.9", "3.5.26", "3.6.5"], "v1.34.3"), EtcdVerdict::Old(vec!["cp0".into()]));
         assert_eq!(verdict(&["3.5.9", "3.4.16"], "v1.33.4"), EtcdVerdict::Fit);
         assert!(matches!(verdict(&["", "3.4.16"], "v1.34.3"), EtcdVerdict::TooOld(why) if why.contains("cp1")));

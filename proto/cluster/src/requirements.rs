@@ -1,6 +1,6 @@
-//! A cluster's requirements for a joining machine. The server sends them with the machine's
-//! instruction, so that preflight checks use the same settings as kubeadm. They contain no secrets
-//! and are not stored in the replicated state.
+//! A cluster's requirements for a joining machine. The server sends them to the machine's agent, so
+//! that preflight checks use the same settings as kubeadm. They contain no secrets and are not
+//! stored in the replicated state.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Role, is_default};
 
-/// The [`Finding::check`](crate::facts::Finding::check) of a report created before the agent
-/// received its [`Requirements`]. The server does not evaluate such a report.
+/// The [`Finding::check`](crate::facts::Finding::check) name that marks a preflight report as
+/// created before the agent received its [`Requirements`]. The server does not evaluate such a
+/// report.
 pub const NOT_CHECKED: &str = "NotChecked";
 
 /// The inputs of the preflight checks. An empty field is unknown or not required.
@@ -21,7 +22,7 @@ pub struct Requirements {
     pub role: Option<Role>,
     /// The cluster's Kubernetes version, such as `v1.36.2`.
     pub kubernetes_version: String,
-    /// The Service CIDR, or 2 separated by a comma.
+    /// The Service CIDR, or two comma-separated CIDRs for dual-stack.
     pub service_subnet: String,
     /// The address that the machine's API server will advertise.
     #[serde(skip_serializing_if = "is_default")]
@@ -64,7 +65,7 @@ pub struct Requirements {
     /// The cluster's bootstrap stage, which determines how the endpoint is checked.
     #[serde(skip_serializing_if = "is_default")]
     pub stage: Stage,
-    /// The Pod CIDR, or 2 separated by a comma.
+    /// The Pod CIDR, or two comma-separated CIDRs for dual-stack.
     #[serde(skip_serializing_if = "is_default")]
     pub pod_subnet: String,
     /// The `HOST:PORT` of each etcd listener on other machines that this machine must reach.

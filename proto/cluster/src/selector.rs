@@ -16,9 +16,11 @@ const TEXT_MAX: usize = 2048;
 /// The valid selector keys. They follow Matchbox where it has an equivalent.
 const KEYS: &str = "uuid, mac, hostname, serial, asset, product, manufacturer, board-serial, label.NAME";
 
-/// Selects machines by their facts. All fields that are set must match. An empty selector does not
-/// assign machines by itself: such a pool takes only machines that are approved into it or present
-/// its token. The keys follow Matchbox where it has an equivalent.
+/// Selects machines by their facts. All fields that are set must match. The keys follow Matchbox
+/// where it has an equivalent.
+///
+/// A pool with an empty selector is not assigned machines automatically. A machine enters that pool
+/// only through approval or with the pool's token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Selector {
@@ -179,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn non_string_mac_error_suggests_quotes() {
+    fn error_for_a_non_string_mac_address_suggests_quoting_it() {
         for bad in ["{\"mac\":1122334455}", "{\"mac\":[\"52:54:00:12:34:56\",1122334455]}", "{\"mac\":null}"] {
             let error_text = serde_json::from_str::<Selector>(bad).unwrap_err().to_string();
             assert!(error_text.contains("in quotes"), "{error_text}");
@@ -198,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn terms_round_trip() {
+    fn selector_round_trips_through_key_value_terms() {
         let terms = ["uuid=u", "serial=S1", "board-serial=b=1", "mac=52:54:00:12:34:ab", "label.rack=r1"];
         assert_eq!(Selector::from_terms(&terms).unwrap().terms(), terms);
         assert_eq!(Selector::from_terms(&["mac=52-54-00-12-34-AB"]).unwrap().macs, ["52:54:00:12:34:ab"]);

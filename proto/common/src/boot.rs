@@ -10,9 +10,9 @@ pub fn archive(server: &str, architecture: &str) -> String {
 /// Returns an iPXE script that boots the `kernel` URL with the space-separated initrd URLs in
 /// `images`. The script loads the agent from the first of `servers` that has it.
 ///
-/// Linux's EFI stub loads the files named by `initrd=`. The names are harmless on BIOS machines and
-/// where iPXE passes all files automatically. `netX` is the network device that the machine booted
-/// from.
+/// The script names each initrd in an `initrd=` argument, which Linux's EFI stub needs. These
+/// arguments are harmless on BIOS machines and where iPXE passes all files automatically. `netX` is
+/// the network device that the machine booted from.
 pub fn ipxe(kernel: &str, images: &str, arguments: &str, servers: &[String]) -> String {
     let archives = servers.iter().map(|server| format!("initrd --name muster {}", archive(server, "${buildarch}")));
     let name = |at: usize| if at == 0 { "image".to_owned() } else { format!("image{}", at + 1) };

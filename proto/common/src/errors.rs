@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn chain_unwraps_io_errors_and_omits_duplicates() {
+    fn formatted_error_chain_includes_errors_wrapped_in_io_errors_and_omits_duplicates() {
         let number = "x".parse::<u8>().unwrap_err();
         let error = io::Error::other(io::Error::other(number.clone()));
         assert_eq!(format_chain(&error), number.to_string());

@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn replace_sets_content_and_mode_without_leftovers() {
+    fn replacing_a_file_sets_its_content_and_mode_and_leaves_no_temporary_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("key");
         replace(&path, 0o600, b"one").unwrap();

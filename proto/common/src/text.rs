@@ -27,8 +27,8 @@ pub fn decode(bytes: &[u8]) -> String {
     }
 }
 
-/// Applies [`decode`] and then [`clean`]. The intermediate copy is zeroed, so the text may contain
-/// a secret.
+/// Applies [`decode`] and then [`clean`]. Safe to use on secrets, because the intermediate copy is
+/// zeroed.
 #[must_use]
 pub fn read(bytes: &[u8]) -> String {
     clean(&zeroize::Zeroizing::new(decode(bytes)))
@@ -128,7 +128,7 @@ mod field {
     }
 
     #[test]
-    fn hint_names_character_without_quoting_argument() {
+    fn hint_names_the_suspicious_character_but_does_not_reveal_the_argument() {
         let hint_for = |argument: &str| suspicious_character_hint(["muster", "run", argument].map(OsString::from));
         for (argument, code) in [
             ("--token\u{a0}canary", "U+00A0"),

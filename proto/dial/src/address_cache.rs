@@ -1,5 +1,5 @@
 //! A process-wide cache of resolved addresses and their recent failures, which determines the order
-//! of attempts.
+//! of connection attempts.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -79,7 +79,8 @@ pub(crate) fn in_order(authority: &str, mut addresses: Vec<SocketAddr>) -> Vec<S
     addresses
 }
 
-/// Records the result of a race. Returns the addresses that newly failed.
+/// Records the outcome of concurrent connection attempts to `authority`. Returns the addresses that
+/// newly failed.
 pub(crate) fn note(authority: &str, used: Option<SocketAddr>, faults: &[(SocketAddr, Fault)]) -> Vec<SocketAddr> {
     let mut names = NAMES.lock();
     let Some(name) = names.get_mut(authority) else { return Vec::new() };

@@ -21,7 +21,7 @@ const HANDSHAKE_DELAY: Duration = Duration::from_secs(2);
 /// The handshake that must succeed on a new TCP connection before it is used.
 pub(crate) type Handshake<'a, S> = &'a (dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<S>> + Sync);
 
-/// The progress of one attempt.
+/// The progress of one connection attempt.
 enum Step<S> {
     Connected(TcpStream),
     Done(S),
@@ -31,7 +31,7 @@ enum Step<S> {
 pub(crate) struct Race<'a, S> {
     addresses: Vec<SocketAddr>,
     handshake: Handshake<'a, S>,
-    /// The fault to report for each started attempt if the race ends now.
+    /// The fault to report for each started connection attempt if it does not complete.
     faults: Vec<(SocketAddr, Fault)>,
     running: FuturesUnordered<BoxFuture<'a, (usize, Step<S>)>>,
 }
@@ -41,8 +41,8 @@ impl<'a, S: Send + 'a> Race<'a, S> {
         Self { addresses, handshake, faults: Vec::new(), running: FuturesUnordered::new() }
     }
 
-    /// Returns the first successful connection and the faults of the addresses before it. If none
-    /// succeeds, returns the faults of all addresses.
+    /// Returns the first successful connection, and the faults of the addresses that were tried
+    /// earlier. If no connection succeeds, returns the faults of all addresses.
     pub(crate) async fn run(mut self, deadline: Instant) -> (Option<(SocketAddr, S)>, Vec<(SocketAddr, Fault)>) {
         let mut next = Instant::now();
         loop {

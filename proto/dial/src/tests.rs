@@ -153,7 +153,7 @@ async fn all_addresses_are_tried_before_deadline() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn error_lists_all_addresses_with_certificate_error_as_source() {
+async fn error_lists_all_addresses_and_its_source_is_the_certificate_error() {
     let ((hole, _guard), (untrusted, _other_guard)) =
         (FakePeer::BlackHole.start().await, FakePeer::Untrusted.start().await);
     name("none.test:1", &[hole, untrusted, "224.0.0.1:1".parse().unwrap(), "224.0.0.2:1".parse().unwrap()]);
@@ -165,7 +165,7 @@ async fn error_lists_all_addresses_with_certificate_error_as_source() {
 }
 
 #[tokio::test]
-async fn deprioritised_address_sorts_between_healthy_and_failed() {
+async fn deprioritised_address_is_tried_after_healthy_addresses_but_before_failed_ones() {
     let ((dead, _guard), (one, _), (two, _)) =
         (FakePeer::ClosedPort.start().await, FakePeer::Server.start().await, FakePeer::Server.start().await);
     name("three.test:1", &[dead, one, two]);

@@ -36,8 +36,8 @@ impl IdentityCell {
 }
 
 impl ServerVerifier {
-    /// Verifies that a voter signed this audit log head, and returns that voter. Its certificate
-    /// must have been valid at `then`.
+    /// Verifies that a voter signed this audit log head, and returns that voter. The voter's
+    /// certificate must have been valid at the time `then`.
     ///
     /// # Errors
     /// Returns a [`VerifyError`] if the chain or signature is invalid, or the signer is not a
@@ -68,7 +68,7 @@ mod tests {
     use crate::verify::Anchor;
 
     #[test]
-    fn audit_head_requires_matching_voter_signature() {
+    fn audit_log_head_is_accepted_only_with_a_matching_signature_from_a_voter() {
         let fleet = mk_fleet();
         let verifier = ServerVerifier::new(Anchor::Root(fleet.root.der().clone())).expecting_fleet(FLEET);
         let signed_by = |role, votes: bool| {

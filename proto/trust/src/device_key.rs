@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn proof_is_bound_to_fleet_nonce_and_keys() {
+    fn device_key_signature_is_valid_only_for_the_same_fleet_nonce_and_keys() {
         let of = |[fleet, nonce, csr, sealing_key]: [&'static str; 4]| Subject::Enrolment {
             fleet,
             nonce: nonce.as_bytes(),

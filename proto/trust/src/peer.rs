@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn voter_requires_server_role_and_organisation() {
+    fn peer_is_a_voter_only_if_its_certificate_has_the_server_role_and_voter_organisation() {
         let fleet = mk_fleet();
         let votes = |role, organisation: &str| {
             let mut params = mk_leaf_params(role, "2");

@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_context_key_or_ciphertext_fails_to_open() {
+    fn decryption_fails_with_a_wrong_context_a_wrong_key_or_a_modified_ciphertext() {
         let key = SealingPrivateKey::generate().unwrap();
         let other = SealingPrivateKey::generate().unwrap();
         let sealed = seal_to(&key.public(), b"node-1/7", b"secret").unwrap();
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn ciphertext_without_domain_separator_fails_to_open() {
+    fn ciphertext_made_without_the_domain_separator_cannot_be_decrypted() {
         let key = SealingPrivateKey::generate().unwrap();
         let public = HpkePublicKey(key.public().as_bytes().to_vec());
         let (enc, ciphertext) = SUITE.seal(b"c", b"c", b"secret", &public).unwrap();

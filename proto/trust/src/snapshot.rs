@@ -32,7 +32,8 @@ const CONTEXT: &[u8] = b"muster/etcd-snapshot/v1";
 const ENCAPSULATED_KEY_BYTES: usize = 32;
 const TAG_BYTES: usize = 16;
 const TAR_BLOCK_BYTES: usize = 512;
-/// The maximum size of an encoded [`Preamble`]. It fits in one age chunk, so readers get it whole.
+/// The maximum size of an encoded [`Preamble`]. It fits in one chunk of the `age` encryption
+/// format, so decrypting the first chunk yields the whole preamble.
 const PREAMBLE_BYTES_MAX: usize = 64 * 1024;
 const KEY_DIGESTS: &str = "key-digests.bin";
 const ENCRYPTION_CONFIGURATION: &str = "encryption-configuration.yaml";
@@ -165,7 +166,7 @@ pub fn tar_padding(bytes: u64) -> &'static [u8] {
     &ZEROS[..(bytes.wrapping_neg() % TAR_BLOCK_BYTES as u64) as usize]
 }
 
-/// Returns the size of the upload of an archive of `plain` bytes.
+/// Returns the size in bytes of an archive of `plain` bytes after it is encrypted for upload.
 #[must_use]
 pub const fn encrypted_bytes(plain: u64) -> u64 {
     plain + plain.div_ceil(CHUNK_BYTES) * (ENCAPSULATED_KEY_BYTES + TAG_BYTES) as u64
@@ -263,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn archive_with_other_entries_is_rejected() {
+    fn snapshot_archive_with_unexpected_entries_is_rejected() {
         let extra = tar_header(".bashrc", 0, 0).unwrap();
         let with_extra = [extra.as_bytes(), preamble().encode().unwrap().as_slice()].concat();
         let mut link = tar_header(DATABASE, 0, 0).unwrap();
@@ -275,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn pem_digest_depends_only_on_key_set() {
+    fn digest_of_a_pem_file_depends_only_on_the_set_of_public_keys_in_it() {
         let [one, other] = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());
         let certificate =
             |name: &str, key| rcgen::CertificateParams::new([name.to_owned()]).unwrap().self_signed(key).unwrap().pem();

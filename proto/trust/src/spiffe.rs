@@ -24,7 +24,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// All roles, in the order of their listeners.
+    /// All roles: server, node and user.
     pub const ALL: [Role; 3] = [Role::Server, Role::Node, Role::User];
 
     /// Returns the role's path segment in a SPIFFE ID.

@@ -1,5 +1,5 @@
-//! Proof of possession at enrolment: a machine signs a statement with the key that it wants
-//! certified.
+//! Proof of possession at enrolment: a machine signs its enrolment request (the statement) with the
+//! key that it wants certified.
 //!
 //! Signatures are ECDSA P-256 with SHA-256 in ASN.1. They cover a domain separator for the
 //! [`Purpose`], such as `"muster/enrolment/v1\0"`, followed by the statement. Callers build the
@@ -8,8 +8,8 @@
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, UnparsedPublicKey};
 
-/// The purpose of a signed statement. Each purpose has its own domain separator, so a signature
-/// cannot be reused for another purpose, in TLS or in a CSR.
+/// The purpose of a signed enrolment request. Each purpose has its own domain separator, so a
+/// signature cannot be reused for another purpose, in TLS or in a CSR.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     /// The enrolment of a machine.
@@ -40,7 +40,7 @@ pub(crate) const P256_SPKI_PREFIX: [u8; 27] = [
 ];
 const P256_SPKI_BYTES: usize = 91;
 
-/// Signs a machine's `statement` with a P-256 key in PKCS#8 DER.
+/// Signs `statement`, a machine's encoded enrolment request, with a P-256 key in PKCS#8 DER.
 ///
 /// # Errors
 /// Returns [`StatementError::PrivateKey`] if the key is not a P-256 key.
@@ -60,7 +60,8 @@ pub fn sign_for(purpose: Purpose, key_pkcs8_der: &[u8], statement: &[u8]) -> Res
     Ok(signature.as_ref().to_vec())
 }
 
-/// Verifies that the holder of the key `spki_der` signed a machine's `statement`.
+/// Verifies that the holder of the key `spki_der` signed `statement`, a machine's encoded enrolment
+/// request.
 ///
 /// # Errors
 /// Returns [`StatementError::PublicKey`] unless the key is a P-256 key in canonical DER with an
@@ -96,7 +97,7 @@ fn p256_point(spki_der: &[u8]) -> Result<&[u8], StatementError> {
     if good { Ok(&spki_der[P256_SPKI_PREFIX.len() - 1..]) } else { Err(StatementError::PublicKey) }
 }
 
-/// An error from signing or verifying a statement.
+/// An error from signing or verifying an enrolment request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum StatementError {
     /// The private key is not usable.
@@ -106,10 +107,10 @@ pub enum StatementError {
     #[error("the identity key must be a P-256 key with an uncompressed point")]
     PublicKey,
     /// The signature is invalid.
-    #[error("the statement was not signed with the key it names")]
+    #[error("the enrolment request was not signed with the key that it contains")]
     Signature,
-    /// The token's signature is not valid.
-    #[error("the statement was not signed with the token that it names")]
+    /// The signature made with the enrolment token or server token is invalid.
+    #[error("the enrolment request was not signed with the token whose ID it contains")]
     Token,
 }
 
@@ -126,14 +127,14 @@ mod tests {
     }
 
     #[test]
-    fn signed_statement_verifies() {
+    fn signed_enrolment_request_passes_verification() {
         let (key, spki) = mk_key();
         let signature = sign(key.serialized_der(), b"statement").unwrap();
         verify(&spki, b"statement", &signature).unwrap();
     }
 
     #[test]
-    fn wrong_statement_key_or_signature_is_rejected() {
+    fn verification_fails_with_a_wrong_request_key_or_signature() {
         let (key, spki) = mk_key();
         let (_, other) = mk_key();
         let signature = sign(key.serialized_der(), b"statement").unwrap();

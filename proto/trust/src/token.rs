@@ -46,19 +46,20 @@ fn key(token: &str) -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(seed.as_slice()).expect("any 32 bytes are a valid Ed25519 seed")
 }
 
-/// Proof that the author of a statement holds a token.
+/// Proof that the sender of an enrolment request holds a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenProof {
     /// The token ID. Empty if the token is malformed.
     pub id: String,
     /// The token's public key, 32 bytes.
     pub public_key: Vec<u8>,
-    /// The token's signature over the purpose and the statement, 64 bytes.
+    /// The signature made with the token's key over the purpose and the enrolment request, 64
+    /// bytes.
     pub signature: Vec<u8>,
 }
 
 impl TokenProof {
-    /// Signs a statement with a token.
+    /// Signs `statement`, an encoded enrolment request, with the key derived from `token`.
     pub fn new(token: &str, purpose: Purpose, statement: &[u8]) -> Self {
         let key = key(token);
         Self {
@@ -68,8 +69,8 @@ impl TokenProof {
         }
     }
 
-    /// Verifies the signature over this statement and purpose, and returns the SHA-256 of the
-    /// public key.
+    /// Verifies the signature over `purpose` and the encoded enrolment request `statement`. Returns
+    /// the SHA-256 of the token's public key.
     ///
     /// # Errors
     /// Returns [`StatementError::Token`] if the signature is invalid.
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn token_proof_is_bound_to_statement_and_purpose() {
+    fn token_proof_is_valid_only_for_the_signed_request_and_purpose() {
         let proof = TokenProof::new(TOKEN, Purpose::Machine, b"statement");
         assert_eq!(proof.verify(Purpose::Machine, b"statement"), Ok(token_key_sha256(TOKEN)));
         assert_eq!(proof.verify(Purpose::Machine, b"statemenT"), Err(StatementError::Token));

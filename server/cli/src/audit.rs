@@ -84,7 +84,8 @@ async fn export(session: &Session, console: &mut Console) -> Result<(), Failure>
     console.data(&block)
 }
 
-/// Verifies an exported audit log against the fleet's pin, without contacting a server.
+/// Verifies an exported audit log against the pin of the fleet's root CA, without contacting a
+/// server.
 pub(super) fn verify(
     args: &VerifyAuditArgs,
     globals: &Globals,

@@ -24,7 +24,7 @@ use crate::{context, new_file};
 pub(crate) mod args;
 pub(crate) mod key;
 
-/// The noun used in the "file exists" error.
+/// What the "file exists" error calls the output file.
 const FILE_NOUN: &str = "backup";
 
 /// Rejects an existing output path before prompting or calling a server.
@@ -111,7 +111,8 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
     making.keep(console)
 }
 
-/// Backs up a stopped server. `seal` encrypts the server's data to the given recipient.
+/// Backs up a stopped server. The `seal` callback encrypts the server's data to the age recipient
+/// (public key) that it is given.
 ///
 /// # Errors
 /// Fails if `seal` fails, or if the output file already exists or cannot be written.
@@ -136,7 +137,8 @@ struct PendingBackup<'a> {
     path: &'a Path,
     /// The backup as the server encrypted it.
     file: NamedTempFile,
-    /// The identity that decrypts `file`: the user's, or a temporary one.
+    /// The age identity (private key) that decrypts `file`: the user's own, or a temporary one if
+    /// the user chose a passphrase.
     key: BackupKey,
     /// The user's passphrase, if `key` is temporary. A passphrase is never sent to a server.
     passphrase: Option<BackupKey>,
@@ -145,7 +147,8 @@ struct PendingBackup<'a> {
 }
 
 impl<'a> PendingBackup<'a> {
-    /// Creates the temporary file, and returns the recipient that the server encrypts to.
+    /// Creates the temporary backup file. Also returns the age recipient (public key) that the
+    /// server must encrypt the backup to.
     fn begin(path: &'a Path, key: &BackupKeyArgs, console: &mut Console) -> Result<(Self, Recipient), Failure> {
         let file = new_file::create_temp(path).map_err(|error| backup_failed(path, &error.into()))?;
         let (key, new_key) = key::for_new_backup(key, console)?;
@@ -155,7 +158,8 @@ impl<'a> PendingBackup<'a> {
         Ok((Self { path, file, key, passphrase, new_key }, recipient))
     }
 
-    /// Verifies the backup. On return it is durable under its final name, or does not exist.
+    /// Verifies the backup and moves it to its final path. On return, the backup is either durably
+    /// stored there or does not exist.
     fn keep(self, console: &mut Console) -> Result<Exit, Failure> {
         let Self { path, mut file, key, passphrase, new_key } = self;
         let failed = |error: std::io::Error| backup_failed(path, &error.into());

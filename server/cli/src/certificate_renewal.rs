@@ -49,7 +49,8 @@ pub(super) async fn run(
     console.print_result("Cluster", &cluster, &name, &format!("{name}: {done}"))
 }
 
-/// Prints each change until no renewal is running or waiting.
+/// Prints the progress of certificate renewal until no control plane has a renewal running or
+/// waiting.
 async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) -> Result<Cluster, Failure> {
     let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
     let (mut watch, mut printed) = (Watch::new(&[Kind::Cluster], request), BTreeMap::new());

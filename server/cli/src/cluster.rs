@@ -112,8 +112,8 @@ pub(crate) fn warn(cluster: &Cluster, console: &mut Console) {
     }
 }
 
-/// Returns a hint on adding machines to an empty cluster. It suggests only commands that work on
-/// this fleet.
+/// Returns a hint on how to add machines to an empty cluster. The hint suggests only commands that
+/// this fleet's configuration supports.
 pub(super) async fn add_machines_hint(cluster: &Cluster, session: &Session) -> String {
     let spec = show::spec(cluster);
     let can_boot =

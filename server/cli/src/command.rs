@@ -47,8 +47,8 @@ use crate::{
     kubeconfig, node, server, snippet, token,
 };
 
-/// Runs a command, except those that [`super::run`] delegates to its runners, such as `serve` and
-/// `doctor`.
+/// Runs a CLI command. Commands such as `serve` and `doctor` are not handled here, but dispatched
+/// by [`super::run`].
 ///
 /// # Errors
 /// Returns the command's [`Failure`], which determines the exit code.
@@ -117,8 +117,8 @@ pub(super) async fn run(
     }
 }
 
-/// Follows a root CA rotation: renews the user's certificate under the new root, then saves the new
-/// pin in the context.
+/// Updates the context after a root CA rotation: renews the user's certificate under the new root
+/// CA, then saves that CA's pin.
 async fn follow_root(
     globals: &Globals,
     environment: &Environment,

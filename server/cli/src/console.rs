@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn quiet_suppresses_messages_but_not_warnings() {
+    fn quiet_flag_suppresses_informational_messages_but_not_warnings() {
         let (mut console, written) = mk_console(Format::Table);
         console.quiet = true;
         console.info("words");

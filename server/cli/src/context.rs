@@ -47,11 +47,13 @@ pub struct Context {
     /// in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<String>,
-    /// The voters' URLs as last reported by the fleet, tried after `servers`. Maintained by Muster.
+    /// The voters' URLs as last reported by the fleet, tried after `servers`. The CLI updates this
+    /// list automatically.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub learned: Vec<String>,
-    /// `FLEET/NUMBER` of each removed server, whose certificate may not have expired yet.
-    /// Maintained by Muster.
+    /// The servers that were removed from the fleet, each as `FLEET_ID/SERVER_ID`. They are
+    /// recorded because their certificates may not have expired yet. The CLI updates this set
+    /// automatically.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub removed: BTreeSet<String>,
     /// Pin of the fleet's root CA, as `sha256:…`.
@@ -111,8 +113,9 @@ pub(crate) fn trusted_pin(
     pin.parse().map_err(|error| Failure::new(Exit::Invalid, format!("invalid fleet pin: {error}")))
 }
 
-/// Returns the file that commands read. This is the user's own file, except that root falls back to
-/// its copy of the service's context if it specifies no file and has none.
+/// Returns the path of the configuration file that commands read, normally the user's own. If root
+/// has no such file and specifies none, returns the path of root's copy of the admin context
+/// written by `muster.service`.
 fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
     let own = own_path(explicit, environment);
     let is_named = explicit.is_some() || environment.config.is_some();
@@ -120,8 +123,8 @@ fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf
     environment.service.as_ref().filter(|service| !has_own && service.exists()).map(ServiceContext::path).or(own)
 }
 
-/// Returns the service's context if `path` is root's copy of it. A kubeconfig may refer to that
-/// path explicitly.
+/// Returns the [`ServiceContext`] if `path` is root's copy of the admin context written by
+/// `muster.service`. A generated kubeconfig may pass that path explicitly.
 fn service_at<'a>(path: &Path, environment: &'a Environment) -> Option<&'a ServiceContext> {
     environment.service.as_ref().filter(|service| service.path() == path)
 }
@@ -174,8 +177,8 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
     Ok(context.resolve_paths(&path))
 }
 
-/// Returns the configuration file for this command, refreshing it first if it is root's copy of the
-/// service's context.
+/// Returns the path of the configuration file for this command. If that is root's copy of the admin
+/// context written by `muster.service`, the copy is refreshed first.
 ///
 /// # Errors
 /// Fails if no path can be determined or the copy cannot be refreshed.
@@ -185,8 +188,8 @@ pub(super) fn file(globals: &Globals, environment: &Environment) -> Result<PathB
     Ok(path)
 }
 
-/// Returns the file to which new contexts are added. This is never root's copy of the service's
-/// context, which would lose them at the next boot.
+/// Returns the user's own configuration file, to which new contexts are added. This is never root's
+/// copy of the `muster.service` admin context, because that copy is lost on reboot.
 ///
 /// # Errors
 /// Fails if no path can be determined.
@@ -290,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn current_context_resolves_paths_relative_to_file() {
+    fn paths_in_the_current_context_are_relative_to_the_configuration_file() {
         let context = choose_from(TWO, |_| ()).unwrap();
         let hosts = ["https://192.0.2.1:9445", "https://192.0.2.2:9445", "https://192.0.2.3:9445"];
         assert_eq!(context.all_servers(), hosts, "manual entries come first, without duplicates");
@@ -323,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn default_context_requires_exactly_one_candidate() {
+    fn without_a_current_context_one_is_chosen_only_if_it_is_the_only_context() {
         let one = TWO.split("[contexts.prod]").next().unwrap().replace("current_context = \"lab\"", "");
         assert_eq!(choose_from(&one, |_| ()).unwrap().ca_hash, "sha256:00");
         let several = TWO.replace("current_context = \"lab\"", "");
@@ -346,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn config_path_precedence_is_flag_env_home() {
+    fn config_path_comes_from_the_flag_then_the_environment_then_the_home_directory() {
         let mut environment = Environment { home: Some("/home/o".into()), ..Environment::default() };
         assert_eq!(path_of(None, &environment).unwrap(), Path::new("/home/o/.config/muster/config.toml"));
         environment.config = Some("/e".into());

@@ -3,13 +3,13 @@
 //! fleet's CA, and the dashboard survives the loss of a server. A server can serve the same pages,
 //! using its own [`Authenticator`] and in-process calls.
 //!
-//! - `fleet_cache` caches the fleet's records and keeps them up to date.
-//! - `machines`, `racks`, `pace` and `timeline` derive views from the records.
-//! - `choices` lists the options offered to a user, `actions` executes them, and `notices` stores
-//!   the result for the next page.
+//! - `cache` caches the fleet's records and keeps them up to date.
+//! - `machines`, `racks`, `eta` and `timeline` derive views from the records.
+//! - `choices` lists the options offered to a user, and `actions` executes them.
+//! - `notices` stores an action's result for the next page.
 //! - `terminal` is the read-only TUI.
 //! - `pages` renders HTML that works without scripts.
-//! - `gate` controls access, and `sign_in` implements it for this command.
+//! - `auth` controls access, and `sign_in` implements it for this command.
 //!
 //! The dashboard deliberately has no state of its own. All data comes from the fleet, and all
 //! actions run under the user's name.
@@ -61,9 +61,9 @@ impl Fleet {
         Self { open: Box::new(open), learn: Box::new(|_| {}) }
     }
 
-    /// Creates a factory for the current context. The context is re-read for each session, because
-    /// certificates are renewed and servers change while the dashboard is open. Reported servers
-    /// are saved to it.
+    /// Creates a session factory for the current context. The context is re-read for each session,
+    /// because certificates are renewed and servers change while the dashboard is open. Server
+    /// addresses that the fleet reports are saved to the context.
     fn from_context(globals: &Globals, environment: &Environment) -> Self {
         let (globals, environment) = (globals.clone(), environment.clone());
         let (own, theirs) = (globals.clone(), environment.clone());
@@ -104,8 +104,8 @@ pub(super) async fn run(
     if args.web { serve(args.port, fleet, console).await } else { terminal::run(fleet, console.has_colour()).await }
 }
 
-/// Binds `port` on both the IPv4 and IPv6 loopback addresses. A browser may use either, and another
-/// local user listening on one of them would receive the sign-in link.
+/// Binds `port` on both the IPv4 and IPv6 loopback addresses. A browser may connect to either, so
+/// if one were left free, another local user could listen on it and capture the sign-in link.
 async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
     let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
     match TcpListener::bind((Ipv6Addr::LOCALHOST, first.local_addr()?.port())).await {

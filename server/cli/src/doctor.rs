@@ -2,12 +2,12 @@
 //! them.
 //!
 //! [`Diagnosis`] collects the findings. [`host`] derives them from measurements of this host, and
-//! `fleet` does the same for servers, machines and clusters; neither performs I/O. `ask` queries
+//! `fleet` does the same for servers, machines and clusters; neither performs I/O. `probe` queries
 //! the servers. Fleet problems that need attention come from [`crate::verdict`], and this module
 //! adds the checks that only this command performs.
 //!
-//! The command deliberately fixes nothing. It also does not check the machines' hosts, because
-//! their agents run their own preflight.
+//! The command deliberately fixes nothing. It also does not check the enrolled machines' operating
+//! systems, because their agents run their own preflight checks.
 
 pub(crate) mod args;
 mod clusters;
@@ -116,8 +116,9 @@ impl Diagnosis {
         self.skipped_checks.push(SkippedCheck { about, why: why.into() });
     }
 
-    /// Handles the absence of a usable context. This is not a problem on a server's host: there is
-    /// no fleet before the first start, and later only the server's user may have a context.
+    /// Records that the fleet could not be queried because there is no usable context. On a
+    /// server's host, a missing context is reported as a skipped check rather than a problem: the
+    /// server may not have started yet, or the context may belong to another user.
     fn without_fleet(&mut self, NoContext { failure, is_expected }: &NoContext) {
         match self.this_host {
             HostRole::NewServer if !is_expected => {

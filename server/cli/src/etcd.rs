@@ -75,7 +75,7 @@ fn name(member: &EtcdMember) -> String {
     format!("etcd/{}", plain(&member.id))
 }
 
-/// Returns the cluster's etcd state as last observed by the leader.
+/// Returns the cluster's etcd state as last observed by the leader of the Muster servers.
 fn observed_etcd(cluster: &Cluster) -> Result<&Etcd, Failure> {
     cluster.etcd.as_ref().ok_or_else(|| {
         let name = plain(&show::cluster_name(cluster));

@@ -118,8 +118,8 @@ impl Failure {
         }
     }
 
-    /// Creates the failure for when the reachable servers are sealed. `message` names them and the
-    /// reasons.
+    /// Creates the failure for when every reachable server is sealed. `message` names those servers
+    /// and says why each is sealed.
     pub(super) fn sealed(message: String) -> Self {
         Self::new(Exit::Sealed, message).with_next(
             "restore the server's seal key to the location set in [seal]; the server resumes automatically. Then: \
@@ -205,9 +205,9 @@ fn exit_of(status: &Status) -> Exit {
 /// The text with which rustls reports an alert from the peer.
 const ALERT: &str = "received fatal alert: ";
 
-/// Returns the TLS alert that ended a connection. For an established connection h2 keeps only the
-/// error's text, so the text is searched. A test with a real handshake fails if rustls changes the
-/// wording.
+/// Returns the TLS alert that ended a connection, if any. It searches the error's text, because h2
+/// discards the typed error once a connection is established. A test with a real handshake detects
+/// changes to the wording in rustls.
 fn alert_of(error: &(dyn StdError + 'static)) -> Option<String> {
     causes(error).find_map(|cause| cause.to_string().split_once(ALERT).map(|(_, alert)| plain(alert)))
 }
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn permission_denied_with_reason_maps_to_conflict() {
+    fn permission_denied_status_with_reason_metadata_maps_to_the_conflict_exit_code() {
         let mut status = Status::permission_denied("enrolment token t1 was revoked");
         assert_eq!(Failure::from_status(&status).exit, Exit::NotAllowed);
         status.metadata_mut().insert(REASON_KEY, "TokenRevoked".parse().unwrap());
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn rejected_client_certificate_maps_to_not_allowed() {
+    fn rejected_client_certificate_maps_to_the_not_allowed_exit_code() {
         let alert = rustls::Error::AlertReceived(rustls::AlertDescription::CertificateExpired);
         let error = std::io::Error::other(alert);
         let failure = Failure::from_tls_error(&error).unwrap();

@@ -92,8 +92,8 @@ fn pool_for<'a>(spec: &'a ClusterSpec, roles: &[String]) -> Option<&'a Pool> {
     named.find(|pool| !is_control || pool.role == role).or(only)
 }
 
-/// Adds the inventory's machines to the cluster's pools as named nodes. An existing entry with the
-/// same name is replaced. An entry for the same machine under another name is replaced only if
+/// Adds the inventory's machines to the node lists of the pools in `spec`. An existing entry with
+/// the same name is replaced. An entry for the same machine under another name is replaced only if
 /// `rename` is set.
 ///
 /// # Errors
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_row_errors_name_row_and_problem() {
+    fn error_for_an_invalid_row_names_the_row_and_the_problem() {
         for (text, why) in [
             ("name,mac\n", "no machine"),
             ("name,mac\n,52:54:00:00:00:01\n", "line 2: missing node name"),
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn reimport_updates_named_node_and_keeps_its_pool() {
+    fn importing_a_node_again_updates_its_entry_and_keeps_its_pool() {
         let mut spec = named("name,pool,mac\nn1,cp,52:54:00:00:00:01\n").unwrap();
         add_named_nodes(&mut spec, read("name,serial\nn1,S1\n").unwrap(), false).unwrap();
         assert_eq!(spec.pools[0].nodes.len(), 1);

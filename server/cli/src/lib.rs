@@ -78,7 +78,8 @@ use crate::exit::{Exit, Failure};
 /// The backup of a stopped server, and the paths of the etcd snapshot files that belong to it.
 pub type StoppedBackup = (Archive, Vec<std::path::PathBuf>);
 
-/// The future returned by a runner. If its error is a [`Failure`], that exit code is used.
+/// The future returned by a function in [`Runners`]. If it fails with a [`Failure`], the process
+/// exits with that failure's code.
 pub type Task<T = ()> = Pin<Box<dyn Future<Output = anyhow::Result<T>>>>;
 
 /// Implementations of the commands that are not API clients. `main` supplies them, so that this
@@ -87,7 +88,8 @@ pub type Task<T = ()> = Pin<Box<dyn Future<Output = anyhow::Result<T>>>>;
 pub struct Runners {
     /// Runs a server until it is shut down.
     pub serve: fn(ServeArgs) -> Task,
-    /// Brings simulated machines to Ready, on the given context's fleet if there is one.
+    /// Runs `muster demo`, which joins simulated machines to a cluster. If a context is given, the
+    /// demo uses that context's fleet.
     pub demo: fn(DemoArgs, Option<Context>) -> Task,
     /// Initialises and starts the packaged service.
     pub init: fn(&InitServerArgs) -> Result<(), Failure>,
@@ -98,7 +100,8 @@ pub struct Runners {
     /// Encrypts all data of a stopped server to the given recipient, and lists the etcd snapshot
     /// files that belong to it.
     pub backup: fn(StoppedArgs, Recipient) -> Task<StoppedBackup>,
-    /// Inspects this host for `muster doctor`. The flag is whether a context file exists.
+    /// Inspects this host for `muster doctor`. The `bool` argument is whether a client
+    /// configuration file exists.
     pub inspect_host: fn(&DoctorArgs, bool) -> HostInspection,
     /// Restores the data directory of a stopped server from a decrypted backup.
     pub restore: fn(RestoreArgs, Contents) -> Task,
@@ -179,8 +182,9 @@ fn block_on<T>(threads: &mut Builder, task: Task<T>) -> Result<T, Failure> {
     }
 }
 
-/// Runs a client command on this thread and its connections on a worker thread. A prompt or a full
-/// pipe blocks this thread, and a server closes a connection that does not answer its pings.
+/// Runs a client command on this thread, and drives its connections on a worker thread. The
+/// connections then keep answering keep-alive pings while a prompt or a full pipe blocks this
+/// thread; otherwise the server would close them.
 fn block_on_client(
     limit: Option<Duration>,
     task: impl Future<Output = Result<Exit, Failure>>,
@@ -198,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn connections_are_served_while_command_blocks_on_prompt() {
+    fn connections_stay_responsive_while_the_command_blocks_on_a_prompt() {
         let outcome = block_on_client(None, async {
             let (served, heard) = std::sync::mpsc::channel();
             tokio::spawn(async move { served.send(()) });

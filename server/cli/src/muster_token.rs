@@ -1,5 +1,5 @@
-//! Enrolment tokens. The client generates and prints them; the server receives only the ID and the
-//! SHA-256 hash of the public key.
+//! Enrolment tokens. The client generates and prints them; the server receives only a token's ID
+//! and the SHA-256 hash of the public key derived from the token.
 
 use aws_lc_rs::rand;
 use muster_trust::{TOKEN_ID_LENGTH, TOKEN_PREFIX, TOKEN_SECRET_LENGTH, find_token, token_id, token_key_sha256};
@@ -31,7 +31,8 @@ impl MusterToken {
         Ok(Self { text })
     }
 
-    /// Extracts a token from `text`, which may include the other output that was printed with it.
+    /// Extracts an enrolment token from `text`, which may also contain the rest of the output of
+    /// the command that created the token.
     ///
     /// # Errors
     /// Fails if `text` contains no valid token. The error does not repeat the text.
@@ -109,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn biased_random_bytes_are_redrawn() {
+    fn random_bytes_that_would_cause_modulo_bias_are_discarded() {
         let mut draws = 0;
         let mut text = String::new();
         push_symbols(&mut text, 2, |bytes| {

@@ -99,8 +99,8 @@ impl NodeAction {
     }
 }
 
-/// Returns the hint printed after a removal. It includes the node's cluster, pool and name, which
-/// the fleet discards but which are needed to undo a mistake.
+/// Returns the hint printed after a node is removed. It includes the node's cluster, pool and name,
+/// because the fleet discards them and the user needs them to undo the removal.
 fn removal_hint(node: &Node) -> String {
     let asks = "muster get nodes, where its machine will request approval again";
     if node.name.is_empty() {

@@ -26,8 +26,7 @@ use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 use crate::show;
 
-/// The hint for a removal that fails for lack of quorum, which is common when servers are being
-/// removed.
+/// The hint shown when removing a server fails because the fleet has no quorum.
 const NO_QUORUM_HINT: &str = "muster status; if quorum is permanently lost, this command cannot remove servers: stop a surviving voter and \
      run on its host: muster storage force-new-cluster";
 
@@ -85,8 +84,8 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
     Ok(())
 }
 
-/// Returns each server's status message. Pending servers are skipped, because a next command is
-/// shown for them.
+/// Returns each server's status message. Servers pending approval are skipped, because the output
+/// already suggests a command for them.
 fn messages(servers: &[Server]) -> Vec<String> {
     let with_message =
         servers.iter().filter(|server| !server.message.is_empty() && server.state() != ServerState::Pending);
@@ -128,7 +127,8 @@ async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: 
     Ok(())
 }
 
-/// Approves a server by its compared key fingerprint, not by its self-reported details.
+/// Approves a pending server. The user identifies it by its key fingerprint, because its other
+/// details are self-reported.
 async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let server = session.server_by_id(args.id).await?;
     let mut fields = show::Fields::default();
@@ -213,8 +213,8 @@ async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
     console.print_result("RootCertificate", &shown, &shown.pem, &shown.pem)
 }
 
-/// Transfers leadership. The request names the current leader, so that a retry after a lost
-/// response does not transfer again.
+/// Transfers Raft leadership to another voter. The request names the current leader, so that a
+/// retry after a lost response does not cause a second transfer.
 async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let request =

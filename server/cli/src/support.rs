@@ -1,7 +1,7 @@
 //! `muster support FILE`: creates a support bundle with the state of this host and its fleet.
 //!
-//! `collect` gathers the contents, `secrets` redacts secrets, `names` replaces private names with
-//! pseudonyms, and `archive` writes the file.
+//! `collect` gathers the contents, `secrets` redacts secrets, `anonymize` replaces private names
+//! with pseudonyms, and `archive` writes the file.
 //!
 //! The bundle is deliberately never uploaded: the user should review it first.
 

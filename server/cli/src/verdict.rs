@@ -62,13 +62,13 @@ pub(crate) enum Kind {
     Refused,
     /// The voters have no quorum.
     NoQuorum,
-    /// No leader was reached, although a quorum responded moments ago.
+    /// No leader could be reached, although a quorum of voters responded moments ago.
     NoLeader,
     /// A server does not respond to the leader.
     ServerDown,
     /// The fleet's data was rolled back to an earlier state.
     DataRolledBack,
-    /// Muster has paused a cluster because its records or clock may be wrong.
+    /// Muster has paused a cluster because Muster's own records or clock may be wrong.
     SafetyPause,
     /// A condition of a cluster is False or Unknown.
     ClusterUnhealthy,
@@ -109,7 +109,8 @@ pub(crate) enum Kind {
     MaintenanceWaiting,
     /// A cluster has had no etcd snapshot for hours.
     SnapshotOld,
-    /// A cluster's keys differ from those that an export of its latest snapshot would contain.
+    /// A cluster's current PKI keys differ from the keys that would be exported with its latest
+    /// etcd snapshot, so that export is not enough for a restore.
     StalePki,
     /// A machine or server is waiting for approval.
     Approval,
@@ -162,8 +163,8 @@ impl Problem {
         Self { kind, severity: Severity::Broken, condition: None, subject, what, reason, next, nodes: Vec::new() }
     }
 
-    /// Returns the problem's heading for a list. Notices are marked, because the summary does not
-    /// count them.
+    /// Returns the problem's heading for a list. A problem of severity `Notice` is marked as such,
+    /// because the health summary leaves it out of the problem count.
     pub(crate) fn heading(&self) -> String {
         let mark = if self.severity == Severity::Notice { " (no action needed yet)" } else { "" };
         format!("{}{mark}", self.what)

@@ -23,9 +23,9 @@ pub const ENTRY_BYTES_TARGET: usize = 256 * 1024;
 /// record.
 pub const COMMAND_BYTES_MAX: usize = PAYLOAD_BYTES_MAX - codec::BATCH_OVERHEAD_BYTES;
 
-/// Capacity of the queue of commands, in bytes. It is counted in units of [`QUEUE_UNIT_BYTES`],
-/// which also limits the number of small commands: 16 MiB or 4,096 commands, about a second of work
-/// on a small machine. Further commands are rejected at once.
+/// Capacity of the command queue in bytes; commands beyond it are rejected at once. Each command
+/// counts as at least [`QUEUE_UNIT_BYTES`], so the queue holds at most 4,096 commands, about a
+/// second of work on a small machine.
 pub const QUEUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Every queued command counts as at least this many bytes.

@@ -15,8 +15,8 @@ use super::machine::Machine;
 use super::options::Options;
 use super::types::{LogId, Peer, ServerId, SnapshotMeta, StoredMembership, Vote, single_voter};
 
-/// Term and index of the last entry covered by the first snapshot. That entry never existed: the
-/// log begins after it.
+/// Term and index at which the initial snapshot of a bootstrapped group ends. No real entry has
+/// this position: the log begins after it.
 const TERM: u64 = 1;
 const INDEX: u64 = 1;
 

@@ -12,8 +12,8 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 
 use super::machine::Machine;
 
-/// Maximum number of entries that a watcher may lag behind. Beyond that it resynchronises from the
-/// state, which costs one read. A longer queue would cost memory for each of thousands of streams.
+/// Maximum number of entries that a watcher may lag behind. A slower watcher must read the state
+/// again. The limit is low because each of thousands of watchers has its own queue.
 pub const WATCHER_ENTRIES_MAX: usize = 1024;
 
 /// A notification delivered to a watcher.

@@ -48,9 +48,11 @@ impl<R> Session<R> {
 }
 
 impl<M: Machine> ClientSessions<M> {
-    /// Applies a proposal at most once; a duplicate gets the stored replies. Rejects the proposal
-    /// if its sender is not a member or has restarted since, or if it is fenced to a term other
-    /// than `term`, the term of its entry.
+    /// Applies a proposal at most once; a duplicate gets the stored replies. `term` is the term of
+    /// the log entry that contains the proposal.
+    ///
+    /// Rejects the proposal if it is restricted (fenced) to a different term, or if its sender is
+    /// not a member or has restarted since sending it.
     pub(super) fn apply_once(
         &mut self,
         header: &ProposalHeader,

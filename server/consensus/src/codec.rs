@@ -83,7 +83,7 @@ impl Error {
     }
 }
 
-/// Maximum bytes of an entry with one proposal, not counting its commands: the entry's head, the
+/// Maximum size in bytes of the metadata in a log entry with one proposal: the entry's header, the
 /// timestamp and the proposal's header.
 pub const BATCH_OVERHEAD_BYTES: usize = 384;
 

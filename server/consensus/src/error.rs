@@ -28,7 +28,7 @@ pub enum ProposeError {
     /// There was no leader before the deadline; nothing was proposed.
     #[error("no Raft leader: quorum unavailable")]
     NoLeader,
-    /// The command was fenced to a term that has ended; nothing was applied.
+    /// The command was restricted to a Raft term that has ended; nothing was applied.
     #[error("proposal rejected: the Raft term has changed")]
     Fenced,
     /// The command queue is full; nothing was proposed.
@@ -83,7 +83,8 @@ pub enum ReadError {
     TimedOut,
 }
 
-/// An error returned by the presumed leader for a forwarded proposal.
+/// An error returned by the server to which a proposal was forwarded in the belief that it is the
+/// leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ForwardError {
     /// This server is not the leader; nothing was proposed.

@@ -159,8 +159,8 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Waits until the local state contains everything that was acknowledged before the call. Do
-    /// not serve before that: the state may be stale.
+    /// Waits until the local state contains every write that was acknowledged before the call. Do
+    /// not serve requests before this returns: the state may be stale.
     ///
     /// # Errors
     /// Returns a [`ReadError`] if `within` elapses or this server stops.
@@ -169,8 +169,10 @@ impl<M: Machine> Consensus<M> {
     }
 
     /// Watches the term in which this server may act as leader, or `None` if it may not. During
-    /// that term its state contains everything committed in earlier terms. The value can be
-    /// slightly stale: fence commands that must not run after the term has ended.
+    /// that term its state contains everything committed in earlier terms.
+    ///
+    /// The value can be slightly stale. Use [`Consensus::propose_fenced`] for commands that must
+    /// not be applied after the term has ended.
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Option<u64>> {
         self.inner.leadership.clone()
@@ -214,8 +216,9 @@ impl<M: Machine> Consensus<M> {
         self.inner.shared.watch(concerns)
     }
 
-    /// Watches the hashes of this server's state for the latest windows of the log, oldest first.
-    /// Servers with the same log must have the same hashes.
+    /// Watches the state hashes that servers compare to detect divergence, oldest first. Each hash
+    /// covers a fixed-size range of recent log entries. Servers with the same log must have the
+    /// same hashes.
     #[must_use]
     pub fn checkpoints(&self) -> watch::Receiver<Arc<[Checkpoint]>> {
         self.inner.shared.checkpoints()
@@ -240,11 +243,12 @@ impl<M: Machine> Consensus<M> {
         group.membership_config.membership().voter_ids().any(|voter| voter == group.id)
     }
 
-    /// Returns the timestamp that a new entry would get, in milliseconds since the Unix epoch. Use
-    /// it to compare with times in the state.
+    /// Returns the timestamp that a new log entry would get, in milliseconds since the Unix epoch.
+    /// Use it to compare with times in the state.
     ///
-    /// It never stops and is never earlier than the state's latest timestamp, so it may be ahead of
-    /// the wall clocks if they were once set wrong. Do not call this inside [`Consensus::read`].
+    /// This time always advances and is never earlier than the state's latest timestamp. It may
+    /// therefore be ahead of the wall clocks if they were once set wrong. Do not call this inside
+    /// [`Consensus::read`].
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.inner.time.stamp().now_ms
@@ -264,8 +268,8 @@ impl<M: Machine> Consensus<M> {
         self.inner.run.position(self.inner.shared.read().last_applied.map_or(0, |last| last.index))
     }
 
-    /// Checks whether the log has lost an entry that a server had applied, as after a rollback of
-    /// the data directory.
+    /// Checks whether the entry at `seen`, which a server had applied earlier, is missing from the
+    /// log, as after a rollback of the data directory.
     ///
     /// # Errors
     /// Returns a [`ReadError`] if this server is behind `seen` and cannot catch up before `within`

@@ -1,9 +1,9 @@
 //! Tracks whether this server is the leader *and* may act as such: its state contains everything
 //! committed before its term, and a quorum has responded to it recently.
 //!
-//! The second condition uses the arrival times of responses, not openraft's metrics, which stop
-//! updating when the disk hangs. The result can be slightly stale, so work that must not run after
-//! the term has ended is fenced by the term.
+//! Contact with the quorum is measured from the arrival times of responses, because openraft's
+//! metrics stop updating when the disk hangs. The result can be slightly stale, so a command that
+//! must not be applied after the term has ended has to be restricted (fenced) to that term.
 
 use std::time::Duration;
 

@@ -6,13 +6,13 @@ use std::collections::VecDeque;
 use super::machine::Machine;
 use super::types::Entry;
 
-/// Maximum bytes of encoded entries in the cache; parsed, they take twice as much again. Peers that
-/// lag further behind are served from disk. Freshly appended entries take a few hundred KiB.
+/// Maximum total size of the cached entries in encoded bytes; their parsed form takes twice that in
+/// addition. Entries that no longer fit are read from disk.
 pub(super) const CACHE_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The cache shrinks to this many bytes as entries are applied. That is enough for a follower
 /// that lags slightly.
 const APPLIED_BYTES_MAX: usize = 128 * 1024;
-/// Shrinking keeps this many applied entries, whatever their size.
+/// The number of applied entries that stay cached when the cache shrinks, whatever their size.
 const APPLIED_ENTRIES_MIN: u64 = 16;
 
 /// A contiguous range of entries that ends with the last entry of the log.
@@ -43,9 +43,9 @@ impl<M: Machine> LogCache<M> {
         }
     }
 
-    /// Evicts all but the last few entries up to `applied`. Only peers still need them, and a peer
-    /// that is further behind is served from disk. A follower also keeps the last few, because it
-    /// may become the leader.
+    /// Evicts applied entries (those up to index `applied`) except the last few, which are kept for
+    /// replication to slightly lagging peers. Followers keep them too, because they may become the
+    /// leader.
     pub(super) fn shrink(&mut self, applied: u64) {
         while self.bytes > APPLIED_BYTES_MAX && self.first().is_some_and(|first| first + APPLIED_ENTRIES_MIN <= applied)
         {

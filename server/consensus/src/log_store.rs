@@ -246,8 +246,9 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
         Ok(())
     }
 
-    /// Purges entries once a durable snapshot covers them. openraft orders these steps itself, but
-    /// a power loss after an early purge would leave a server that can never start again.
+    /// Purges entries once a durable snapshot covers them. openraft should already call this only
+    /// after the snapshot is saved. The wait is a safeguard: a power loss after a premature purge
+    /// would leave the server unable to start.
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         if self.purged >= Some(log_id) {
             return Ok(());

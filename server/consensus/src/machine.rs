@@ -48,11 +48,11 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
         false
     }
 
-    /// Checks that this binary supports the state's version. A command may have raised it to a
-    /// version that only newer binaries support.
+    /// Checks that this binary supports the state's version. A command may have raised that version
+    /// beyond what this binary supports.
     ///
     /// # Errors
-    /// Returns a message that names the release to install.
+    /// Returns a message that names the Muster release to install.
     fn check_version(&self) -> Result<(), String> {
         Ok(())
     }

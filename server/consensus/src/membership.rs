@@ -19,7 +19,7 @@ use super::types::{Membership, Peer, ServerId, TypeConfig};
 /// Timeout for a change to commit. openraft itself would wait forever.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Delay before retrying a change that the leader is not ready for.
+/// Delay before retrying a membership change when the leader is temporarily unable to accept it.
 const CHANGE_RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// Timeout for the next leader to win its election.
@@ -183,8 +183,9 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Waits until server `id` has the log up to `index` and has acknowledged a new message. A
-    /// transfer cannot be cancelled, so one to an unreachable server would cost an election.
+    /// Waits until server `id` has the log up to `index` and has acknowledged a new message. Call
+    /// this before transferring leadership: a transfer cannot be cancelled, so an unreachable
+    /// target would force an election.
     async fn wait_until_caught_up(&self, id: ServerId, index: Option<u64>) -> bool {
         let started = TokioInstant::now();
         let wait = self.raft().wait(Some(CATCH_UP_TIMEOUT));
@@ -258,7 +259,8 @@ impl<M: Machine> Consensus<M> {
     }
 }
 
-/// Returns whether the leader only has to renew its lease or commit its first entry.
+/// Returns whether `error` is temporary: the leader has yet to renew its lease or to commit the
+/// first entry of its term.
 fn is_transient<M: Machine>(error: &ClientWriteError<TypeConfig<M>>) -> bool {
     match error {
         ClientWriteError::ForwardToLeader(to) => to.reason == ForwardReason::LeaseExpired,

@@ -26,8 +26,8 @@ use super::{Consensus, MembershipError, Options, PeerHandle, ProposeError, Sende
 /// A timeout longer than any operation that a test waits for.
 pub const LONG: Duration = Duration::from_secs(30);
 
-/// Generous timings, because tests share few cores. A 1 s pause causes no election, so the first
-/// server stays the leader until the test changes that.
+/// Raft timings for tests, generous because tests share few cores. Even a 1 s pause causes no
+/// election, so leadership changes only when a test causes it.
 const TIMINGS: Timings = Timings {
     heartbeat: Duration::from_millis(100),
     election_min: Duration::from_secs(1),
@@ -217,8 +217,8 @@ pub fn peer(id: ServerId) -> Peer {
     Peer { address: format!("server-{id}:9446") }
 }
 
-/// Keeps the data directories if the test panicked. Its servers are still running, and would exit
-/// the process on losing their disks, hiding the test's failure message.
+/// Keeps the data directories if the test panicked. The servers are then still running; deleting
+/// their directories would make them abort the process and hide the test's failure message.
 impl Drop for Group {
     fn drop(&mut self) {
         if std::thread::panicking() {
@@ -339,7 +339,7 @@ impl Group {
         }
     }
 
-    /// Waits until all these servers hold the same notes as the first.
+    /// Waits until the test state machines of all servers in `ids` have the same contents.
     pub async fn wait_converged(&self, ids: &[ServerId]) {
         until(|| {
             let all: Vec<_> = ids.iter().map(|id| texts(&self.servers[id])).collect();

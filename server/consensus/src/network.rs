@@ -95,8 +95,8 @@ impl<M: Machine> PeerClient<M> {
     }
 }
 
-/// Converts a transport error. openraft backs off after `Unreachable`, and first retries a `Network`
-/// error immediately, which suits a timeout.
+/// Converts a transport error to openraft's RPC error. Timeouts become `Network` errors, which
+/// openraft first retries immediately; after `Unreachable` it backs off.
 fn rpc_error<M: Machine>(error: TransportError) -> RpcError<M> {
     match error {
         TransportError::TimedOut => NetworkError::new(&error).into(),

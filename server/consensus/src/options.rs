@@ -25,8 +25,8 @@ const SNAPSHOT_CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The delays between attempts to replicate to an unreachable peer. The last one repeats.
 const BACKOFF: &str = "20ms 50ms 100ms ...200ms";
 
-/// Capacity of openraft's request queue. While its core waits for a hung disk, the leader keeps
-/// resending entries, and every queued request holds a copy.
+/// Capacity of openraft's request queue. It is small to bound memory use: while a follower's disk
+/// hangs, the leader keeps resending entries, and every queued request holds a copy of them.
 pub(super) const REQUEST_QUEUE_MAX: u64 = 16;
 
 /// Options for starting a Raft server.
@@ -63,10 +63,10 @@ impl Options {
 
 /// Raft heartbeat and election timings. All servers of a group should use the same values.
 ///
-/// After a message from a leader, a server grants no vote to another server for `election_max`: the
-/// leader lease. It starts an election after the lease plus a random time between `election_min`
-/// and `election_max`. If the leader's connections close, as when its process dies, it starts one
-/// soon after the lease expires.
+/// After a message from a leader, a follower refuses to vote for other servers for `election_max`;
+/// this period is the leader lease. The follower starts an election after the lease plus a random
+/// time between `election_min` and `election_max`. If the leader's connections close, as when its
+/// process dies, the election starts soon after the lease expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
     /// The heartbeat interval. It is also the timeout of a small `AppendEntries`.

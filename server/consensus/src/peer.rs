@@ -63,7 +63,8 @@ pub enum PeerError {
         /// The sender's server id.
         from: ServerId,
     },
-    /// The vote in the message is not the sender's.
+    /// The Raft vote in the message names a server other than the sender as the leader or
+    /// candidate.
     #[error("server {from} sent a message with another server's vote")]
     NotItsOwn {
         /// The sender's server id.
@@ -100,12 +101,12 @@ impl<M: Machine> PeerHandle<M> {
         Self { raft, shared, arrived, snapshot_receiver: Arc::default(), leader_contact, time }
     }
 
-    /// Handles entries or a heartbeat from a leader. A server with an empty log accepts them from
-    /// any server with a voter's certificate: that is how it learns its membership.
+    /// Handles entries or a heartbeat from a leader. A server with an empty log does not know the
+    /// members yet, so it accepts entries from any server with a voter's certificate.
     ///
     /// # Errors
-    /// Returns a [`PeerError`] if the sender is not a voter, the vote is not its own, or the
-    /// entries have a gap.
+    /// Returns a [`PeerError`] if the sender is not a voter, the message carries another server's
+    /// vote, or the entries have a gap.
     pub async fn append_entries(&self, from: Sender, rpc: AppendRequest<M>) -> Result<AppendResponse, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         refuse_gaps(&rpc)?;
@@ -238,8 +239,8 @@ impl<M: Machine> PeerHandle<M> {
         Ok(self.time.raw_clock_ms())
     }
 
-    /// Returns this server's last log index and vote, which it reports to its peers at startup. At
-    /// that time both equal what is on disk.
+    /// Returns this server's last log index and vote, which it reports to its peers at startup so
+    /// that they can detect lost data. At startup both values equal what is on disk.
     ///
     /// # Errors
     /// Returns [`ReadError::Unavailable`] if consensus has stopped.
@@ -249,8 +250,8 @@ impl<M: Machine> PeerHandle<M> {
         Ok((self.raft.metrics().borrow_watched().last_log_index, vote))
     }
 
-    /// Returns the last applied index if `voter` is the only voter. That entry must then have been
-    /// on the voter's disk.
+    /// Returns this server's last applied index if `voter` is the group's only voter, and `None`
+    /// otherwise. A sole voter must have stored every entry up to that index on its own disk.
     #[must_use]
     pub fn committed_alone_by(&self, voter: ServerId) -> Option<u64> {
         let metrics = self.raft.metrics();
@@ -288,10 +289,12 @@ impl<M: Machine> PeerHandle<M> {
         if has_log { Ok(()) } else { Err(PeerError::NotAMember { from }) }
     }
 
-    /// Checks that the sender is a voter. The voters are known from this server's log, but that log
-    /// may not yet contain the promotion of the current leader. Rejecting that leader would leave
-    /// this server behind forever. So a voter's certificate is accepted too, unless its server is
-    /// known to have left. Server ids are never reused.
+    /// Checks that the sender is a voter, according to either this server's log or the sender's
+    /// certificate.
+    ///
+    /// The certificate is needed because a lagging log may not yet contain the promotion of the
+    /// current leader; rejecting that leader would leave this server behind forever. The
+    /// certificate of a server that is known to have left the group is not accepted.
     fn admit_sender(&self, Sender { id, votes }: Sender) -> Result<(), PeerError> {
         let metrics = self.raft.metrics();
         if metrics.borrow_watched().membership_config.membership().voter_ids().any(|voter| voter == id) {

@@ -1,9 +1,9 @@
-//! Tracks when each peer last responded to this server as its follower. openraft reports the peers'
-//! progress, but not whether they are still alive. Its time of the last quorum acknowledgement is
-//! updated only by its core loop, which stops when the disk hangs.
+//! Tracks when each peer last responded to this server as its follower. openraft's metrics are not
+//! enough: they show the peers' progress but not whether they are alive, and they stop updating
+//! when the disk hangs.
 //!
-//! Logs once when a peer becomes unreachable and once when it recovers. openraft would log several
-//! times a second.
+//! Also logs once when a peer becomes unreachable and once when it recovers, where openraft would
+//! log several times a second.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -32,7 +32,7 @@ pub(super) struct PeerLiveness {
 #[derive(Clone, Debug, Default)]
 struct Contact {
     heard: Option<Instant>,
-    /// When the first unanswered message since `heard` failed.
+    /// When a message to the peer first failed after its last response (`heard`).
     missed: Option<Instant>,
     /// When the peer was last logged as unreachable.
     told: Option<Instant>,
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn quorum_silence_is_that_of_slowest_required_voter() {
+    async fn time_since_quorum_contact_is_set_by_the_slowest_voter_needed_for_a_quorum() {
         let liveness = PeerLiveness::new(1);
         let silence = |voters: &[&[ServerId]]| liveness.quorum_silence(&mk_members(voters)).map(|time| time.as_secs());
         assert_eq!(silence(&[&[1]]), Some(0), "it is a majority by itself");

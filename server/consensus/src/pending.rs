@@ -69,9 +69,9 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Returns whether this server knows of a leader. It counts as the leader itself only if a
-    /// quorum responded in the last `within`: a partitioned leader stays in the leader state, but
-    /// sends no proposals.
+    /// Returns whether this server knows of a leader. If this server is the leader itself, a quorum
+    /// must also have responded in the last `within`, because openraft keeps a partitioned leader
+    /// in the leader state.
     fn has_leader(&self, within: Duration) -> bool {
         let status = self.status();
         let has_quorum = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
@@ -192,16 +192,17 @@ struct Pending<M: Machine> {
     delivery: Delivery,
 }
 
-/// The delivery state of a proposal. Once another server may have it, it is only resent unchanged:
-/// with different commands under the same sequence number, replies could go to the wrong callers.
+/// Whether a proposal may have reached another server. Once it may have, its commands must not
+/// change: with different commands under the same sequence number, replies could go to the wrong
+/// callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Delivery {
     /// No other server has received the proposal.
     NotSent,
-    /// Sent to a leader once. After a second send, a rejection proves nothing: the other copy may
-    /// have been accepted.
+    /// The proposal was sent to a leader exactly once, so a rejection by that leader proves that it
+    /// was not applied.
     SentOnce,
-    /// The proposal may be in a log.
+    /// The proposal may have been appended to some server's Raft log.
     Unknown,
 }
 
@@ -256,7 +257,8 @@ impl<M: Machine> Pending<M> {
 }
 
 impl<M: Machine> PendingProposals<M> {
-    /// Creates an empty set of proposals for the given generation of `server`.
+    /// Creates an empty set of proposals for `server`. `generation` is the number of times that
+    /// server has started.
     pub(super) fn new(server: ServerId, generation: u64) -> Self {
         let proposals = Proposals { next: 1, owed: BTreeMap::new() };
         Self { server, generation, proposals: Mutex::new(proposals) }
@@ -282,7 +284,8 @@ impl<M: Machine> PendingProposals<M> {
         self.proposals().owed.is_empty()
     }
 
-    /// Packs commands with the same fence into one proposal, and returns its sequence number.
+    /// Packs commands into one proposal and returns its sequence number. `fence`, if set, is the
+    /// only Raft term in which they may be applied.
     pub(super) fn pack(&self, fence: Option<u64>, waiting: Vec<QueuedCommand<M>>) -> u64 {
         let mut commands = Vec::with_capacity(waiting.len());
         let mut callers = Vec::with_capacity(waiting.len());
@@ -300,8 +303,8 @@ impl<M: Machine> PendingProposals<M> {
         sequence
     }
 
-    /// Returns the proposal to send, with its fence. Returns `None` if it has completed or no
-    /// caller is still waiting.
+    /// Returns the proposal to send, and the Raft term to which it is restricted, if any. Returns
+    /// `None` if the proposal has completed or no caller is still waiting.
     pub(super) fn send(&self, sequence: u64) -> Option<(Option<u64>, Proposal<M>)> {
         let mut proposals = self.proposals();
         let owed = proposals.owed.get_mut(&sequence)?;
@@ -373,8 +376,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Completes proposals from the client sessions of an installed snapshot, which holds replies
-    /// but no entries.
+    /// Completes pending proposals with the replies stored in a snapshot from the leader. This
+    /// server never applies the entries that the snapshot covers, so it gets no replies from them.
     pub(super) fn complete_from(&self, sessions: &ClientSessions<M>) {
         let Some(session) = sessions.servers.get(&self.server).filter(|session| session.generation == self.generation)
         else {

@@ -21,10 +21,11 @@ pub struct LogPosition {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Run {
     server: ServerId,
-    /// The wall-clock start time. A counter on disk would be rolled back too.
+    /// Identifies the run by its wall-clock start time. A counter would not work, because it would
+    /// be rolled back together with the data directory.
     id: u64,
-    /// The last index of the log at the start, if this server was the only voter. With other
-    /// voters, it may have applied entries that were not on its own disk yet.
+    /// The last index of the log at startup, or `None` unless this server was the only voter. Only
+    /// a sole voter is certain to have had every applied entry on its own disk.
     sole_log_end: Option<u64>,
 }
 

@@ -83,7 +83,7 @@ pub struct ProposalHeader {
 pub(super) enum Outcome<M: Machine> {
     /// The proposal was applied, by this entry or an earlier one.
     Done(Arc<[M::Reply]>),
-    /// The proposal's term has ended; nothing was applied.
+    /// The proposal was restricted to a Raft term that has ended; nothing was applied.
     Fenced,
     /// Nothing was applied: the proposal was abandoned, or its server is not a member or has
     /// restarted.

@@ -43,20 +43,22 @@ use forwarding::ForwardOutcome;
 use in_flight::{ENTRY_TIMEOUT, EntryEnd, InFlightEntry, Waiter};
 use role::KnownLeader;
 
-/// Maximum entries in flight. Meanwhile the commands for the next entry are collected.
+/// Maximum number of log entries submitted to Raft but not yet applied. At this limit, new commands
+/// are collected for the next entry.
 const ENTRIES_IN_FLIGHT: usize = 1;
 
-/// Maximum forwarded proposals in flight. Enough that one has always arrived when the leader starts
-/// an entry.
+/// Maximum number of proposals forwarded to the leader and not yet answered. Several are allowed so
+/// that one is always waiting when the leader builds its next log entry.
 const PROPOSALS_IN_FLIGHT: usize = 4;
 
 /// Capacity of the queue of proposals from other servers. Each server has only a few in flight.
 pub(super) const FORWARDED_QUEUE_MAX: usize = 64;
 
-/// Pause after a rejection. A server that is just being elected is ready a moment later.
+/// Pause before retrying a rejected proposal, which gives a newly elected leader time to become
+/// ready.
 const REJECTED_BACKOFF: Duration = Duration::from_millis(20);
 
-/// How often abandoned commands are dropped while there is no leader.
+/// How often commands whose callers have stopped waiting are dropped while there is no leader.
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A proposal forwarded by another server.
@@ -65,7 +67,7 @@ pub(super) struct ForwardedProposal<M: Machine> {
     pub(super) done: oneshot::Sender<Result<Forwarded, ForwardError>>,
 }
 
-/// The proposals of one entry, each with its fence.
+/// The proposals of one log entry, each with the Raft term to which it is restricted, if any.
 type Proposals<M> = Vec<(Option<u64>, Proposal<M>)>;
 
 /// The dependencies and input queues of the proposer task.
@@ -248,8 +250,8 @@ impl<M: Machine> ProposerState<M> {
         }
     }
 
-    /// Dequeues as many commands with the same fence as fit. Rejects commands fenced to a term
-    /// other than `term`.
+    /// Dequeues as many commands as fit in one proposal, all with the same term restriction
+    /// (fence). Rejects commands that are restricted to a term other than `term`.
     fn take_batch(&mut self, term: Option<u64>, size: &mut EntrySize) -> Option<(Option<u64>, Vec<QueuedCommand<M>>)> {
         let mut taken: Option<(Option<u64>, Vec<QueuedCommand<M>>)> = None;
         while let Some(waiting) = self.next_waiting() {

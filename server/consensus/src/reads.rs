@@ -25,8 +25,8 @@ const ROUND_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for this server to reach the read index, after which a new one is requested.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Backoff after a failed round, as caused by a missed heartbeat or an election. Doubles with each
-/// further failure.
+/// Initial backoff after a failed `ReadIndex` request, for example during an election. Doubles with
+/// each further failure.
 const ROUND_PAUSE: Duration = Duration::from_millis(20);
 
 /// Maximum backoff between rounds. Frequent attempts are useless while there is no quorum.

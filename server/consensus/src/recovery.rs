@@ -1,8 +1,9 @@
 //! Recovery from permanent quorum loss: reads the whole log of a stopped server, and makes that
 //! server the only member of its group.
 //!
-//! All entries are applied, even those not known here to be committed: the other servers may have
-//! acknowledged them. Acknowledged entries that never reached this server are lost.
+//! All entries are applied, even those that this server does not know to be committed, because they
+//! may have been acknowledged to clients. Acknowledged entries that never reached this server are
+//! lost.
 
 use std::sync::Arc;
 

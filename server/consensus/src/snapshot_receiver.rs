@@ -13,7 +13,8 @@ pub(super) struct SnapshotReceiver {
 
 struct PartialSnapshot {
     vote: Vote,
-    /// Identifies the snapshot: the same history produces the same bytes.
+    /// The id of the last log entry that the snapshot covers. It identifies the snapshot, because
+    /// the same log always produces the same snapshot bytes.
     id: Option<LogId>,
     bytes: Vec<u8>,
 }

@@ -17,7 +17,8 @@ use super::machine::Machine;
 /// The number of log entries per hash window. Servers compare their states after each window.
 pub(super) const WINDOW_ENTRIES: u64 = 256;
 
-/// The number of hashes to keep, so that a server can still be compared with a lagging quorum.
+/// The number of recent state hashes to keep, so that this server's state can still be compared
+/// with that of lagging servers.
 const CHECKPOINTS_MAX: usize = 8;
 
 /// The state hash of one window of log entries.
@@ -32,7 +33,8 @@ pub struct Checkpoint {
 /// The state hashes that this server has computed since it started.
 #[derive(Clone)]
 pub(super) struct StateHashes<M: Machine> {
-    /// `None` until a window begins, if the server started in the middle of one.
+    /// The hash input for the current range (window) of log entries. `None` if the server started
+    /// in the middle of that range.
     open: Option<Window<M>>,
     closed: VecDeque<Checkpoint>,
 }
@@ -70,7 +72,7 @@ impl<M: Machine> StateHashes<M> {
         self.closed.iter().copied().collect()
     }
 
-    /// Adds a command's reply to the current window.
+    /// Adds a command's reply to the state hash that is being computed.
     pub(super) fn record_reply(&mut self, reply: &impl Serialize) {
         let Some(window) = &mut self.open else { return };
         // Replies are stored for retries, so they serialise. A failure would add the same empty
@@ -79,8 +81,8 @@ impl<M: Machine> StateHashes<M> {
         window.replies.update([0]);
     }
 
-    /// Adds an applied entry and its changes to the current window. Returns whether that completed
-    /// a hash.
+    /// Adds an applied entry and its changes to the state hash that is being computed. Returns
+    /// whether that completed the hash.
     pub(super) fn applied(&mut self, index: u64, term: u64, machine: &M, changes: &[M::Change]) -> bool {
         if let Some(window) = &mut self.open {
             window.replies.update(index.to_be_bytes());
@@ -133,13 +135,13 @@ mod tests {
     }
 
     #[test]
-    fn window_hash_is_stable_across_revisions() {
+    fn state_hash_matches_a_fixed_value_so_that_muster_versions_agree() {
         let second = windows(1..=512, None)[1];
         assert_eq!(hex::encode(second.digest), "f7c23f9691ea56c1d32af52fdb2acd4697cd19ad65c39e769dee1b51f37cd046");
     }
 
     #[test]
-    fn partially_applied_window_has_no_hash() {
+    fn no_hash_is_computed_for_a_log_window_that_began_before_the_server_started() {
         let whole = windows(1..=1024, None);
         let part = |from| {
             // Simulate starting from a snapshot at `from`: hash only the entries after it.

@@ -36,7 +36,8 @@ use super::types::{Entry, LogId, Membership, Part, ServerId, Snapshot, SnapshotM
 use snapshot::{SnapshotBuilder, publish_saved_index, restore, save};
 
 thread_local! {
-    /// The address of the state that this thread holds in [`Shared::read_machine`], or zero.
+    /// The memory address of the state that this thread has locked in [`Shared::read_machine`], or
+    /// zero. Used to detect nested locking.
     static LOCKED: Cell<usize> = const { Cell::new(0) };
 }
 
@@ -46,7 +47,8 @@ pub struct Shared<M: Machine> {
     watchers: Watchers<M>,
     /// The last applied entry whose effects are readable.
     applied: watch::Sender<Option<LogId>>,
-    /// Hashes of the latest windows that this server applied completely.
+    /// The state hashes for the most recent fixed-size ranges of log entries, which servers compare
+    /// to detect divergence.
     checkpoints: watch::Sender<Arc<[Checkpoint]>>,
     pending: OnceLock<Arc<PendingProposals<M>>>,
 }
@@ -100,7 +102,7 @@ impl<M: Machine> Shared<M> {
         self.current.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Calls `read` with the state locked. Debug builds panic if it locks the same state again.
+    /// Calls `read` with the state locked. Debug builds panic if `read` locks the same state again.
     pub(super) fn read_machine<T>(&self, read: impl FnOnce(&M) -> T) -> T {
         let current = self.read();
         let outer = LOCKED.replace(std::ptr::from_ref(self).addr());
@@ -120,12 +122,12 @@ impl<M: Machine> Shared<M> {
         self.applied.subscribe()
     }
 
-    /// Watches the state hashes of the latest windows of the log, oldest first.
+    /// Watches the state hashes for the most recent fixed-size ranges of log entries, oldest first.
     pub(super) fn checkpoints(&self) -> watch::Receiver<Arc<[Checkpoint]>> {
         self.checkpoints.subscribe()
     }
 
-    /// Returns the highest generation of `server` recorded in the state.
+    /// Returns the highest generation (start count) of `server` recorded in the state.
     pub(super) fn known_generation(&self, server: ServerId) -> u64 {
         self.read().sessions.servers.get(&server).map_or(0, |session| session.generation)
     }

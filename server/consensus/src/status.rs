@@ -88,8 +88,9 @@ pub struct Member {
     /// leader, which contacts each member several times a second. On the leader, `None` means that
     /// the member has not responded yet.
     pub last_contact_age_ms: Option<u64>,
-    /// The offset of the member's clock from the voters' quorum in milliseconds; positive if ahead.
-    /// The leader has this for all members, other servers only for voters.
+    /// The offset of the member's clock in milliseconds from the time that a quorum of voters
+    /// agrees on; positive if ahead. The leader knows this for all members, other servers only for
+    /// voters.
     pub clock_offset_ms: Option<i64>,
     /// The error from the latest attempt to reach the member, if it failed. The leader contacts all
     /// members, other servers only voters.

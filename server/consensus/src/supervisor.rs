@@ -18,7 +18,8 @@ use super::types::{LogId, Raft, TypeConfig};
 /// can be large, and all are read at every start.
 const BYTES_BETWEEN_SNAPSHOTS: u64 = 64 * 1024 * 1024;
 
-/// The polling interval. Watching openraft's metrics would wake this task several times per entry.
+/// How often openraft's metrics are polled. Subscribing to them instead would wake the supervisor
+/// several times per log entry.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The task that supervises openraft and limits the size of the log.

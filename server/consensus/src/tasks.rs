@@ -74,8 +74,8 @@ impl Parts {
     }
 }
 
-/// The running tasks and storage. Dropping this without a shutdown still stops them, though not
-/// gracefully. Otherwise openraft's tasks would outlive their handles.
+/// The running background tasks and storage. Dropping this without a shutdown stops them abruptly,
+/// so that openraft's tasks are not leaked.
 pub(super) struct Running<M: Machine> {
     parts: Mutex<Option<Parts>>,
     raft: Raft<M>,
@@ -84,7 +84,8 @@ pub(super) struct Running<M: Machine> {
 }
 
 impl<M: Machine> Running<M> {
-    /// Takes the parts in order to stop them. Returns `None` after the first call.
+    /// Takes ownership of the tasks and storage so that the caller can stop them. Returns `None`
+    /// after the first call.
     pub(super) fn take(&self) -> Option<Parts> {
         self.parts.lock().unwrap_or_else(PoisonError::into_inner).take()
     }

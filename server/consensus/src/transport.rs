@@ -49,9 +49,9 @@ impl AppendResponse {
         !matches!(self, Self::HigherVote(_))
     }
 
-    /// Rejects a higher vote unless the responding server has a voter's certificate. A higher vote
-    /// makes the leader step down. A non-voter can only have learned of it from a voter, and the
-    /// leader will learn of it from a voter too.
+    /// Rejects a `HigherVote` response unless the responding server has a voter's certificate, so
+    /// that a non-voter cannot make the leader step down. If the higher vote is real, a voter will
+    /// report it too.
     ///
     /// # Errors
     /// Returns [`TransportError::Refused`] if a non-voter reports a higher vote.
@@ -118,7 +118,8 @@ impl<M: Machine> From<VoteResponse> for raft::VoteResponse<TypeConfig<M>> {
     }
 }
 
-/// A leader's notice to all voters that it is transferring leadership. It ends their leases.
+/// A leader's notice to all voters that it is transferring leadership. It ends the leader's lease,
+/// so that they may vote for the successor at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferLeaderRequest {
     /// The leader's vote.
@@ -141,8 +142,8 @@ pub enum TransportError {
     /// The message exceeds the transport's size limit; it was not sent.
     #[error("the message exceeds the size limit")]
     TooLarge,
-    /// The peer rejected the message, because the sender is unknown to it or it is not the intended
-    /// server. Holds the reason.
+    /// The peer rejected the message, because it does not know the sender or is not the intended
+    /// recipient. Holds the reason.
     #[error("peer rejected the request: {0}")]
     Refused(String),
 }

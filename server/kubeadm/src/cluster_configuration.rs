@@ -43,7 +43,7 @@ pub struct Networking {
 /// The error returned when a `ClusterConfiguration` cannot be parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "its ClusterConfiguration can't be read: correct its YAML with `kubectl -n kube-system edit configmap kubeadm-config`"
+    "the cluster's ClusterConfiguration is invalid: fix it with `kubectl -n kube-system edit configmap kubeadm-config`"
 )]
 pub struct ParseConfigurationError;
 

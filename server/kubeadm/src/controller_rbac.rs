@@ -1,17 +1,17 @@
-//! RBAC manifests for the link, the leader's connection to a cluster's API. The permissions are
-//! granted to one group, which the leader's short-lived certificates belong to.
+//! RBAC manifests for the connection from Muster's leader to a cluster's Kubernetes API. The
+//! permissions are granted to one group, which the leader's short-lived client certificates name.
 //!
-//! The link may read and patch Nodes, read CSRs and approve those of kubelets, and read
+//! The leader may read and patch Nodes, read CSRs and approve those of kubelets, and read
 //! `kubeadm-config`. It lists and evicts Pods for drains, and reads Leases and EndpointSlices for
 //! conditions. In `kube-public` it may read `cluster-info`, to see which tokens are signed, and
-//! revoke public access to it. In a cluster that Muster created, it may also delete kubeadm's two
-//! CSR auto-approval bindings.
+//! revoke public access to that ConfigMap. In a cluster that Muster created, it may also delete
+//! kubeadm's two CSR auto-approval bindings.
 //!
-//! The link cannot read any Secret, but it creates, replaces and deletes bootstrap tokens and
+//! The leader cannot read any Secret, but it creates, replaces and deletes bootstrap tokens and
 //! `kubeadm-certs` by name. RBAC cannot restrict `create`, or names that are not known in advance.
-//! An admission policy therefore limits the link to bootstrap tokens of this cluster's own groups,
-//! tokens without usages, and `kubeadm-certs`. Before Kubernetes 1.30 there are no admission
-//! policies, so these writes are unrestricted.
+//! An admission policy therefore limits these writes to bootstrap tokens of this cluster's own
+//! groups, tokens without usages, and `kubeadm-certs`. Before Kubernetes 1.30 there are no
+//! admission policies, so these writes are unrestricted.
 
 use std::str::FromStr;
 
@@ -26,28 +26,29 @@ use super::rbac::KUBEADM_APPROVAL_BINDINGS;
 use super::token_secret::NAMESPACE;
 use super::version::KubernetesVersion;
 
-/// The Kubernetes group in the client certificates of the leader's link.
+/// The Kubernetes group in the client certificates that Muster's leader uses to access a cluster's
+/// API.
 pub const GROUP: &str = "muster:controller";
 /// The name of every RBAC object in this module.
 const NAME: &str = "muster:controller";
-/// The name of the admission policy and its binding. It has no colon, because only RBAC objects
-/// allow one.
+/// The name of the admission policy and its binding. Unlike the names of RBAC objects, it may not
+/// contain a colon.
 const POLICY: &str = "muster-controller";
 const RBAC: &str = "rbac.authorization.k8s.io";
 /// The first Kubernetes minor version in which ValidatingAdmissionPolicy is generally available.
 const POLICIES_MINOR: u32 = 30;
 
-/// Checks whether a Kubernetes version supports admission policies, which limit the link to its own
-/// Secrets.
+/// Checks whether a Kubernetes version supports admission policies, which Muster uses to restrict
+/// the Secrets that its leader may write.
 #[must_use]
 pub fn supports_admission_policies(version: &KubernetesVersion) -> bool {
     version.minor() >= POLICIES_MINOR
 }
 
-/// The RBAC subject that the link authenticates as.
+/// The RBAC subject that Muster's leader authenticates as to a cluster's API server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// A group. In a cluster that Muster created, the link belongs to [`GROUP`].
+    /// A group. In a cluster that Muster created, the leader belongs to [`GROUP`].
     Group(String),
     /// A user.
     User(String),
@@ -113,8 +114,8 @@ impl Subject {
     }
 }
 
-/// Returns the link's RBAC objects for a cluster, to be applied after `kubeadm init`. Set
-/// `policies` if the API server supports admission policies.
+/// Returns the RBAC objects that give Muster's leader access to a cluster, to be applied after
+/// `kubeadm init`. Set `policies` if the API server supports admission policies.
 ///
 /// # Errors
 /// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
@@ -143,8 +144,9 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
         .fold(objects_of(cluster, policies, &Subject::of_link())?, with_rule))
 }
 
-/// Returns the link's RBAC objects for the subject of an imported kubeconfig. That subject may also
-/// read roles and bindings, to check those of Muster's bootstrap groups.
+/// Returns the RBAC objects that give Muster's leader access to an imported cluster as `subject`,
+/// the identity in the imported kubeconfig. The subject may also read roles and bindings, so that
+/// the leader can check the permissions of Muster's bootstrap groups.
 ///
 /// # Errors
 /// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
@@ -154,7 +156,7 @@ pub fn objects_for(cluster: &str, policies: bool, subject: &Subject) -> Result<V
     Ok(with_rule(objects_of(cluster, policies, subject)?, looks))
 }
 
-/// Adds a rule to the ClusterRole among the objects.
+/// Adds `rule` to the ClusterRole in `objects`.
 fn with_rule(mut objects: Vec<Value>, rule: Value) -> Vec<Value> {
     let role = objects.iter_mut().find(|object| object["kind"] == "ClusterRole");
     if let Some(rules) = role.and_then(|role| role["rules"].as_array_mut()) {
@@ -246,8 +248,9 @@ fn binding(kind: &str, role: &str, metadata: Value, subject: &Subject) -> Value 
     })
 }
 
-/// Builds the admission policy that restricts the link's Secret writes. Depending on its version,
-/// the API server passes `data` to a policy as base64 or as bytes, so the policy accepts both.
+/// Builds the admission policy that restricts which Secrets Muster's leader may write. Depending on
+/// its version, the API server passes `data` to a policy as base64 or as bytes, so the policy
+/// accepts both.
 fn policy(cluster: &str, subject: &Subject) -> Result<Value, GroupError> {
     let mut groups = Vec::new();
     for role in [Role::Worker, Role::ControlPlane] {
@@ -328,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn custom_subject_gets_same_policy_and_can_read_bindings() {
+    fn custom_subject_is_restricted_by_the_admission_policy_and_can_read_role_bindings() {
         for (text, condition) in [
             ("group:ops", "'ops' in request.userInfo.groups"),
             ("user:muster@example.com", "request.userInfo.username == 'muster@example.com'"),
@@ -362,13 +365,13 @@ mod tests {
     }
 
     #[test]
-    fn only_rbac_objects_are_generated_without_policies() {
+    fn only_rbac_objects_are_generated_if_admission_policies_are_unsupported() {
         let objects = objects("prod", false).unwrap();
         assert!(objects.iter().all(|object| object["apiVersion"] == "rbac.authorization.k8s.io/v1"));
     }
 
     #[test]
-    fn link_reads_only_kubeadm_config_and_cluster_info() {
+    fn leader_may_read_no_config_maps_except_kubeadm_config_and_cluster_info() {
         let maps: Vec<_> = rules().into_iter().filter(|(resources, _, _)| resources == "configmaps").collect();
         let reads = |name: &str| ("configmaps".to_owned(), vec!["get".to_owned()], vec![name.to_owned()]);
         assert_eq!(maps, ["kubeadm-config", "cluster-info"].map(reads));
@@ -379,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn admission_policy_comes_first_and_requires_1_30() {
+    fn admission_policy_is_the_first_object_and_requires_kubernetes_1_30() {
         let is_possible = |version| supports_admission_policies(&KubernetesVersion::parse(version).unwrap());
         assert!(is_possible("v1.36.2") && is_possible("v1.30.0") && !is_possible("v1.29.4"));
         let objects = objects("prod", true).unwrap();
@@ -388,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn drain_and_probe_rules_grant_minimal_verbs() {
+    fn rules_for_drains_and_health_probes_allow_only_the_required_verbs() {
         for (resource, verb) in
             [("pods", "list"), ("pods/eviction", "create"), ("leases", "get"), ("endpointslices", "list")]
         {
@@ -398,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn link_approves_only_kubelet_signers() {
+    fn leader_may_approve_csrs_only_for_kubelet_signers() {
         let signers: Vec<_> = rules().into_iter().filter(|(resources, _, _)| resources == "signers").collect();
         let [(_, verbs, names)] = signers.as_slice() else { panic!("{signers:?}") };
         assert_eq!(verbs, &["approve"]);
@@ -406,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn bootstrap_group_names_match_state_machine() {
+    fn bootstrap_group_names_match_those_computed_by_the_state_machine() {
         for (role, state) in [
             (Role::Worker, muster_state::record::Role::Worker),
             (Role::ControlPlane, muster_state::record::Role::ControlPlane),

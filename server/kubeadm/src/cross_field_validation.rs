@@ -28,7 +28,8 @@ use crate::node_specific_flags::{self, ClusterHosts};
 enum Severity {
     /// The configuration can't work and is rejected.
     Refused,
-    /// Rejected while the subnets can still be changed, and only a warning afterwards.
+    /// An error before `kubeadm init`, while the subnets can still be changed, and only a warning
+    /// afterwards.
     ErrorBeforeInit,
     /// Only a warning, because the value may be intentional.
     Warning,
@@ -78,9 +79,9 @@ pub(crate) fn known(spec: &ClusterSpec) -> ClusterHosts {
     ClusterHosts { nodes: nodes.collect(), endpoint: spec.endpoint_host().to_owned() }
 }
 
-/// Returns the cross-field errors that cause a spec to be rejected. `running` is the stored spec if
-/// the cluster already has a control plane. Errors that it already contains are not returned,
-/// because they would block every later change.
+/// Returns the cross-field errors that cause `spec` to be rejected. `running` is the stored spec if
+/// the cluster already has a control plane. Errors that `running` also has are omitted, because
+/// they would block every later change.
 #[must_use]
 pub fn refusals(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Vec<Fault> {
     // List entries may be reordered, so ignore their indices.

@@ -48,9 +48,10 @@ impl Discovery<'_> {
     /// Renders the kubeconfig of the `cluster-info` ConfigMap, byte for byte as kubeadm 1.36 writes
     /// it.
     ///
-    /// It also serves as a discovery file without credentials: kubeadm accepts a file without
-    /// contexts, but not a context without a user. The join then needs a `tlsBootstrapToken`, and
-    /// the API server must allow anonymous requests (a 403 response is fine, a 401 is not).
+    /// The result is also a valid discovery file without credentials. It has no context, because
+    /// kubeadm rejects a context without a user. A join that uses this file needs a
+    /// `tlsBootstrapToken`, and the API server must allow anonymous requests (a 403 response is
+    /// fine, a 401 is not).
     pub fn cluster_info(&self) -> String {
         format!(
             "apiVersion: v1\n{}  name: \"\"\ncontexts: null\ncurrent-context: \"\"\nkind: Config\nusers: null\n",

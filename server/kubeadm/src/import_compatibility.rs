@@ -87,8 +87,8 @@ pub struct Survey {
     pub front_proxy_ca: String,
 }
 
-/// Creates a survey from the configuration alone, assuming that the cluster runs the configured
-/// version.
+/// Builds the cluster data from a `ClusterConfiguration` alone, assuming that the cluster runs the
+/// configured version.
 impl From<ClusterConfiguration> for Survey {
     fn from(configuration: ClusterConfiguration) -> Self {
         let version = configuration.kubernetes_version.clone();
@@ -112,8 +112,8 @@ const OLD_APIS: [(&str, u32); 2] = [("kubeadm.k8s.io/v1beta1", 22), ("kubeadm.k8
 const FRONT_PROXY_CA: &str = "front-proxy-ca.crt";
 
 impl Survey {
-    /// Returns an error message if the cluster was not created by kubeadm, so that no node can join
-    /// it.
+    /// Returns an error message if the cluster was not created by kubeadm, in which case Muster
+    /// cannot join nodes to it.
     #[must_use]
     pub fn refusal(&self) -> Option<String> {
         let system = distributions::detect_non_kubeadm_distribution(self);
@@ -135,8 +135,8 @@ impl Survey {
         }
     }
 
-    /// Returns the Kubernetes version that new nodes must match: the one in `kubeadm-config`,
-    /// unless the API server runs a different release. Returns `None` if that ConfigMap was not
+    /// Returns the Kubernetes version that new nodes must match: the version in `kubeadm-config`,
+    /// or the API server's version if that differs. Returns `None` if `kubeadm-config` was not
     /// read.
     #[must_use]
     pub fn cluster_version(&self) -> Option<&str> {
@@ -157,8 +157,8 @@ impl Survey {
         discovery::endpoint_of(&self.cluster_info)
     }
 
-    /// Returns the endpoint in `kubeadm-config`. If it has no port, the port comes from
-    /// `cluster-info`, which shows the one that kubeadm used.
+    /// Returns the endpoint in `kubeadm-config`. If that endpoint has no port, the port is taken
+    /// from `cluster-info`.
     #[must_use]
     pub fn endpoint(&self) -> Option<String> {
         let written = self.configuration.as_found()?;
@@ -201,7 +201,7 @@ impl Survey {
     }
 
     /// Returns an error message if the PKI `files`, keyed by name, differ from those that the API
-    /// servers use, such as a copy from before a rotation.
+    /// servers use, for example because they were copied before a rotation.
     #[must_use]
     pub fn pki_mismatch(&self, files: &BTreeMap<String, Vec<u8>>) -> Option<String> {
         let public = files.get("sa.pub").and_then(|pem| SubjectPublicKeyInfoDer::from_pem_slice(pem).ok());

@@ -56,9 +56,9 @@ pub struct Https<'a> {
     pub url: &'a str,
     /// The server's root certificate in PEM, if it is not in the machine's trust store.
     pub root: Option<&'a str>,
-    /// Whether the token goes into the URL's userinfo; the downloaded file then contains it too.
-    /// Go, and so kubeadm, sends userinfo as an `Authorization` header and omits the password from
-    /// errors. A token in the path would appear in proxy logs.
+    /// Whether to put the token in the URL's userinfo, in which case the downloaded file also
+    /// contains the token. kubeadm sends userinfo as an `Authorization` header and omits the
+    /// password from errors, whereas a token in the URL path would appear in proxy logs.
     pub embedded: bool,
 }
 

@@ -164,8 +164,8 @@ fn documents(text: &str) -> Vec<String> {
     documents
 }
 
-/// Creates one pool for each role. The node that the file was written for becomes a named node of
-/// the control-plane pool.
+/// Creates one pool for each role. The node that the kubeadm file describes is listed in the
+/// control-plane pool.
 fn pools(fields: &mut KubeadmFields, excluded: &mut Vec<String>) -> Vec<Pool> {
     let name = take(&mut fields.init, "/nodeRegistration/name").filter(|name| !name.is_empty());
     let name = name.and_then(|name| {

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn manifests_parse_like_kubectl_and_round_trip_through_pack() {
+    fn manifests_are_parsed_as_kubectl_does_and_round_trip_through_compression() {
         let comments = "# a licence\n".repeat(200);
         let list = r#"{"kind":"List","items":[{"apiVersion":"v1","kind":"Pod","metadata":{"name":"b"}}]}"#;
         let text =
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_file_and_position_without_quoting_content() {
+    fn errors_give_the_file_and_position_but_do_not_quote_the_content() {
         for (text, why) in [
             (SECRET.replace("hunter2 }", "[hunter2 }"), "cni.yaml: it can't be read as YAML at line 4"),
             (SECRET.replace("hunter2", "[hunter2]"), "cni.yaml: object 1 is a Secret with a non-string value"),
@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn large_crds_fit_and_oversize_errors_state_limit() {
+    fn large_crds_are_accepted_and_the_error_for_oversized_manifests_gives_the_limit() {
         let mut text = "apiVersion: v1\nkind: CustomResourceDefinition\nmetadata: { name: a }\n".to_owned();
         (0..40).for_each(|depth| writeln!(text, "{:depth$}properties:", "").unwrap());
         for field in 0..12_000 {

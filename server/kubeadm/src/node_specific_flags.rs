@@ -18,8 +18,8 @@ use crate::flags::{API_SERVER, CONTROLLER_MANAGER, ETCD, Flags, KUBELETS, SCHEDU
 enum Kind {
     /// Hosts or URLs to listen on. Allowed if each is an address that every node has.
     Listens,
-    /// An address to advertise. It may also be the endpoint's address, which all control-plane
-    /// nodes share.
+    /// An address to advertise. Allowed if it is valid on every node, which includes the address of
+    /// the control-plane endpoint.
     Announces,
     /// A value that is always node-specific.
     Own,

@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn bom_is_ignored_and_unsupported_formats_are_named() {
+    fn byte_order_mark_is_ignored_and_errors_identify_unsupported_formats() {
         let ca = testing::text("ca/openssl/req-p256.crt");
         let pins = pins_of_pem(ca.as_bytes());
         assert_eq!(pins_of_file(format!("\u{feff}{ca}").as_bytes()), pins);

@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn approval_binding_names_and_certs_role_match_kubeadm() {
+    fn approval_binding_names_and_the_role_for_kubeadm_certs_match_kubeadm() {
         let all = kubeadms_objects();
         for name in KUBEADM_APPROVAL_BINDINGS {
             assert!(
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_name_invalid_for_group_is_rejected() {
+    fn cluster_name_is_rejected_if_it_is_not_valid_in_a_group_name() {
         assert!(bindings("Prod", Role::Worker, CsrApproval::Muster).is_err());
     }
 }

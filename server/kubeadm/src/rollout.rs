@@ -32,8 +32,8 @@ pub fn ineffective_changes(old: &ClusterSpec, new: &ClusterSpec) -> Vec<String> 
     changes
 }
 
-/// Removes the differences that an upgrade forces on a cluster file: flags as a list instead of a
-/// map, and feature gates that `version` no longer has.
+/// Normalizes the fields so that changes required by a Kubernetes upgrade do not count as
+/// differences: converts flag maps to lists, and drops feature gates that `version` no longer has.
 fn normalize(fields: &KubeadmFields, version: Option<&KubernetesVersion>) -> KubeadmFields {
     let mut fields = fields.clone();
     if let (Some(version), Some(Value::Object(gates))) = (version, fields.cluster.get_mut("featureGates")) {
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn join_renewal_and_upgrade_settings_can_change() {
+    fn changes_to_settings_for_joins_renewals_and_upgrades_are_not_reported_as_ineffective() {
         let fields = json!({
             "join": { "nodeRegistration": { "kubeletExtraArgs": { "resolv-conf": "/etc/dns" } } },
             "cluster": { "certificateValidityPeriod": "24h" },
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn migration_to_newer_kubeadm_format_is_not_reported() {
+    fn migration_to_a_newer_kubeadm_format_is_not_reported_as_an_ineffective_change() {
         let list = json!([{ "name": "v", "value": "2" }, { "name": "profiling", "value": "false" }]);
         let old = json!({ "cluster": {
             "scheduler": { "extraArgs": { "profiling": "false", "v": "2" } },

@@ -1,8 +1,8 @@
 //! Detects secrets in a cluster spec, which is stored unencrypted and readable by every user.
 //!
 //! Secrets are recognised by their format in any field, and in kubeadm fields also by the field
-//! name. The rules are narrower than those of `muster support`: a false positive there only hides a
-//! value, but here it blocks the creation of a cluster.
+//! name. The rules match fewer values than the redaction rules of `muster support`, because a false
+//! positive here blocks the creation of a cluster.
 
 use std::sync::LazyLock;
 
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn non_kubeadm_fields_are_checked_by_format_only() {
+    fn secrets_outside_kubeadm_fields_are_detected_by_format_but_not_by_field_name() {
         let url = "redfish://root:hunter2@bmc";
         let node = json!({ "name": "n", "providerID": url, "match": { "labels": { url: "" } } });
         let pool = json!({ "name": "w", "role": "worker", "labels": { "secret": "high" }, "nodes": [node] });

@@ -112,9 +112,9 @@ pub fn apply_default_pod_subnet(spec: &mut ClusterSpec) {
     }
 }
 
-/// Returns a warning if the Pod subnet has fewer node CIDRs than `nodes` or the desired size of the
-/// pools, or if `nodes` uses all of them. With most network plugins, a Node without a CIDR gets no
-/// Pod addresses.
+/// Returns a warning if the Pod subnet has too few node CIDRs for the current node count, `nodes`,
+/// or for the desired size of the pools, or if no CIDR is left for another node. With most network
+/// plugins, a Node without a CIDR gets no Pod addresses.
 #[must_use]
 pub fn node_cidr_shortage(spec: &ClusterSpec, nodes: usize) -> Option<String> {
     let wanted = spec.pools.iter().map(|pool| u64::from(pool.count).max(pool.nodes.len() as u64));
@@ -182,8 +182,8 @@ fn service_subnet_error(subnet: &Subnet<'_>) -> Option<String> {
     }
 }
 
-/// Returns an error message if a Pod subnet is too small or too large for its node CIDRs. These are
-/// /24 or /64 unless a controller manager flag overrides that.
+/// Returns an error message if a Pod subnet is too small or too large for its node CIDRs. Node
+/// CIDRs are /24 (IPv4) or /64 (IPv6) unless a controller manager flag sets another size.
 fn pod_subnet_error(subnet: &Subnet<'_>, fields: &KubeadmFields) -> Option<String> {
     let Subnet { text, prefix, .. } = *subnet;
     if subnet.bits() < POD_BITS_MIN {
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn kubeadm_networking_field_takes_precedence_and_is_reported() {
+    fn subnet_in_kubeadm_fields_takes_precedence_and_errors_point_to_that_field() {
         let networking = |pods: &str| json!({ "networking": { "podSubnet": pods } });
         let good = json!({ "podSubnet": "10.244.0.0/16" });
         assert!(

@@ -29,7 +29,8 @@ impl Usages {
     /// Authentication only, which is Muster's default for a node's token. File discovery needs no
     /// signature.
     pub const AUTHENTICATION: Self = Self { signing: false, authentication: true };
-    /// No usages. Used for the token that owns `kubeadm-certs`, whose expiry deletes that Secret.
+    /// No usages. Used for the token that owns the `kubeadm-certs` Secret, so that the Secret is
+    /// deleted when the token expires.
     pub const NONE: Self = Self { signing: false, authentication: false };
 
     /// Returns the names of the enabled usages, spelled and ordered as in kubeadm's configuration
@@ -136,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn kubeadm_certs_owner_token_has_no_usages() {
+    fn token_that_owns_kubeadm_certs_has_no_usages() {
         let token = BootstrapToken::parse("66mrsb.n7b9etwqzlmv0jj2").unwrap();
         let secret = TokenSecret {
             usages: Usages::NONE,

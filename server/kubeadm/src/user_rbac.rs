@@ -1,8 +1,9 @@
 //! The Kubernetes identities and permissions of Muster users.
 //!
 //! A user's certificate names one of two groups, and a ClusterRoleBinding of the same name grants
-//! that group its permissions. Kubernetes can't revoke a certificate, but a binding can be deleted.
-//! For that reason, `system:masters`, which needs no binding, is never used.
+//! that group its permissions. Kubernetes can't revoke a certificate, so deleting the binding is
+//! the only way to revoke access. Muster never uses `system:masters`, because that group has no
+//! binding to delete.
 
 use muster_state::record::UserRole;
 use serde_json::{Value, json};

@@ -16,8 +16,8 @@ pub const NEWEST_MINOR: u32 = 36;
 pub const TESTED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 36];
 /// The maximum number of minor versions by which a kubelet may be older than kubeadm.
 const KUBELET_SKEW: u32 = 3;
-/// The maximum number of minor versions by which a cluster may be older than the kubeadm that joins
-/// it.
+/// The maximum number of minor versions by which a cluster may be older than kubeadm on a joining
+/// machine.
 const CLUSTER_SKEW: u32 = 1;
 
 /// A Kubernetes version such as `v1.36.2`, `v1.37.0-rc.1` or `v1.34.3+fips.1`. Suffixes are

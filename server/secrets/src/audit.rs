@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 pub use muster_state::record::AuditRecord;
 
-/// The maximum line length in bytes. A record's text fields take at most 2 KiB, and a signature's
-/// certificates about the same.
+/// The maximum line length in bytes. This leaves ample room: a record's text fields and a
+/// signature's certificates each take about 2 KiB.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 
 /// The final line of an audit log export: the head of the log, signed by a voter.
@@ -101,8 +101,10 @@ pub enum AuditError {
     /// There is data after the signed line.
     #[error("line {0} comes after the signed final line")]
     Trailing(u64),
-    /// The signed line belongs to a different log.
-    #[error("the signed line does not match the records: it covers {last}, and there are {found}")]
+    /// The signed final line does not match the records in the export.
+    #[error(
+        "the signed line does not match the records: it covers {last} records, and there are {found} in the export"
+    )]
     OtherHead {
         /// The number of records that the signature covers.
         last: u64,

@@ -3,10 +3,10 @@
 //! `secret` has the in-memory secret types. `key_source` and `seal_key` load a server's seal key,
 //! which wraps the data keys and the server's own secrets (`wrapping`, `data_key`). `handover`
 //! transfers data keys to another voter, and `stored` defines their format in the replicated state.
-//! `sealer` uses them to encrypt secrets.
+//! `sealer` encrypts secrets with the data keys.
 //!
-//! This module does no authorization. Access to a secret is decided in the Raft log before it is
-//! called.
+//! This module does no authorization. Callers must first have access to a secret authorized through
+//! the Raft log.
 
 mod aead;
 mod data_key;

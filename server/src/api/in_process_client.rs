@@ -25,15 +25,15 @@ pub struct InProcessClient {
 }
 
 impl InProcessClient {
-    /// Creates a connector to `service`, which must be the service that the admin listener serves.
-    /// Calls run on the current Tokio runtime.
+    /// Creates a connector to `service`, which must be the same service that the admin listener
+    /// exposes. Calls run on the current Tokio runtime.
     #[must_use]
     pub fn new(service: GuardedAdminService) -> Self {
         Self { service, runtime: Handle::current() }
     }
 
-    /// Returns a channel that calls the service as `user`, whom the caller must have
-    /// authenticated.
+    /// Returns a channel that calls the service as `user`. The caller must already have
+    /// authenticated that user.
     ///
     /// Like a network connection, the channel closes when the user's certificate expires or the
     /// user is revoked.

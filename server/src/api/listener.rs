@@ -1,13 +1,13 @@
 //! Accepts connections (TCP, TLS, then gRPC) and limits the resources that an unauthenticated peer
 //! can hold.
 //!
-//! A new connection is "arriving" until its TLS handshake completes, which may take a few seconds
-//! at most. It gets a handshake turn only after its whole `ClientHello` has arrived, and keeps the
-//! turn only briefly, for the server's part of the work. A client that stalls in the handshake
-//! therefore does not block others.
+//! A new connection must complete its TLS handshake within a few seconds. A semaphore limits
+//! concurrent handshakes. A connection takes a permit only after its whole `ClientHello` has
+//! arrived, and holds it only briefly, for the server's part of the work. A client that stalls in
+//! the handshake therefore does not block others.
 //!
 //! After the handshake and certificate verification, the connection takes one of the listener's
-//! slots. It keeps the slot as long as it has active calls.
+//! connection slots. It keeps the slot as long as it has active calls.
 
 mod accepted;
 mod idle;
@@ -49,31 +49,31 @@ use crate::{
 /// The maximum number of connections per listener that have not completed their handshake. Each may
 /// hold an incomplete handshake message in memory.
 pub(crate) const ARRIVING_MAX: usize = 6_144;
-/// The number of pre-handshake slots reserved for networks that hold few slots. Filling them takes
-/// 128 more networks.
+/// The number of slots for connections awaiting their handshake that are reserved for client
+/// networks with few such connections. An attacker needs 128 more networks to exhaust this reserve.
 const ARRIVING_RESERVE: usize = 1_024;
-/// The maximum number of pre-handshake connections per network. Thousands of machines behind one
-/// address may reconnect at once.
+/// The maximum number of connections from one client network that have not completed their
+/// handshake. It is high because thousands of machines behind one address may reconnect at once.
 const ARRIVING_PER_NETWORK_MAX: usize = 4_096;
-/// The timeout for the `ClientHello`, and again for the rest of the handshake. Each allows 10 round
-/// trips on a slow network.
+/// The timeout for receiving the `ClientHello`. The rest of the handshake gets the same time again.
+/// It allows 10 round trips on a slow network.
 const HANDSHAKE_STEP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum size of a `ClientHello`, in bytes. Muster's clients and browsers send less than 2
 /// KiB, including post-quantum keys.
 pub(crate) const CLIENT_HELLO_MAX: u64 = 8 * 1024;
 /// The maximum number of handshakes processed concurrently.
 const HANDSHAKES_MAX: usize = 1_024;
-/// The maximum number of handshakes processed concurrently per network, which allows about 1,000
-/// per second. Only that network's other connections wait.
+/// The maximum number of concurrent handshakes per client network, enough for about 1,000 per
+/// second. A network that reaches this limit does not delay other networks.
 const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
-/// How long a handshake counts against the concurrency limits. The server's part takes about 1 ms,
-/// and the rest is spent waiting for the client.
+/// The maximum time for which a handshake holds its concurrency permits. The server's part takes
+/// about 1 ms, and the rest is spent waiting for the client.
 ///
-/// Within [`HANDSHAKE_STEP_TIMEOUT`], a network gets more turns than it can have pre-handshake connections, so
-/// unresponsive clients cannot hold all turns.
+/// This is short enough that, even if all other connections from a network stall, a new one gets
+/// its permits within [`HANDSHAKE_STEP_TIMEOUT`].
 const HANDSHAKE_LOCK_HOLD_MAX: Duration = Duration::from_millis(50);
-/// How long a connection may wait for a handshake turn after its `ClientHello`. Clients give up
-/// after 10 s.
+/// How long a connection that has sent its `ClientHello` may wait for the server to start the
+/// handshake. Clients give up after 10 s.
 const HANDSHAKE_QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The minimum interval between warnings that a client rejected the validity period of this
 /// server's certificate. Such clients retry constantly.
@@ -130,8 +130,8 @@ impl Connection {
         }
     }
 
-    /// Closes the connection and all its streams within about 1 s after the future returned by
-    /// `reason` completes. Only the first call has an effect.
+    /// Waits for the future that `reason` returns, and then closes the connection and all its
+    /// streams within about 1 s. Only the first call has an effect.
     pub(crate) fn close_when<F: Future<Output = ()> + Send + 'static>(&self, reason: impl FnOnce() -> F) {
         if self.is_watched.swap(true, Ordering::Relaxed) {
             return;

@@ -37,10 +37,10 @@ pub const UNCONFIRMED: &str = "muster-unconfirmed-ms";
 /// The maximum size of the URL list header, in bytes. 64 servers need 3 KiB, and clients accept 16
 /// KiB of headers.
 const SERVERS_BYTES_MAX: usize = 8 * 1024;
-/// The only RPC served from local state while the server is starting.
+/// The only RPC that is served while the server is still starting. It reads local state.
 ///
-/// It lets a user see which peers a server that restarted without a quorum is waiting for. If the
-/// request asks for confirmed data, the handler itself reports that there is no leader.
+/// If a server restarts without a quorum, this RPC shows users which peers it is waiting for. A
+/// request for quorum-confirmed data still fails, because there is no leader.
 const LIST_SERVERS_PATH: &str = "/muster.admin.v1.AdminService/ListServers";
 /// How long a call waits for the server to become ready. Longer than a normal start in a running
 /// fleet, and shorter than the client's timeout.
@@ -88,7 +88,8 @@ pub fn guard<S: Grpc>(service: S, listener: Listener) -> Guarded<S> {
 }
 
 /// Wraps the admin service in its access checks, which include the caller's role, and adds fleet
-/// headers to responses. Most calls wait until `serves` is cancelled.
+/// headers to responses. Most calls wait for the `serves` token, which is cancelled to signal that
+/// the server is ready.
 pub fn guard_users<S: Grpc>(service: S, server: Server, serves: CancellationToken) -> Guarded<S> {
     let (listener, users) = (Listener::Users, Some((Arc::new(server), serves)));
     Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), users }) }
@@ -245,7 +246,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn early_call_succeeds_once_server_is_ready() {
+    async fn call_made_during_startup_waits_and_succeeds_once_the_server_is_ready() {
         let serves = CancellationToken::new();
         let pending_call = tokio::spawn({
             let serves = serves.clone();

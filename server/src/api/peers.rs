@@ -22,8 +22,9 @@ use crate::telemetry::grpc::GrpcMetrics;
 
 /// The connection limits of the peer listener.
 ///
-/// They allow a few servers with 2 connections each, which may share an address and may reconnect
-/// before the old connection is detected as dead. Idle connections stay open for reuse.
+/// They are sized for a few servers with 2 connections each. The servers may share an address, and
+/// may reconnect before an old connection is detected as dead. Idle connections stay open for
+/// reuse.
 pub(crate) const PEERS: Limits = Limits { connections: 256, per_network: 128, idle: None };
 /// The maximum number of concurrent calls per connection, such as heartbeats, forwarded commands
 /// and reads.
@@ -32,8 +33,9 @@ const STREAMS_PER_CONNECTION: u32 = 256;
 /// entries without a pause.
 const WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
-/// The maximum number of reset streams waiting to be accepted. Calls that a peer cancelled while
-/// this server was stalled arrive all at once: 10 per second for 1 minute.
+/// The maximum number of HTTP/2 streams that a peer may reset before this server has accepted them.
+/// After this server stalls, the peer's cancelled calls arrive all at once. The limit covers 10
+/// calls per second for 1 minute.
 const RESETS_MAX: usize = 600;
 /// The maximum size of a request's headers, in bytes. Peer requests have small headers.
 const HEADERS_MAX: u32 = 8 * 1024;

@@ -15,13 +15,14 @@ use tonic::{Code, Status};
 
 use super::{access::rpc_name, listener::Connection};
 
-/// The window in which repeated denials are aggregated. A locked machine may retry every few
-/// seconds for days.
+/// The time window in which repeated denials are aggregated. A quarantined (locked) node may retry
+/// every few seconds for days.
 const WINDOW: Duration = Duration::from_secs(600);
-/// The maximum number of (key, RPC) pairs counted separately per window. One key produces about 60
-/// at most, so it cannot crowd out other callers.
+/// The maximum number of (caller key, RPC) pairs whose denials are counted separately in one time
+/// window. One caller produces about 60 pairs at most, so it cannot crowd out others.
 const PAIRS_MAX: usize = 1024;
-/// The maximum number of characters logged of a denial's message, which may echo client input.
+/// The maximum number of characters of a denial's message that are logged. The message may echo
+/// client input.
 const REASON_MAX: usize = 200;
 
 /// The connection and URI of a call, kept until its response is available.
@@ -38,8 +39,8 @@ impl CallAttempt {
 pub(super) struct RefusedCalls(Mutex<Counts>);
 
 impl RefusedCalls {
-    /// Logs the attempt if the response headers carry `PERMISSION_DENIED` or `UNAUTHENTICATED`,
-    /// from any check or service.
+    /// Logs the call if its response headers carry `PERMISSION_DENIED` or `UNAUTHENTICATED`,
+    /// whichever check or service denied it.
     pub(crate) fn note(&self, CallAttempt(connection, uri): &CallAttempt, answer: &HeaderMap) {
         let is_denial = |status: &Status| matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated);
         let Some(status) = Status::from_header_map(answer).filter(is_denial) else { return };
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn denial_flood_is_throttled_per_caller_and_rpc() {
+    fn repeated_denials_are_logged_at_a_limited_rate_per_caller_and_rpc() {
         let (mut counts, now) = (Counts::default(), Instant::now());
         let lines: Vec<Line> = (0..5000).filter_map(|_| counts.count(key(1), "GetStatus", now)).collect();
         assert_eq!(lines, [1, 10, 100, 1000].map(Line::Named));
@@ -105,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn callers_beyond_limit_share_one_counter() {
+    fn callers_beyond_the_tracking_limit_share_one_denial_counter() {
         let (mut counts, now) = (Counts::default(), Instant::now());
         let lines: Vec<Line> = (0..PAIRS_MAX + 500).filter_map(|n| counts.count(key(n), "Attach", now)).collect();
         assert_eq!(lines[PAIRS_MAX..], [1, 10, 100].map(Line::Others));

@@ -136,7 +136,8 @@ pub fn signing_status(error: SignError) -> Status {
     }
 }
 
-/// Returns the status for a node's stream that another stream or agent has replaced.
+/// Returns the `ABORTED` status that ends a node's stream when a newer stream or agent of the same
+/// node takes over.
 pub fn superseded(by: &str) -> Status {
     with_reason(Code::Aborted, format!("another {by} of this node has taken over"), "TakenOver")
 }

@@ -9,15 +9,16 @@ use tokio::{sync::mpsc, time::sleep};
 use crate::{clusters::renew_ca_certificates, context::Server, peers::Peer, store::StateStore};
 use crate::{fleet::data_keys::reseal, servers::raft_group};
 
-/// The interval between checks of cluster CAs. A new machine takes longer than this to need them.
+/// The interval between checks that the CA certificates of uninitialised clusters are still valid.
+/// It is shorter than the time that a new machine takes to reach `kubeadm init`.
 const CA_CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// The minimum interval between reports of a cloned server, whose supervisor will keep restarting
-/// it.
+/// The minimum interval between reports that a second process is using a server's identity. That
+/// process's supervisor keeps restarting it, so the reports would otherwise repeat.
 const CLONE_REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// The interval between checks that the leader has a quorum.
 const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The silence after which a voter no longer counts towards the quorum. Voters respond several
-/// times a second.
+/// How long a voter may go without responding before it no longer counts towards the quorum. Voters
+/// normally respond several times a second.
 const VOTER_SILENCE_MAX_MS: u64 = 1_000;
 /// The retry interval for re-wrapping the data keys. Retrying faster is useless without a leader.
 const RESEAL_RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -56,7 +57,8 @@ pub(super) async fn report_clones(store: StateStore, mut seen: mpsc::Receiver<(u
 }
 
 /// Periodically checks that the leader has a quorum, so that health checks and API responses can
-/// report its loss. A partitioned leader and its followers do not otherwise detect it.
+/// report a lost quorum. Without this check, a leader and followers on the minority side of a
+/// partition would not notice.
 pub(super) async fn monitor_quorum(server: Server) {
     loop {
         let moment = Instant::now();
@@ -67,8 +69,8 @@ pub(super) async fn monitor_quorum(server: Server) {
     }
 }
 
-/// Saves a Raft snapshot as soon as the state version changes. Later binaries then never replay log
-/// entries of the old version, and need not support it.
+/// Saves a Raft snapshot as soon as the version of the replicated state changes. Later releases
+/// then never replay log entries from the old version, and can drop support for it.
 pub(super) async fn snapshot_on_version_change(server: Server) {
     let mut watch = server.store.watch(|change| *change == Change::Fleet);
     // Start from the default, not the current version: the server may have stopped before that
@@ -121,7 +123,7 @@ mod tests {
     use crate::context::{testing::TestServer, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn snapshot_is_saved_for_version_activated_before_start() {
+    async fn raft_snapshot_is_saved_even_if_the_state_version_changed_before_the_task_started() {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let server = test_server.server.clone();
         assert_eq!(server.store.status().snapshot_index, None);

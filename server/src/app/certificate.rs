@@ -51,7 +51,8 @@ impl LocalIdentity {
     /// Fails if the server is not a member or its certificate does not match its key.
     pub(super) fn for_member(config: &Config, identity: Identity, key: IdentityKey) -> anyhow::Result<Self> {
         let membership = identity.membership().context("this server is not a member of a fleet yet")?;
-        let cell = IdentityCell::new(key.with_chain(membership.chain())).context("this server's certificate")?;
+        let cell =
+            IdentityCell::new(key.with_chain(membership.chain())).context("loading this server's certificate")?;
         let marker = Marker::of(membership);
         let path = marker::path(config);
         if let Err(err) = marker.write(&path) {
@@ -92,9 +93,10 @@ impl LocalIdentity {
         Arc::clone(&self.0.cell)
     }
 
-    /// Issues, stores and presents a new certificate for the same key. If the current one is not
-    /// due for renewal, its dates are kept: a freshly booted machine may have a wrong clock, and
-    /// peers would reject a certificate that is not valid yet.
+    /// Issues, stores and starts using a new certificate for the same key. If the current
+    /// certificate is not due for renewal, the new one keeps its validity period. This is because a
+    /// freshly booted machine may have a wrong clock, and peers would reject a certificate that is
+    /// not valid yet.
     ///
     /// # Errors
     /// Fails if the certificate cannot be signed or stored. The old one then stays in use.
@@ -133,7 +135,8 @@ impl LocalIdentity {
         })
     }
 
-    /// Returns whether the certificate was issued by the server intermediate in `anchors`.
+    /// Returns whether this server's certificate was issued by the intermediate CA for servers in
+    /// `anchors`.
     fn is_issued_by(&self, anchors: &FleetAnchors) -> bool {
         let issuer = self.membership().ok().and_then(|membership| membership.chain().into_iter().nth(1));
         issuer.as_ref() == Some(anchors.intermediate(Role::Server))
@@ -152,9 +155,9 @@ impl LocalIdentity {
         self.change(|membership| membership.servers = servers)
     }
 
-    /// Renews the certificate of a server without CA keys: after two thirds of its lifetime, after
-    /// expiry, or after a CA rotation. It does not depend on being accepted by peers, so it may
-    /// start before that.
+    /// Renews the certificate of a server that has no CA keys: after two thirds of its lifetime,
+    /// after expiry, or after a CA rotation. This task may start before the peers have allowed this
+    /// server into the Raft group.
     pub(super) async fn renew(self, server: Server) {
         loop {
             let (peer, now_ms) = (self.0.cell.peer(), server.store.clock_ms());
@@ -180,8 +183,8 @@ impl LocalIdentity {
         }
     }
 
-    /// Requests a new certificate from the other servers through the join protocol, which also
-    /// works with an expired certificate.
+    /// Requests a new certificate from the other servers through the protocol of `muster server
+    /// join`, which works even if the current certificate has expired.
     async fn request_renewal(&self, server: &Server) -> anyhow::Result<()> {
         let applicant = Applicant {
             pin: server.anchors.get().pin(),

@@ -1,5 +1,5 @@
-//! This server's membership in the Raft group: opens the log with the peer transport and announces
-//! each start to the peers.
+//! This server's membership in the Raft group. Opens the Raft log with the peer transport, and
+//! notifies the other servers each time this server starts.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::{
     store::StateStore,
 };
 
-/// The error with which a superseded process stops. Two processes must never run as the same
+/// The error message with which this process stops when another process is running as the same
 /// server.
 const SUPERSEDED_MESSAGE: &str = "another process runs as this server with a copy of the same data, so this one is stopping. Find it with \
      `muster server list` and keep only one: wipe the other's data directory and add it as a new server with \
@@ -61,9 +61,10 @@ pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
 }
 
 impl Group {
-    /// Starts the peer listener and announces this start to the other servers. Returns once this
-    /// server may participate, which requires acceptance by one other voter if there are any. The
-    /// announcement continues in the background until every peer has responded.
+    /// Starts the peer listener and notifies the other servers that this server has started, so
+    /// that they can verify that its data was not rolled back. Returns once one other voter has
+    /// verified this, or immediately if there is none. The remaining peers are notified in the
+    /// background.
     ///
     /// # Errors
     /// Returns a message with advice if a peer rejects this server.
@@ -130,8 +131,8 @@ impl Group {
         Ok(())
     }
 
-    /// Shuts down the log and then the peer listener. The next leader needs this server's vote
-    /// during the leadership transfer.
+    /// Shuts down the Raft log, and only then the peer listener, because the next leader needs this
+    /// server's vote during the leadership transfer.
     pub(super) async fn shutdown(&self) {
         self.consensus.shutdown().await;
         self.stop_listener.cancel();

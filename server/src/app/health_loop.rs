@@ -18,8 +18,7 @@ use crate::{
 
 /// The interval of the health loop.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Node metrics require a scan of all nodes. The scan interval grows by 1 second per this many
-/// nodes.
+/// The interval between scans of all nodes for metrics grows by 1 second for every this many nodes.
 const NODES_PER_SCAN_SECOND: usize = 1_000;
 /// The maximum interval between node scans, in seconds. Prometheus usually scrapes every 15
 /// seconds.
@@ -28,8 +27,8 @@ const SCAN_INTERVAL_MAX_S: usize = 5;
 /// counts as stale.
 const LAG_MAX: u64 = 1_000;
 
-/// The maximum tolerated clock offset. Certificates are backdated by 5 minutes, so a clock that is
-/// further behind rejects new ones.
+/// The maximum tolerated offset of this server's clock. Certificates are backdated by 5 minutes, so
+/// a server whose clock is further behind than that would reject newly issued ones.
 const CLOCK_OFF_MAX_MS: u64 = 4 * 60 * 1000;
 
 /// The startup progress, as input for health checks and metrics.
@@ -44,7 +43,8 @@ struct HealthInputs {
     store: Option<StateStore>,
     /// This server's certificate, once it is known.
     own_identity: Option<Arc<IdentityCell>>,
-    /// Whether the server is serving: its peers have accepted it and its state has caught up.
+    /// Whether the server is serving: it has passed its peers' startup checks and its state has
+    /// caught up.
     serves: bool,
 }
 
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn clock_check_reports_local_and_expected_time() {
+    fn failed_clock_check_reports_both_the_local_and_the_expected_time() {
         let check_at = |offset_ms| {
             let mut status = mk_status(1, [mk_member(1, true, None, Some(0))]);
             status.members.get_mut(&1).unwrap().clock_offset_ms = Some(offset_ms);

@@ -1,4 +1,5 @@
-//! The credentials of the host user, with which the CLI on a server's own host accesses the fleet.
+//! The administrator credentials that the CLI uses on a server's own host. The user that they
+//! belong to is called the host user.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -17,11 +18,11 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use crate::{context::Server, identity::keys::IdentityKey};
 
-/// Manages the CLI credentials on this host, and issues their certificate on demand.
+/// Manages the CLI credentials on this server's host, and issues their certificate on demand.
 ///
-/// Root on a voter's host may always administer the fleet, and this is recorded in the fleet's
-/// events. To replace the key, delete its file. A revoked user stays revoked until someone on this
-/// host requests a new key by emptying the key file.
+/// Root on a voter's host may always administer the fleet. Registering that user is recorded as an
+/// event. To replace the user's key, delete the key file. To restore a revoked user, empty the key
+/// file, which requests a new key.
 pub struct FirstContext<'a> {
     server: &'a Server,
     /// The user's name and key fingerprint, once the files are written.
@@ -29,15 +30,15 @@ pub struct FirstContext<'a> {
 }
 
 impl<'a> FirstContext<'a> {
-    /// Returns `None` on a server without CA keys.
+    /// Creates the credentials manager for `server`. Returns `None` if the server has no CA keys.
     pub(super) fn of(server: &'a Server) -> Option<Self> {
         server.keys().is_ok().then_some(Self { server, written: Mutex::default() })
     }
 
-    /// Writes the certificate, the key (mode 0600) and a context `name`. The context uses relative
-    /// paths, so that the directory can be copied. An existing context gets the current server
-    /// list, and its certificate is renewed when due. A context with another fleet or other
-    /// credentials is not modified.
+    /// Writes the certificate, the key (mode 0600) and the CLI context `name`. The context uses
+    /// relative paths, so that the directory can be copied. If the context exists, its server list
+    /// is updated and its certificate is renewed when due. A context that refers to another fleet
+    /// or other credentials is not modified.
     ///
     /// # Errors
     /// Fails if the context name is taken or a file cannot be written.
@@ -74,8 +75,8 @@ impl<'a> FirstContext<'a> {
         self.certify(&directory.join(certificate), &directory.join(key))
     }
 
-    /// Registers the host user with the fleet, unless its key is already registered. A revoked user
-    /// stays revoked.
+    /// Registers this host's CLI user as an administrator of the fleet, unless its key is already
+    /// registered. A revoked user stays revoked.
     pub(super) async fn add_user(&self) {
         let written = self.written.lock().clone();
         // Another user's credentials are renewed, but not registered.
@@ -96,7 +97,8 @@ impl<'a> FirstContext<'a> {
         self.server.store.read(revoked)
     }
 
-    /// Returns whether `name` is the host user of a removed server.
+    /// Returns whether the user `name` was created for the host of a server that has since been
+    /// removed.
     fn belongs_to_removed_server(&self, name: &str) -> bool {
         let server = name.strip_prefix(HOST_USER_PREFIX).and_then(|id| id.parse::<u64>().ok());
         let is_removed = |state: &State| Some(state.servers.get(&server?)?.approval_status.is_removed());
@@ -147,7 +149,7 @@ impl<'a> FirstContext<'a> {
     }
 }
 
-/// Returns the name of the server's host user.
+/// Returns the name of the administrator user that is created for this server's host.
 fn name_of(server: &Server) -> String {
     host_user(server.id)
 }

@@ -1,4 +1,5 @@
-//! The server's listeners. Each serves one role and has its own trust anchors, limits and services.
+//! The server's listeners. Each serves one kind of client and has its own trust anchors, limits and
+//! services.
 
 pub mod memory;
 
@@ -40,7 +41,7 @@ const ENROLMENT: Limits = Limits { connections: 16_000, per_network: 2_048, idle
 /// Limits for nodes. Each holds 1 connection, or 2 during a renewal. A site of 4,000 nodes may
 /// share one address, but no address can take all slots.
 const NODES: Limits = Limits { connections: 24_000, per_network: 8_000, idle: Some(IDLE_MAX) };
-/// Limits for users and pipelines.
+/// Connection limits for the admin API, whose clients are users and CI pipelines.
 const USERS: Limits = Limits { connections: 512, per_network: 256, idle: Some(IDLE_MAX) };
 /// Limits for agentless machines, which each fetch one file within seconds. A rack may share one
 /// address.
@@ -50,32 +51,34 @@ const BROWSERS: Limits = Limits { connections: 512, per_network: 128, idle: None
 /// The idle timeout for a connection without an active call. Clients connect only when they have a
 /// request, and agents and watches keep a call open.
 const IDLE_MAX: Duration = Duration::from_secs(15);
-/// The maximum message size from unapproved machines. The largest accepted facts and CSR total 24
-/// KiB, and signatures and keys need less than 1 KiB.
+/// The maximum size of a message from an unapproved machine. Its facts and CSR may total 24 KiB,
+/// and its signatures and keys need less than 1 KiB.
 const ENROLMENT_MESSAGE_MAX: usize = 32 * 1024;
 /// The maximum message size from agents. It is many times the size of a CSR, facts or a batch of
 /// log lines.
 const FROM_AGENTS_MAX: usize = 256 * 1024;
-/// The maximum message size from users. It fits an imported PKI and a cluster file with thousands
-/// of named nodes.
+/// The maximum size of a message from a user. It fits an imported PKI, and a cluster file that
+/// lists thousands of nodes.
 const FROM_USERS_MAX: usize = 4 * 1024 * 1024;
-/// The maximum message size to agents. It fits an instruction with its payloads. tonic has no
-/// default limit.
+/// The maximum size of a message to an agent. It fits the agent's list of jobs with their payloads.
+/// tonic has no default limit.
 const TO_AGENTS_MAX: usize = 16 * 1024 * 1024;
-/// The maximum message size to users, which matches the CLI's limit. A list of 10,000 nodes with
-/// their facts and steps is about 30 MiB.
+/// The maximum size of a message to a user, which matches the CLI's limit. A list of 10,000 nodes
+/// with their facts and join steps is about 30 MiB.
 const TO_USERS_MAX: usize = 64 * 1024 * 1024;
-/// A peer that disappears silently is noticed within the keep-alive interval plus its timeout.
+/// The HTTP/2 ping interval. A peer that disappears silently is noticed within this interval plus
+/// the keep-alive timeout.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum concurrent calls per user connection. The CLI needs only a few.
 const USERS_CALLS: u32 = 32;
-/// The maximum concurrent calls per node connection: its stream and a renewal.
+/// The maximum number of concurrent calls per node connection: the agent's long-lived stream and
+/// one certificate renewal.
 const MACHINES_CALLS: u32 = 2;
 /// The maximum concurrent calls per connection of an unapproved machine: one enrolment.
 const ENROLMENT_CALLS: u32 = 1;
-/// The HTTP/2 flow-control window for machines, per stream and per connection. It is small because
-/// all 10,000 machines could be malicious.
+/// The HTTP/2 flow-control window for machines, per stream and per connection. It is small to bound
+/// memory use even if 10,000 machines are malicious.
 const MACHINES_WINDOW_BYTES: u32 = 64 * 1024;
 /// The maximum size of request headers in bytes.
 const HEADERS_MAX: u32 = 8 * 1024;
@@ -83,7 +86,7 @@ const HEADERS_MAX: u32 = 8 * 1024;
 /// it closes the connection (RUSTSEC-2024-0003). This is hyper's default, which tonic disables.
 const ERROR_RESETS_MAX: usize = 1_024;
 
-/// The sockets for machines.
+/// The sockets of the enrolment and node listeners.
 pub(super) struct Machines {
     pub(super) enrolment: TcpListener,
     pub(super) nodes: TcpListener,
@@ -112,8 +115,9 @@ pub(super) struct Listen<'a> {
 }
 
 impl Listen<'_> {
-    /// Starts the admin API listener. Most calls block until `serves` is cancelled. The returned
-    /// future completes when the listener has drained.
+    /// Starts the admin API listener. Most calls wait for the `serves` token, which is cancelled to
+    /// signal that the server is ready. The returned future completes when the listener has
+    /// drained.
     pub(super) fn to_users(
         &self,
         socket: TcpListener,
@@ -129,8 +133,8 @@ impl Listen<'_> {
         middleware::guard_users(admin, self.server.clone(), serves.clone())
     }
 
-    /// Starts the dashboard listener, whose calls block like those of [`Listen::to_users`]. The
-    /// returned future completes when the listener has drained.
+    /// Starts the dashboard listener. As with [`Listen::to_users`], calls wait until the server is
+    /// ready. The returned future completes when the listener has drained.
     pub(super) fn to_browsers(
         &self,
         socket: TcpListener,

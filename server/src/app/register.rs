@@ -1,5 +1,5 @@
-//! Registers each start with the fleet: this server's addresses, keys, version and start count.
-//! This also creates the record of a fleet's first server.
+//! Records this server's addresses, keys, version and start count in the replicated state each time
+//! it starts. For a fleet's first server, this also creates the server's record.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::{
 /// The retry interval. Retrying faster is useless while there is no leader.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Builds the command that registers this start.
+/// Builds the command that records this server's details in the replicated state at startup.
 pub(super) fn start(
     config: &Config,
     own: &LocalIdentity,
@@ -36,7 +36,8 @@ pub(super) fn start(
     }
 }
 
-/// Proposes the registration until it is applied. A permanent rejection stops the server.
+/// Submits this server's registration to Raft, retrying until it is applied. A permanent rejection
+/// stops the server.
 pub(super) async fn run(store: StateStore, start: RecordServer, stop_reason: StopReason) {
     loop {
         match store.propose(start.clone()).await {

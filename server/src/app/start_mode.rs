@@ -1,4 +1,6 @@
-//! Determines the start mode from the data directory and the marker file. Has no side effects.
+//! Determines whether this server creates a new fleet or resumes as a member. It reads the data
+//! directory, and the marker file that shows whether this host has run a server before. Has no side
+//! effects.
 
 use std::{num::NonZeroU64, path::Path};
 
@@ -34,8 +36,8 @@ impl Start {
         }
     }
 
-    /// Returns whether this is the first start. Nothing is sealed yet, so a seal key may be
-    /// generated.
+    /// Returns whether this is the server's first start. Only then may a seal key be generated,
+    /// because nothing is encrypted with one yet.
     pub(super) const fn is_first(&self) -> bool {
         matches!(self, Self::Found)
     }
@@ -75,13 +77,13 @@ fn decide(
         // The marker shows that this server ID had a log before. A marker with another ID is from
         // an earlier server on this host.
         (Some(identity), false, Some(marker)) if identity.membership().is_some_and(|own| marker.names(own)) => {
-            bail!("{data_dir} has an identity but no log any more. {}", lost_data_message(&marker, paths))
+            bail!("{data_dir} has a server identity but no Raft log any more. {}", lost_data_message(&marker, paths))
         }
         // If there is no log yet, the server has just joined or is creating the fleet.
         (Some(identity), _, _) => Ok(Start::Resume(Box::new(identity))),
         (None, _, Some(marker)) => bail!("{data_dir} has no identity. {}", lost_data_message(&marker, paths)),
         (None, true, None) => bail!(
-            "{data_dir} has a log but no identity.json: restore that file, or empty the directory and run `muster \
+            "{data_dir} has a Raft log but no identity.json: restore that file, or empty the directory and run `muster \
              server join …` (for a single-server fleet, restore a backup)"
         ),
         (None, false, None) => Ok(Start::Found),
@@ -149,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_directory_creates_fleet_and_used_one_resumes() {
+    fn server_creates_a_fleet_if_its_data_directory_is_empty_and_resumes_otherwise() {
         assert!(matches!(decide(None, false, None, mk_paths()), Ok(Start::Found)));
         let resumed = decide(Some(mk_member(3)), true, mk_marker(), mk_paths()).unwrap();
         assert_eq!((resumed.server(), resumed.is_first()), (3, false));
@@ -178,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn rejoined_host_ignores_stale_marker() {
+    fn host_that_rejoined_ignores_the_marker_file_of_its_previous_server() {
         for before in [Marker { server: 2, fleet: "f".into() }, Marker { server: 3, fleet: "another".into() }] {
             let started = decide(Some(mk_member(3)), false, Some(before), mk_paths()).unwrap();
             assert_eq!(started.server(), 3);
@@ -186,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn log_without_identity_is_rejected() {
+    fn raft_log_without_an_identity_file_prevents_startup() {
         assert!(refusal(None, true, None).contains("identity.json"));
     }
 

@@ -1,6 +1,6 @@
 //! Applies changes in the replicated state to this server. Loads the fleet's keys when the server
-//! becomes a voter or a new epoch begins, persists the peers' addresses, and stops the server when
-//! it is removed.
+//! becomes a voter or the data key is rotated, persists the peers' addresses, and stops the server
+//! when it is removed.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -11,8 +11,8 @@ use tokio::{sync::watch, time::Instant};
 use super::{certificate::LocalIdentity, threads::StopReason};
 use crate::{context::Server, identity::KnownServer};
 
-/// The polling interval for this server's removal. The Raft membership changes after the state
-/// does, and without a notification.
+/// The interval between checks of whether this server has been removed. Polling is needed because
+/// the Raft membership changes later than the state, and without a notification.
 const TICK: Duration = Duration::from_secs(1);
 /// The time without a leader after which a removed voter assumes that its vote is no longer needed,
 /// and stops.
@@ -20,9 +20,9 @@ const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Watches the state until the future is dropped or the server is removed.
 ///
-/// Signals `reverify` once at the start, and whenever the fleet's CAs or server keys change. Start
-/// it only after the state has caught up, because outdated CAs could reject the leader's
-/// connection.
+/// Signals `reverify`, so that peer certificates are checked again, once at the start and whenever
+/// the fleet's CAs or server keys change. Call this only after the state has caught up: with
+/// outdated CAs, this server could reject the leader's connection.
 pub(super) async fn run(
     server: Server,
     own: LocalIdentity,
@@ -53,8 +53,9 @@ pub(super) async fn run(
     }
 }
 
-/// Keeps the certificate valid while the server waits for its peers. Never returns. Peers may
-/// reject this server until its clock is corrected and its certificate reissued.
+/// Keeps this server's certificate valid while it waits for its peers at startup. Never returns. If
+/// the clock was wrong, peers may reject this server until the certificate is reissued with the
+/// corrected time.
 pub(super) async fn keep_certificate(server: &Server, own: &LocalIdentity) {
     loop {
         tokio::time::sleep(TICK).await;
@@ -90,7 +91,7 @@ pub(super) fn load_keys(server: &Server, own: &LocalIdentity) {
     }
 }
 
-/// Persists the other members' addresses, for a start at which no other source is available.
+/// Persists the other servers' addresses, as a fallback for finding them after a restart.
 fn store_peer_addresses(server: &Server, own: &LocalIdentity, id: u64) {
     let servers = server.store.read(|state| others(state, id));
     // Keep what is on disk: the state may not have caught up yet.

@@ -1,5 +1,5 @@
 //! The server's work threads and its stop signal. The Raft log and peer connections run on the main
-//! runtime, and all other work runs on the work threads.
+//! Tokio runtime, and everything else runs on a second runtime, the work threads.
 
 use std::{io, thread, time::Duration};
 
@@ -11,11 +11,11 @@ use tokio::{
 /// The shutdown timeout for a task that blocks its thread, such as a DNS lookup.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The threads for clients and background tasks. 1,000 TLS handshakes, or planning for 10,000
-/// machines, can keep them busy for seconds without delaying a Raft heartbeat.
+/// The threads that serve clients and run background tasks. They are separate from Raft's, so that
+/// a burst such as 1,000 TLS handshakes does not delay Raft heartbeats.
 pub(super) struct WorkThreads {
     handle: Handle,
-    /// `None` only while dropping.
+    /// The Tokio runtime of the work threads. `None` only while this struct is being dropped.
     runtime: Option<Runtime>,
 }
 

@@ -13,7 +13,8 @@ use crate::{
     identity::{Identity, IdentityError, MembershipStatus, ServerPrivateKeys, seal_key},
 };
 
-/// The interval at which a sealed server retries its seal key.
+/// The interval at which the server tries to load its seal key again while the key is missing or
+/// wrong.
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// This server's identity with its decrypted private keys.
@@ -55,8 +56,8 @@ pub(super) async fn wait(
     }
 }
 
-/// Makes one attempt to unlock. The inner error is retryable and returns `start` for the next
-/// attempt.
+/// Tries once to decrypt this server's private keys. The inner error is retryable, and hands
+/// `start` back for the retry.
 fn unlock(
     config: &Config,
     start: Start,

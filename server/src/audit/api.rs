@@ -1,4 +1,5 @@
-//! Exports the audit log, followed by a head record that this server signs.
+//! Exports the audit log. The export ends with the sequence number and digest of the last record,
+//! signed by this server.
 
 use muster_proto::admin::v1::{AuditLine, ExportAuditRequest};
 use muster_state::record::AuditExport;

@@ -10,8 +10,8 @@ use muster_state::{Digest, State, record::AuditRecord};
 use crate::context::{OperationError, Server};
 use crate::history::History;
 
-/// Interval between polls for new records. The state holds only the latest 16,000 records, so they
-/// are written to disk within about 1 second.
+/// Interval between polls for new audit records. It is short because the replicated state keeps
+/// only the latest 16,000 records.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of records per read. Reading the state blocks log entries from being applied.
 const PAGE: usize = 512;
@@ -54,7 +54,7 @@ pub fn all(state: &State, history: &History) -> io::Result<String> {
     Ok(records.iter().map(|record| record.line() + "\n").collect())
 }
 
-/// Signs the head of an export, given the sequence number and digest of its last record.
+/// Signs the sequence number and digest of the last record (the head) of an audit log export.
 ///
 /// # Errors
 /// Returns [`OperationError::NotAVoter`] on a learner, whose signature would not be accepted.

@@ -40,8 +40,8 @@ impl FromIterator<(String, String)> for ScriptQuery {
     }
 }
 
-/// Query parameters that other tools' chain scripts send to describe a machine. They are accepted
-/// and ignored.
+/// Query parameters describing the machine, which the iPXE scripts of other provisioning tools add
+/// when they chain-load this one. They are accepted and ignored.
 const IGNORED_PARAMS: [&str; 10] =
     ["arch", "asset", "buildarch", "domain", "hostname", "ip", "mac", "platform", "serial", "uuid"];
 

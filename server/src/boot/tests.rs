@@ -38,7 +38,7 @@ fn mk_package() -> tempfile::TempDir {
 }
 
 #[tokio::test]
-async fn boot_endpoints_serve_script_and_agent_by_arch_alias() {
+async fn boot_endpoints_serve_the_ipxe_script_and_the_agent_under_each_architecture_alias() {
     let (fleet, package, store_dir) =
         (TestServer::start(mk_url_settings()).await, mk_package(), tempfile::tempdir().unwrap());
     let pages = BootPages::default();
@@ -70,7 +70,7 @@ async fn boot_endpoints_serve_script_and_agent_by_arch_alias() {
 }
 
 #[tokio::test]
-async fn only_release_files_are_served() {
+async fn paths_outside_the_boot_files_of_a_release_return_not_found() {
     let (fleet, package, store_dir) =
         (TestServer::start(mk_url_settings()).await, mk_package(), tempfile::tempdir().unwrap());
     let pages = BootPages::default();

@@ -101,10 +101,11 @@ pub(crate) async fn apply(
     }))
 }
 
-/// Checks whether `spec` changes the endpoint of a running cluster, and fails unless the cluster
-/// confirms the new endpoint.
+/// Checks whether `spec` changes the control-plane endpoint of a running cluster. If it does, fails
+/// unless the cluster already uses the new endpoint.
 ///
-/// Joining machines use the stored endpoint, so it may change only after the cluster has moved.
+/// Joining machines connect to the stored endpoint, so it must not change before the cluster has
+/// been reconfigured.
 async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
     // An invalid endpoint is rejected later, when the whole spec is validated.
     let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };
@@ -184,8 +185,9 @@ pub(crate) fn list_locks(server: &Server, request: Request<ListLocksRequest>) ->
 
 /// Deletes a cluster's record and leaves the cluster running.
 ///
-/// If Muster had disabled the cluster's automatic approval of kubelet certificate renewals, tries
-/// to restore it first. Returns whether it was restored; the record is deleted either way.
+/// If Muster had disabled the cluster's automatic approval of kubelet certificate renewals, this
+/// first tries to re-enable it. Returns whether it was re-enabled; the record is deleted either
+/// way.
 async fn delete_record(
     server: &Server,
     request: muster_state::Request,

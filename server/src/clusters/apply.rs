@@ -49,13 +49,14 @@ pub struct Applied {
 pub struct ApplyClusterParams {
     /// The desired cluster spec.
     pub spec: ClusterSpec,
-    /// Enrolment tokens for the nodes named in the spec.
+    /// Enrolment tokens for the nodes that the spec lists by name.
     pub tokens: NodeTokens,
     /// Whether to run all checks without changing anything.
     pub dry_run: bool,
     /// Whether to apply even if the change invalidates live tokens or evicts Pods.
     pub force: bool,
-    /// Whether the running cluster has confirmed the spec's endpoint as its own.
+    /// Whether the running cluster was verified to already use the control-plane endpoint in the
+    /// spec.
     pub endpoint_confirmed: bool,
     /// Whether the user has already reconfigured the running cluster by hand. Settings that Muster
     /// cannot roll out are then recorded instead of rejected.

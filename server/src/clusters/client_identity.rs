@@ -17,7 +17,8 @@ use crate::context::{Server, sealed_secret::Secret};
 
 /// Lifetime of an administrator certificate, in milliseconds.
 const ADMINISTRATOR_LIFETIME_MS: u64 = 5 * 60 * 1000;
-/// The only group that bypasses RBAC, which may itself need repair.
+/// The Kubernetes group of administrator certificates. It is the only group that bypasses RBAC, so
+/// it works even if the cluster's RBAC rules are broken.
 const ADMINISTRATORS: &str = "system:masters";
 
 /// Credentials for an API server, held in memory only.

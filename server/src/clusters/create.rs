@@ -16,7 +16,7 @@ use super::set_credentials;
 use super::{pki, spec};
 use crate::context::{OperationError, Server, sealed_secret::Secret};
 
-/// Lifetime of the token that `kubeadm init` creates: kubeadm's own default.
+/// Lifetime of the bootstrap token that `kubeadm init` creates. It matches kubeadm's default.
 const FIRST_TOKEN_TTL_MS: u64 = 24 * 3600 * 1000;
 
 /// The source of a new cluster's PKI.

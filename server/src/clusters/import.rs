@@ -166,9 +166,9 @@ fn ca(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationErro
     Err(OperationError::invalid("kubeconfig", problem))
 }
 
-/// Returns the default pools of an imported cluster. Every machine needs manual approval. Control
-/// planes receive the PKI over their agent stream, so that no further copy of the keys is stored in
-/// the cluster.
+/// Returns the default pools of an imported cluster. Every machine needs manual approval. New
+/// control planes receive the PKI directly from Muster, so that no further copy of the keys is
+/// stored in the cluster.
 fn pools(control_planes: bool) -> Vec<Pool> {
     let pool = |role: Role| Pool {
         certificates: if role == Role::ControlPlane { Certificates::Direct } else { Certificates::default() },

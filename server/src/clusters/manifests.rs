@@ -55,7 +55,7 @@ impl ValidatedManifests {
     /// change. `request` identifies the API call that supplied them.
     ///
     /// # Errors
-    /// Returns an error if the cluster no longer exists or the proposal fails.
+    /// Returns an error if the cluster no longer exists or the Raft proposal fails.
     pub async fn store(
         self,
         server: &Server,
@@ -74,8 +74,8 @@ impl ValidatedManifests {
         Ok(Some(change))
     }
 
-    /// Stores the manifests after their spec has been applied, and adds the change to `applied`. A
-    /// dry run stores nothing.
+    /// Stores the manifests once the cluster spec that came with them has been applied, and adds
+    /// the change to `applied`. A dry run stores nothing.
     ///
     /// # Errors
     /// Returns the same errors as [`ValidatedManifests::store`].

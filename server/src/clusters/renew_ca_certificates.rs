@@ -1,5 +1,5 @@
-//! Keeps the CA certificates of uninitialised clusters valid until their first machine arrives. The
-//! certificates may have been issued while the clock was wrong.
+//! Keeps the CA certificates of an uninitialised cluster valid until its first machine arrives.
+//! They may be invalid because the server's clock was wrong when they were issued.
 
 use anyhow::Context as _;
 use muster_secrets::pki::{ClusterCa, ClusterPki};
@@ -62,7 +62,7 @@ mod tests {
     };
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn cas_issued_with_wrong_clock_are_renewed_keeping_pins() {
+    async fn ca_certificates_issued_with_a_wrong_clock_are_renewed_without_changing_their_pins() {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let server = &test_server.server;
         let request = |id: &str| muster_state::Request {

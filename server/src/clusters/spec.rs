@@ -32,8 +32,8 @@ pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
     Ok(())
 }
 
-/// Runs cross-field validation on a spec. `running` is the stored spec of an initialised cluster;
-/// problems that it already has are tolerated.
+/// Runs cross-field validation on a spec. `running` is the stored spec of an initialised cluster.
+/// Conflicts that already exist in `running` are not reported.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] with all conflicts in one message.
@@ -125,7 +125,8 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     warnings
 }
 
-/// Pairs of CA files that must not share a CA, each with the risk if they do.
+/// Pairs of CA files that should contain different CAs, each with a description of the risk if they
+/// contain the same one.
 const SEPARATE: [(&str, &str, &str); 3] = [
     (
         file::CA_CRT,
@@ -148,7 +149,7 @@ fn shared_cas(cluster: &Cluster) -> impl Iterator<Item = String> + '_ {
     shared.map(|(one, other, risk)| format!("{one} and {other} share a CA: {risk}"))
 }
 
-/// Time before a kubeconfig's client certificate expires at which a warning starts.
+/// How long before a kubeconfig's client certificate expires Muster starts to warn about it.
 const CREDENTIALS_SOON_MS: u64 = 30 * 86_400_000;
 
 fn credentials_warning(cluster: &Cluster, now_ms: u64) -> Option<String> {

@@ -100,7 +100,8 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     }
 }
 
-/// Renders the manifests' file names and outcome, without their content.
+/// Renders the file names of a cluster's manifests and whether they have been applied. The content
+/// is omitted.
 fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
     let manifests = cluster.manifests()?;
     let (outcome, message) = match &manifests.outcome {
@@ -129,8 +130,8 @@ fn nodes(state: &State, cluster: &Cluster, role: Role, counts: fn(&Node) -> bool
     count(of_role.filter(|node| counts(node)).count())
 }
 
-/// Returns the desired number of nodes with `role`. Each pool contributes the larger of its count
-/// and its number of named nodes.
+/// Returns the desired number of nodes with `role`. Each pool contributes its `count` or the number
+/// of nodes that it lists by name, whichever is larger.
 fn desired_count(spec: &ClusterSpec, role: Role) -> u32 {
     let pools = spec.pools.iter().filter(|pool| pool.role == role);
     pools.map(|pool| pool.count.max(count(pool.nodes.len()))).fold(0, u32::saturating_add)

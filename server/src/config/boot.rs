@@ -13,8 +13,8 @@ const ARGS_MAX: usize = 1536;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Boot {
-    /// The directory with this release's boot files, as installed by its package. It may be
-    /// missing.
+    /// The directory with the boot files of this Muster release, as installed by its package. It
+    /// may be missing.
     pub files: PathBuf,
     /// The `HOST:PORT` of every voter's HTTP listener, as written into boot scripts. Defaults to
     /// the enrolment hosts with this server's HTTP port.

@@ -128,7 +128,7 @@ fn invalid_hosts_and_urls_are_rejected() {
 }
 
 #[test]
-fn discovery_requires_port_and_complete_key_pair() {
+fn discovery_url_requires_a_port_and_certificate_and_key_require_each_other() {
     let server = Server { advertise: Some("boot.prod".to_owned()), ..Server::default() };
     let authority = |text: &str| parse(text).unwrap().discovery.authority(&server);
     assert_eq!(authority(""), None);
@@ -184,7 +184,7 @@ fn non_empty_environment_variables_override_file() {
 }
 
 #[test]
-fn invalid_environment_variable_error_names_variable() {
+fn error_for_an_invalid_environment_variable_includes_its_name() {
     let error =
         Config::default().overridden_by(|name| (name == "MUSTER_LISTEN").then(|| "localhost".to_owned())).unwrap_err();
     assert_eq!(error.to_string(), "MUSTER_LISTEN: \"localhost\" is not an IP address");

@@ -201,13 +201,13 @@ async fn assert_diverged_server_stops(wrong_leads: bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn only_diverged_follower_is_stopped() {
+async fn diverged_follower_stops_and_the_other_servers_keep_running() {
     assert_diverged_server_stops(false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn only_diverged_leader_is_stopped() {
+async fn diverged_leader_stops_and_the_other_servers_keep_running() {
     assert_diverged_server_stops(true).await;
 }
 
@@ -228,7 +228,7 @@ async fn lagging_diverged_server_reports_hash_before_stopping() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn all_voters_stop_when_no_quorum_agrees() {
+async fn all_voters_stop_when_no_state_hash_has_a_majority() {
     let group = mk_group(3).await;
     corrupt_state(&group.servers[0], 1);
     corrupt_state(&group.servers[1], 2);

@@ -1,5 +1,6 @@
 //! A voter's decrypted keys: the fleet's data keys and CA keys. A learner has none. When this
-//! server is given keys or a new epoch begins, the whole set is replaced without a restart.
+//! server first receives the keys or the data key is rotated, the whole set is replaced without a
+//! restart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -71,8 +72,8 @@ impl Keyring {
 }
 
 impl Keys {
-    /// Checks whether these keys match `fleet`. Data keys are identified by their epochs, and CA
-    /// keys by the root.
+    /// Checks whether these keys are still current for `fleet`, by comparing the data key versions
+    /// and the root CA.
     fn is_current_for(&self, fleet: &Fleet) -> bool {
         let same_cas = self.of == cas_of(fleet);
         self.sealer.epochs().eq(fleet.epochs.keys().copied()) && self.pki.fleet() == fleet.id.as_str() && same_cas
@@ -83,11 +84,11 @@ fn cas_of(fleet: &Fleet) -> (Bytes, Option<u64>) {
     (fleet.root.clone(), fleet.former.as_ref().map(|former| former.since_ms))
 }
 
-/// Decrypts the fleet's keys with a server's own keys. Returns `None` unless the server has a data
-/// key for every epoch.
+/// Decrypts the fleet's keys with a server's own keys. Returns `None` unless the server has every
+/// version of the data key.
 ///
 /// The state holds the original CA certificates. If they are not valid at `now_ms`, or expire soon,
-/// each voter reissues them locally. The reissued copies are equivalent for verifiers.
+/// each voter reissues them locally. Verifiers treat the reissued certificates like the originals.
 ///
 /// # Errors
 /// Returns an error if `own` cannot decrypt the data keys, or a stored record is corrupt.
@@ -100,8 +101,11 @@ pub fn open(fleet: &Fleet, own: &OwnKeys, server: u64, now_ms: u64) -> anyhow::R
     }
     let sealer = Sealer::new(fleet.id.as_str(), data_keys)?;
     let ca = |role: Role| -> anyhow::Result<CertificateAuthority> {
-        let certificate = fleet.intermediates.get(role.as_str()).with_context(|| format!("no {role} intermediate"))?;
-        let sealed = fleet.keys.get(role.as_str()).with_context(|| format!("no {role} key"))?;
+        let certificate = fleet
+            .intermediates
+            .get(role.as_str())
+            .with_context(|| format!("the fleet has no {role} intermediate CA"))?;
+        let sealed = fleet.keys.get(role.as_str()).with_context(|| format!("the fleet has no {role} CA key"))?;
         let key = Secret::FleetKey(role.as_str()).open(&sealer, sealed)?;
         Ok(CertificateAuthority::from_parts(CertificateDer::from(certificate.0.clone()), &SecretBytes::from(key))?)
     };
@@ -115,7 +119,7 @@ pub fn open(fleet: &Fleet, own: &OwnKeys, server: u64, now_ms: u64) -> anyhow::R
     let crossing = crossing.map(|der| CertificateDer::from(der.0.clone())).collect();
     let mut pki = FleetPki::from_parts(fleet.id.as_str(), parts)?.with_cross_signed(crossing);
     if pki.needs_renewal(now_ms) {
-        let sealed = fleet.keys.get("root").context("no root CA key")?;
+        let sealed = fleet.keys.get("root").context("the fleet has no root CA key")?;
         pki = pki.renewed(&SecretBytes::from(Secret::FleetKey("root").open(&sealer, sealed)?), now_ms)?;
     }
     Ok(Some(Keys { sealer, pki, of: cas_of(fleet) }))
@@ -188,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn new_epoch_replaces_keys_only_for_its_recipients() {
+    fn keyring_loads_a_rotated_data_key_and_is_emptied_if_the_server_did_not_receive_it() {
         let first_server = mk_own(1);
         let mut fleet = mk_fleet(&first_server);
         let ring = Keyring::new(1, Arc::clone(&first_server));

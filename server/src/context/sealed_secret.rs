@@ -7,15 +7,16 @@ use zeroize::Zeroizing;
 
 use muster_secrets::seal::{Sealer, SecretContext};
 
-/// The identity of a sealed secret. Together with the secret's revision, it forms the AEAD
-/// associated data; the sealer adds the fleet, epoch and format.
+/// Identifies an encrypted secret. The AEAD associated data consists of this value and the secret's
+/// revision, plus the fleet ID, data key version and format.
 #[derive(Clone, Copy, Debug)]
 pub enum Secret<'a> {
     /// A private key of the fleet's PKI, by role.
     FleetKey(&'a str),
     /// A private key of a cluster, by kubeadm's file name.
     ClusterKey(&'a ClusterId, &'a str),
-    /// The certificate key of a cluster's join window.
+    /// The kubeadm certificate key with which joining control planes decrypt a cluster's uploaded
+    /// certificates.
     CertificateKey(&'a ClusterId),
     /// The kubeconfig of an imported cluster.
     Credentials(&'a ClusterId),
@@ -57,20 +58,23 @@ impl Secret<'_> {
 
     /// Encrypts `plain` as the given `revision` of this secret.
     pub fn seal(self, sealer: &Sealer, revision: u64, plain: &[u8]) -> anyhow::Result<SealedSecret> {
-        let sealed = sealer.seal(&self.context(revision), plain).with_context(|| format!("sealing {self:?}"))?;
+        let sealed =
+            sealer.seal(&self.context(revision), plain).with_context(|| format!("encrypting the secret {self:?}"))?;
         Ok(SealedSecret { revision, sealed })
     }
 
-    /// Decrypts the secret. Call only for the server's own use, or after a `Release` has been
-    /// committed.
+    /// Decrypts the secret. Call this only for the server's own use, or after the `Release` command
+    /// that records the secret's disclosure has been committed.
     pub fn open(self, sealer: &Sealer, secret: &SealedSecret) -> anyhow::Result<Zeroizing<Vec<u8>>> {
-        sealer.open(&self.context(secret.revision), &secret.sealed).with_context(|| format!("opening {self:?}"))
+        sealer
+            .open(&self.context(secret.revision), &secret.sealed)
+            .with_context(|| format!("decrypting the secret {self:?}"))
     }
 
     /// Decrypts the secret and decodes it as UTF-8.
     pub fn open_text(self, sealer: &Sealer, secret: &SealedSecret) -> anyhow::Result<Zeroizing<String>> {
         let plain = self.open(sealer, secret)?;
-        let text = std::str::from_utf8(&plain).with_context(|| format!("{self:?} is not text"))?;
+        let text = std::str::from_utf8(&plain).with_context(|| format!("the secret {self:?} is not text"))?;
         Ok(Zeroizing::new(text.to_owned()))
     }
 }

@@ -65,9 +65,9 @@ impl DiscoveryLocation {
 }
 
 impl UrlSettings {
-    /// Returns the fleet's URLs. Each list comes from the settings, or else from all voters in ID
-    /// order, or else from this server. For this server (`id`), its current settings are used,
-    /// since its recorded addresses may be outdated.
+    /// Returns the fleet's URLs. Each list comes from the first source that is not empty: the
+    /// settings, all voters in ID order, or this server alone. The URLs of this server (`id`) come
+    /// from its current settings, since its recorded addresses may be outdated.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
         Urls {
             enrolment: self.list(state, id, |urls| &urls.enrolment),
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn own_changed_address_is_used_immediately() {
+    fn server_advertises_its_new_address_before_the_state_records_it() {
         let (mut state, settings) = (mk_state(), UrlSettings { own: mk_urls("new"), ..UrlSettings::default() });
         record(&mut state, 1, "old");
         record(&mut state, 2, "b");

@@ -26,18 +26,18 @@ use muster_state::{
 /// An action that the planner requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlannedAction {
-    /// Propose a command.
+    /// Submit a command to Raft.
     Propose(Box<Command>),
-    /// Create a bootstrap token for a node. This needs randomness and the sealer, so it cannot be a
-    /// command.
+    /// Create a bootstrap token for a node. This cannot be a plain Raft command, because generating
+    /// and encrypting the token needs randomness and the data keys.
     Mint {
         /// The cluster that the node joins.
         cluster: ClusterId,
         /// The node that will use the token.
         node: NodeId,
     },
-    /// Request an etcd snapshot from a control-plane node. This needs a new key, so it cannot be a
-    /// command.
+    /// Request an etcd snapshot from a control-plane node. This cannot be a plain Raft command,
+    /// because a new encryption key must be generated for the snapshot.
     Snapshot {
         /// The cluster whose etcd to snapshot.
         cluster: ClusterId,
@@ -51,8 +51,9 @@ impl PlannedAction {
         Self::Propose(Box::new(command.into()))
     }
 
-    /// Reports a job as failed on behalf of its agent, so that it is retried. `attempt` applies
-    /// only to join and init steps.
+    /// Reports a job as failed on behalf of its agent, so that it is retried. `attempt` is the
+    /// number of the node's join attempt, and matters only for jobs that are part of a join or
+    /// init.
     pub(crate) fn fail_job(job: &Job, attempt: u32, cause: Cause, why: &str) -> Self {
         let outcome = JobOutcome::Failed { cause: cause.to_string(), message: why.to_owned(), clean: true };
         Self::propose(Report { attempt, ..Report::new(job.node.clone(), job.id.clone(), outcome) })
@@ -92,10 +93,11 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
     planned
 }
 
-/// Plans to mark the agent streams of the `lost` servers as ended.
+/// Plans to mark as disconnected the agents that were connected to the `lost` (unresponsive)
+/// servers.
 ///
-/// A live agent has moved to another server by then. Without this, a machine that failed together
-/// with its server would still count as connected.
+/// Agents that are still alive have already reconnected to another server. Without this, a machine
+/// that failed together with its server would still count as connected.
 pub fn end_streams_of_lost_servers(state: &State, lost: &BTreeSet<u64>) -> Vec<PlannedAction> {
     let ended = state.nodes.values().filter_map(|node| {
         let stream = node.attached.filter(|at| lost.contains(&at.server))?;

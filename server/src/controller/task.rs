@@ -22,22 +22,23 @@ use crate::{
 
 /// The interval between checks for due retries and expiries, which no state change triggers.
 const TICK: Duration = Duration::from_secs(1);
-/// The time without a response after which a server's agent streams no longer count as connected.
+/// How long a server may go without responding before the agents connected to it no longer count as
+/// connected.
 const SILENCE_MAX_MS: u64 = 5_000;
-/// The additional time after which an unresponsive server's streams are marked as ended. Together
-/// with `SILENCE_MAX_MS`, it is the time that an agent needs to detect an unresponsive server.
+/// How long after `SILENCE_MAX_MS` the agents of an unresponsive server are recorded as
+/// disconnected. The sum of both is the time that an agent needs to detect an unresponsive server.
 const LOST_AFTER: Duration = Duration::from_secs(25);
-/// The minimum pause between plans. Changes come in bursts, such as 1,000 hellos, and one plan
-/// covers them all.
+/// The minimum pause between planning passes, so that one pass covers a burst of changes, such as
+/// 1,000 agents connecting.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
-/// The minimum pause after a plan, as a multiple of the planning time. Planning scans every node
-/// and blocks the state machine, for milliseconds with 10,000 nodes.
+/// The minimum pause after a planning pass, as a multiple of the pass's duration. A pass scans
+/// every node and blocks the state machine, which takes milliseconds with 10,000 nodes.
 const PAUSE_FACTOR: u32 = 10;
-/// The base limit of the idle backoff. After an empty plan the pause doubles, up to this value plus
-/// [`PAUSE_PER_NODE`] for each node. Most changes in a busy fleet need no action.
+/// The base limit on the pause between planning passes. The pause doubles after each pass that
+/// finds nothing to do, up to this value plus [`PAUSE_PER_NODE`] for each node.
 const IDLE_PAUSE_MAX: Duration = Duration::from_millis(40);
-/// The amount that each node adds to the maximum pause: 0.2 s for 10,000 nodes. After a non-empty
-/// plan, the pause is half of that total.
+/// The amount that each node adds to the maximum pause between planning passes: 0.2 s for 10,000
+/// nodes. After a pass that found work, the pause is half of this amount per node.
 const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
 
 /// Runs the controller loop during each Raft term in which this server is the leader.
@@ -112,8 +113,8 @@ async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Ins
     planning
 }
 
-/// Returns the servers whose agent streams count as connected: this server and those that respond
-/// to it.
+/// Returns this server and the servers that respond to it. Only agents connected to these servers
+/// count as connected.
 fn live_servers(store: &StateStore) -> BTreeSet<u64> {
     let status = store.status();
     let is_responsive =
@@ -162,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn idle_planner_backs_off_and_resets_on_work() {
+    fn planner_backs_off_while_idle_and_resets_its_pause_when_it_finds_work() {
         let idle = Planning { took: Duration::ZERO, nodes: 0, found_work: false };
         let pauses = std::iter::successors(Some(PAUSE_MIN), |pause| Some(next_pause(*pause, idle)));
         assert_eq!(pauses.take(5).map(|pause| pause.as_millis()).collect::<Vec<_>>(), [5, 10, 20, 40, 40]);

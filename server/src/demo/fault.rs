@@ -10,8 +10,8 @@ use super::{
     servers::Servers,
 };
 
-/// Injects the fault and waits until the servers have recovered. Returns a clause for the final
-/// summary that describes the fault and its time.
+/// Injects the fault and waits until the servers have recovered. Returns a phrase for the demo's
+/// final summary that says which fault was injected and when.
 pub(super) async fn inject(
     fault: Fault,
     session: &Session,
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn led_after_requires_leader_in_later_term() {
+    fn status_with_leader_after_matches_only_a_leader_in_a_later_term() {
         let status = |leader_id, raft_term| Item::Status(Status { leader_id, raft_term, ..Status::default() });
         assert!(
             status_with_leader_after(0, status(0, 3)).is_none() && status_with_leader_after(3, status(1, 3)).is_none()

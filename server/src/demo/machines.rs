@@ -25,8 +25,8 @@ const FAULTS: &str = "simulator.faults";
 
 /// Name prefix of the demo's temporary directories.
 pub(super) const DIRECTORY_PREFIX: &str = "muster-simulator-";
-/// Maximum number of machines whose files are stored on disk. With 5,000 on one disk, creating
-/// their files took more CPU time than the servers did.
+/// Maximum number of simulated machines whose files are stored on disk instead of tmpfs. With 5,000
+/// machines on one disk, creating their files used more CPU time than the servers.
 const ON_DISK_MAX: u32 = 2_000;
 /// Mount point of the standard Linux tmpfs.
 const TMPFS_PATH: &str = "/dev/shm";
@@ -145,7 +145,7 @@ impl Machines {
         }
     }
 
-    /// Stops all agents. A running step gets a grace period of 1 second.
+    /// Stops all agents. A join step that is still running gets a grace period of 1 second.
     pub(super) async fn stop(&mut self) {
         self.shutdown.cancel();
         while self.running.join_next().await.is_some() {}

@@ -38,8 +38,8 @@ pub(super) struct Progress<'a> {
     pages: Option<&'a DemoPages>,
 }
 
-/// Watches resources of `kind` until `pick` returns a value. `what` names the awaited condition in
-/// the timeout error.
+/// Watches resources of `kind` until `pick` returns a value. `what` describes the awaited
+/// condition, for use in the timeout error.
 pub(super) async fn watch_until<T>(
     session: &Session,
     kind: Kind,

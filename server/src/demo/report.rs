@@ -22,8 +22,8 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Starts the report. `before` is the servers' usage so far; `None` if they are not on this
-    /// host.
+    /// Starts the report. `before` is the servers' resource usage so far, or `None` if they do not
+    /// run on this host.
     pub(super) fn begin(before: Option<Usage>) -> Self {
         Self { started: Instant::now(), before, nothing_lost: None }
     }

@@ -112,7 +112,7 @@ impl Servers {
         let session = Session::from_context(&first, None)?;
         let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
         for number in 2..=count {
-            self.add(&session, &status.root_pin).await.with_context(|| format!("server {number}"))?;
+            self.add(&session, &status.root_pin).await.with_context(|| format!("adding server {number}"))?;
         }
         self.write_full_context(&session, first).await
     }
@@ -126,8 +126,8 @@ impl Servers {
         self.until("the first server to start", written).await
     }
 
-    /// Adds a server as an administrator would: creates a token, joins, approves the fingerprint
-    /// and promotes.
+    /// Adds a server as an administrator would: creates a token, runs `muster server join`,
+    /// approves the server's fingerprint and promotes it to voter.
     async fn add(&mut self, session: &Session, pin: &str) -> anyhow::Result<()> {
         let directory = self.base_dir.join(format!("server-{}", self.processes.len() + 1));
         let (config, ports) = self.prepare(self.processes.len() + 1)?;
@@ -178,8 +178,8 @@ impl Servers {
         self.base_dir.join("config.toml")
     }
 
-    /// Returns the path where the first server writes its context. The server rewrites this file
-    /// whenever another server joins, so the demo uses a separate one.
+    /// Returns the path where the first server writes its CLI context. The server rewrites this
+    /// file whenever another server joins, so the demo keeps its own context in a separate file.
     fn founder_context_file(&self) -> PathBuf {
         self.base_dir.join("founder.toml")
     }

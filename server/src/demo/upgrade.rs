@@ -26,7 +26,8 @@ use super::{
 
 /// Target version: one minor version above that of the simulated cluster.
 const TARGET_VERSION: &str = "v1.37.0";
-/// Name prefix of the control planes. The simulated cluster takes its faults from their reports.
+/// Name prefix of the control-plane nodes. The simulated cluster reads the faults to inject from
+/// these nodes' preflight reports.
 const CONTROL_PLANES: &str = "control-plane-";
 /// The worker with a Pod that cannot be evicted.
 const BLOCKED: &str = "worker-1";
@@ -100,7 +101,8 @@ impl Upgrade<'_> {
         Ok(message)
     }
 
-    /// Waits until a control plane has reported `faults`, so that the simulated cluster shows them.
+    /// Waits until a control-plane node has included `faults` in its preflight report, which makes
+    /// them take effect in the simulated cluster.
     async fn wait_for_fault_report(&self, faults: &str) -> anyhow::Result<()> {
         let (cluster, role) = (self.spec.name.clone(), Role::ControlPlane.word().to_owned());
         let (request, started) = (ListNodesRequest { cluster, role, ..ListNodesRequest::default() }, Instant::now());

@@ -34,14 +34,14 @@ use crate::{
     telemetry::metrics::{self, AuthenticationFailure},
 };
 
-/// The timeout for the hello and the proof. Most machines sign within 1 s, and 60 s covers the
-/// slowest.
+/// The timeout for an enrolling machine to send its opening message and its signed response to the
+/// challenge. Most machines sign within 1 s, and 60 s covers the slowest.
 const PROOF_TIMEOUT: Duration = Duration::from_secs(60);
-/// A pending machine's stream is closed after this long, and the machine reconnects. This limits
-/// the cost of a forgotten queue.
+/// How long the stream of a machine awaiting approval stays open. The machine then reconnects. This
+/// limits the cost of machines that nobody approves.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(3600);
-/// The capacity of the response queue, which carries the challenge, pending updates and the
-/// decision.
+/// The capacity of an enrolment stream's response queue, which carries the challenge, status
+/// updates while approval is pending, and the final decision.
 const RESPONSE_QUEUE_CAPACITY: usize = 4;
 /// The enrolment protocol versions that this server supports.
 const PROTOCOLS: RangeInclusive<u32> = 2..=2;
@@ -195,8 +195,8 @@ async fn run_enrolment(
     Ok(issued(server, &node, certificate))
 }
 
-/// Waits for the pending record to change. Fails if the client disconnects, the server stops or the
-/// `closing` deadline passes.
+/// Waits for a change to the record of the machine or server that is awaiting approval. Fails if
+/// the client disconnects, this server stops or the `closing` deadline passes.
 async fn wait_for_change<A>(
     server: &Server,
     responses: &mpsc::Sender<A>,
@@ -213,8 +213,9 @@ async fn wait_for_change<A>(
     }
 }
 
-/// Runs the handshake that starts every enrolment: hello, challenge and proof. Drops `requests`
-/// afterwards, so later messages are discarded.
+/// Runs the handshake that starts every enrolment: the client sends `Hello`, the server sends a
+/// challenge, and the client answers with a signed `Proof`. Drops `requests` afterwards, so later
+/// messages are discarded.
 async fn handshake<A>(
     server: &Server,
     mut requests: Streaming<EnrolRequest>,
@@ -253,14 +254,15 @@ async fn next(requests: &mut Streaming<EnrolRequest>, deadline: Instant) -> Resu
         Ok(Err(status)) => Err(EnrolError::Failed(status)),
         Ok(Ok(None)) => Err(EnrolError::Disconnected),
         Ok(Ok(Some(EnrolRequest { message: None }))) => {
-            Err(EnrolError::Failed(Status::invalid_argument("empty message")))
+            Err(EnrolError::Failed(Status::invalid_argument("the enrolment request is an empty message")))
         }
         Ok(Ok(Some(EnrolRequest { message: Some(message) }))) => Ok(message),
     }
 }
 
-/// Returns the node id of the machine with this id and CSR once it is approved, or `None` while it
-/// is pending. Fails if it was denied, locked or removed.
+/// Returns the machine's node id once it is approved, or `None` while approval is pending. The
+/// machine is looked up by `id`, or else by the key in `csr`. Fails if it was denied, locked
+/// (quarantined) or removed.
 fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId>, EnrolError> {
     server.store.read(|state| {
         // A returning worker continues on this stream, so that its TPM does not have to sign again.

@@ -19,9 +19,9 @@ use super::{
 use crate::context::Server;
 use crate::peers::backend::SignError;
 
-/// The claims of an enrolling machine, parsed from its signed statement.
+/// The fields of a machine's signed enrolment request.
 pub struct Claims {
-    /// The challenge nonce that the statement responds to.
+    /// The server's challenge nonce, as echoed by the machine.
     pub nonce: Vec<u8>,
     /// ID of the fleet that the machine wants to enrol in.
     pub fleet: String,
@@ -44,11 +44,12 @@ pub fn nonce() -> anyhow::Result<[u8; 32]> {
     Ok(nonce)
 }
 
-/// Verifies a machine's proof, then redeems the token and binds the key in one command. The
-/// statement must contain this stream's `nonce`, so a device key's signature cannot be replayed.
+/// Verifies a machine's signed enrolment request, then redeems its token and registers its key in
+/// one Raft command. The request must contain this stream's `nonce`, so that a device key's
+/// signature cannot be replayed.
 ///
 /// # Errors
-/// Returns a [`SignError`] if the nonce, proof or token is invalid, or the proposal fails.
+/// Returns a [`SignError`] if the nonce, signature or token is invalid, or the Raft proposal fails.
 pub async fn run(
     server: &Server,
     nonce: &[u8; 32],
@@ -81,7 +82,8 @@ pub async fn run(
     enrolled
 }
 
-/// Rejects an unknown token before anything is written to the log, since anyone can make one up.
+/// Rejects an unknown token before anything is written to the Raft log, so that made-up tokens
+/// cannot grow the log.
 async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -> Result<(), SignError> {
     let Some((id, key_sha256)) = &proved.token else { return Ok(()) };
     let is_for_log = |state: &State| {
@@ -92,8 +94,8 @@ async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -
     proof::check_known(server, is_for_log, Refusal::TokenUnknown).await
 }
 
-/// Records a state rollback if the machine presents a certificate of this fleet that the state has
-/// no record of. The certificate may have expired.
+/// Detects and records that the fleet's state was rolled back. The sign is a machine presenting a
+/// certificate, possibly expired, that this fleet issued but the state has no record of.
 async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
     let leaf = CertificateDer::from(certificate);
     let Ok(presented) = Peer::of_certificate(&leaf) else { return Ok(()) };

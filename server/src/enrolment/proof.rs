@@ -15,7 +15,7 @@ use crate::peers::backend::SignError;
 /// The signed request of an enrolling machine or a joining server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignedJoinRequest {
-    /// The signed statement, exactly as received.
+    /// The encoded request body that was signed, exactly as received.
     pub statement: Bytes,
     /// The signature over `statement`, made with the key of the certificate request that it
     /// contains.
@@ -26,7 +26,7 @@ pub struct SignedJoinRequest {
     pub from: String,
 }
 
-/// The statement fields common to machines and servers.
+/// The fields that are common to the signed enrolment requests of machines and servers.
 pub(crate) struct StatementFields<'a> {
     pub(crate) fleet: &'a str,
     /// Certificate signing request, in PKCS#10 DER.
@@ -43,7 +43,8 @@ pub(crate) struct ProvenIdentity {
     pub(crate) token: Option<(TokenId, Digest)>,
 }
 
-/// Rejects a statement that does not contain this stream's nonce.
+/// Rejects a signed enrolment request that does not contain the challenge nonce sent on this
+/// stream.
 pub(crate) fn check_nonce(received: &[u8], nonce: &[u8; 32]) -> Result<(), SignError> {
     if received == nonce {
         return Ok(());
@@ -51,8 +52,8 @@ pub(crate) fn check_nonce(received: &[u8], nonce: &[u8; 32]) -> Result<(), SignE
     Err(SignError::Statement("the signed statement has the wrong nonce; start again".to_owned()))
 }
 
-/// Verifies a proof. Checks everything that could prevent certificate issuance, before a token is
-/// spent.
+/// Verifies a signed enrolment request. It also checks everything that could prevent issuing the
+/// certificate, so that a token is not used up by a request that would fail later.
 pub(crate) fn verify(
     server: &Server,
     purpose: Purpose,
@@ -86,8 +87,8 @@ fn verify_token(token: &TokenProof, purpose: Purpose, statement: &[u8]) -> Resul
     Ok((token.id.as_str().into(), Digest(key)))
 }
 
-/// Fails with `unknown` unless the state contains the token or key. Runs before anything is written
-/// to the log, since anyone can make those up.
+/// Fails with `unknown` unless the state contains the presented token or key. Runs before anything
+/// is written to the Raft log, so that made-up tokens and keys cannot grow the log.
 pub(crate) async fn check_known(
     server: &Server,
     is_known: impl Fn(&State) -> bool + Copy + Send,

@@ -1,4 +1,5 @@
-//! Issues a node's certificate and seals its payloads. Both need the fleet's keys.
+//! Issues a node's certificate, and encrypts the payloads of its join steps so that only that node
+//! can read them. Both need the fleet's keys.
 
 use anyhow::Context as _;
 use muster_cluster::Cause;
@@ -84,7 +85,8 @@ fn invalid_request(error: impl std::fmt::Display) -> SignError {
     SignError::Request(error.to_string())
 }
 
-/// Binds a node's next key, and returns its generation, fingerprint and CSR.
+/// Registers the new key from a renewal request as the node's next identity key, and returns its
+/// generation, fingerprint and CSR.
 async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(u64, Digest, Bytes), SignError> {
     let Renewal { key, generation, ref csr, .. } = renewal;
     let request = CertificateRequest::parse(&csr.0).map_err(invalid_request)?;
@@ -102,8 +104,9 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     }
 }
 
-/// Builds a step's payload and seals it to the node. Call only after the release has been
-/// committed. If the payload cannot be built, records the step as failed and returns `None`.
+/// Builds the payload of a join step and encrypts it for the node. Call this only after the
+/// disclosure of its secrets has been committed to Raft. If the payload cannot be built, records
+/// the step as failed and returns `None`.
 ///
 /// # Errors
 /// Returns [`SignError::Unavailable`] if this server has no keys, or the failure could not be

@@ -1,5 +1,5 @@
-//! Parses the signed statements with which machines and servers enrol, and builds the response for
-//! an approved server.
+//! Parses the signed requests with which machines and servers enrol, and builds the response for an
+//! approved server.
 
 pub mod token;
 
@@ -25,7 +25,7 @@ pub fn proof(wire: Proof, from: &str) -> SignedJoinRequest {
     SignedJoinRequest { statement: Bytes(statement), signature: Bytes(signature), token, from: from.to_owned() }
 }
 
-/// Parses a server's signed join statement. Does not verify it.
+/// Parses a server's signed request to join the fleet. Does not verify the signature.
 pub fn parse_server(signed: &[u8]) -> Result<admit::Claims, String> {
     let Ok(ServerStatement {
         nonce,
@@ -73,7 +73,7 @@ pub fn admitted(state: &State, fleet: &Fleet, id: u64, certificate: Certificate)
     }
 }
 
-/// Parses a machine's signed enrolment statement. Does not verify it.
+/// Parses a machine's signed enrolment request. Does not verify the signature.
 pub fn parse_machine(signed: &[u8]) -> Result<machine::Claims, String> {
     let Ok(Statement { nonce, fleet, csr_der, sealing_public_key, facts, certificate, device_key }) =
         Statement::decode(signed)

@@ -63,9 +63,9 @@ pub async fn keep(server: Server) {
     }
 }
 
-/// Returns the snapshots that this server should store, with the newest of each cluster first. A
-/// server that is no longer a snapshot keeper retains its copies until enough other servers have
-/// one.
+/// Returns the snapshots that this server should store, with the newest of each cluster first. If
+/// this server is no longer one of those chosen to store snapshots, it retains each copy until
+/// enough other servers have one.
 fn wanted(state: &State, own: u64) -> Vec<Wanted> {
     let (is_keeper, mut all) = (state.snapshot_keepers().contains(&own), Vec::new());
     for cluster in state.clusters.values() {
@@ -82,9 +82,9 @@ fn wanted(state: &State, own: u64) -> Vec<Wanted> {
     all
 }
 
-/// Returns the wanted snapshots that fit on the disk, given `available` free bytes in addition to the
-/// snapshots already `local`. The newest of each cluster is always included, and space is reserved
-/// for its successor.
+/// Returns the `wanted` snapshots that fit on the disk. `available` is the number of free bytes,
+/// and `local` lists the snapshots already stored. The newest snapshot of each cluster is always
+/// included, and space is reserved for the next one to be taken.
 fn fitting<'a>(wanted: &'a [Wanted], local: &BTreeSet<String>, available: i128) -> Vec<&'a Snapshot> {
     let bytes = |it: &Wanted| i128::from(it.snapshot.content.bytes);
     let used: i128 = wanted.iter().filter(|it| local.contains(&it.snapshot.key.id)).map(bytes).sum();
@@ -127,7 +127,8 @@ async fn reconcile_once(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()
     outcome
 }
 
-/// Commits corrections to the state's record of which copies this server has.
+/// Updates the replicated state if its record of this server's snapshot copies differs from what is
+/// on disk.
 async fn report_copies(server: &Server) -> anyhow::Result<()> {
     // Read the state before the disk, because a file exists before the state lists it.
     let mut copies: BTreeMap<String, bool> = server.store.read(|state| {

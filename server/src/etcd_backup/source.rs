@@ -101,7 +101,8 @@ pub(super) async fn verify_local_copy(server: &Server, snapshot: &Snapshot) -> b
 /// Reads one chunk of the local copy on behalf of server `from`.
 ///
 /// # Errors
-/// Returns an error if `from` is not a snapshot keeper, or the copy cannot be read.
+/// Returns an error if `from` is not one of the servers that store snapshots, or the copy cannot be
+/// read.
 pub async fn read_for(server: &Server, from: u64, id: String, offset: u64) -> Result<Bytes, SignError> {
     if !server.store.read(|state| state.snapshot_keepers().contains(&from)) {
         return Err(SignError::Request(format!("server {from} keeps no snapshots")));

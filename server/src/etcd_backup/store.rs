@@ -1,5 +1,5 @@
-//! Stores etcd snapshots on this server's disk, one age file each, named after its key ID. A
-//! file gets that name only once it is complete and durable.
+//! Stores etcd snapshots on this server's disk. Each is one age-encrypted file, named after the ID
+//! of its encryption key. A file gets that name only once it is complete and durable.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,8 +21,8 @@ use super::verify::Verifier;
 
 /// Size of a chunk that is read and sent in one message, in bytes.
 const CHUNK_BYTES: usize = 256 * 1024;
-/// Number of bytes written between fsyncs. An fsync of the Raft log on the same disk then never
-/// waits for more than this.
+/// Number of snapshot bytes written between fsyncs. This bounds the unsynced data that an fsync of
+/// the Raft log on the same disk may have to wait for.
 const SYNC_BYTES: u64 = 4 * 1024 * 1024;
 const MIB: u64 = 1024 * 1024;
 /// File name prefix of incomplete snapshots.
@@ -151,8 +151,8 @@ impl Disk {
         self.append_verified(id, position, data, None)
     }
 
-    /// Appends a chunk like [`Self::append`]. A `verifier` passed with the first chunk checks all
-    /// chunks, and its output is stored in their place.
+    /// Appends a chunk like [`Self::append`]. If a `verifier` is passed with the first chunk, every
+    /// chunk goes through it, and its output is stored instead of the chunk.
     pub(super) fn append_verified(
         &self,
         id: &str,

@@ -65,8 +65,8 @@ pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result
     Ok(id)
 }
 
-/// Takes an etcd snapshot on demand, after any that is in progress. Returns once it has enough
-/// copies, or the wait for them times out.
+/// Takes an etcd snapshot on demand, first waiting for any snapshot in progress. Returns once
+/// enough servers have a copy, or replication times out.
 ///
 /// # Errors
 /// Returns [`OperationError::FailedPrecondition`] with the reason if no snapshot could be taken.
@@ -97,8 +97,8 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
     timeout(REPLICATION_TIMEOUT, copied).await.unwrap_or(Ok(stored))
 }
 
-/// Waits until `check` returns `Some` for a cluster. Its last argument is the current time in
-/// milliseconds, at most [`POLL_INTERVAL`] old.
+/// Waits until `check` returns `Some` for a cluster. The last argument to `check` is the current
+/// time in milliseconds, at most [`POLL_INTERVAL`] old.
 async fn until<T>(
     server: &Server,
     id: &ClusterId,

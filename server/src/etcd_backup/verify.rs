@@ -1,5 +1,5 @@
-//! Verifies an etcd snapshot in memory as it arrives, so that an unusable snapshot is rejected
-//! before it displaces a good one, and encrypts it with age for storage.
+//! Verifies an etcd snapshot in memory as it arrives, and encrypts it with age for storage. An
+//! unusable snapshot is thus rejected before it can displace a good one.
 
 use std::io;
 
@@ -21,12 +21,13 @@ const CHECKSUM_BYTES: u64 = 32;
 pub(super) struct Verifier {
     key: SealingPrivateKey,
     encryptor: Encryptor,
-    /// The default until the first chunk has arrived.
+    /// The part of the upload that precedes the etcd database. Holds the default value until the
+    /// first chunk has arrived.
     preamble: Preamble,
     /// The number of database bytes that have yet to arrive, excluding the checksum.
     unhashed_bytes: u64,
     hash: Sha256,
-    /// The bytes after the hashed ones: the checksum and the end of the archive.
+    /// The bytes received after the database: etcd's checksum and the end of the archive.
     tail: Vec<u8>,
 }
 

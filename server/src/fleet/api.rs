@@ -30,8 +30,8 @@ use crate::{
 };
 use crate::{nodes, servers::raft_group};
 
-/// The maximum number of networks with a full approval queue to report. A flood may come from
-/// thousands of networks.
+/// The maximum number of client networks that the overview lists as having too many machines
+/// awaiting approval. A flood of enrolment requests may come from thousands of networks.
 const LISTED_FULL_NETWORKS_MAX: usize = 16;
 
 pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {

@@ -1,4 +1,5 @@
-//! Builds a backup encrypted to a user's key, after its release has been committed.
+//! Builds a backup of the fleet, encrypted to a user's key. An audit record of the backup is
+//! committed first.
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use crate::{
 pub struct Backup {
     /// The signed archive.
     pub archive: Archive,
-    /// The etcd snapshots that `archive` expects, in order.
+    /// The etcd snapshots to stream into `archive`, in order.
     pub snapshots: Vec<Source>,
     /// The names of the clusters that have etcd snapshots, none of which can be read.
     pub missing: Vec<String>,

@@ -11,7 +11,7 @@ use muster_trust::Role;
 
 use crate::context::sealed_secret::Secret;
 
-/// The epoch of the first data key.
+/// The version number (epoch) of the fleet's first data key.
 const FIRST_EPOCH: u32 = 1;
 
 /// Builds the command that creates a fleet whose first server is `server_id`, with the data key

@@ -1,5 +1,5 @@
-//! Starts a new data key epoch, after a server was removed or at an administrator's request. New
-//! secrets use the new key; existing ones are re-encrypted separately.
+//! Rotates the data key, after a server was removed or at an administrator's request. New secrets
+//! use the new key; existing ones are re-encrypted separately.
 
 pub mod distribute;
 pub mod reseal;
@@ -12,13 +12,14 @@ use muster_state::{Request, command::StartEpoch};
 use crate::context::{OperationError, Server};
 use distribute::{Recipient, recipient};
 
-/// Generates a data key, seals it to every voter that has the current one, and proposes it. Returns
-/// the new epoch. If the voters change concurrently, the command is refused and may be retried.
-/// With a `request`, a retry does not start a second epoch.
+/// Generates a new data key, encrypts it for every voter that has the current one, and commits it
+/// through Raft. Returns the new key's version. If the voters change concurrently, the command is
+/// refused and may be retried. If `request` is given, a retry does not rotate the key twice.
 ///
 /// # Errors
 /// Returns [`OperationError::NotAVoter`] if this server has no data keys, and
-/// [`OperationError::FailedPrecondition`] if it is being removed. In both cases it must not learn the new key.
+/// [`OperationError::FailedPrecondition`] if it is being removed. In both cases this server must
+/// not learn the new key.
 pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, OperationError> {
     server.keys()?;
     let (present, holders) =

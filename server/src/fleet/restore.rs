@@ -21,7 +21,8 @@ pub struct Restored {
     pub fleet: FleetId,
     /// The ID of the fleet that was backed up.
     pub old_fleet: String,
-    /// The root CA pin, which machines have as `muster.ca`. A restore does not change it.
+    /// The root CA pin, which machines are given in the `muster.ca` kernel argument. A restore does
+    /// not change it.
     pub pin: String,
 }
 

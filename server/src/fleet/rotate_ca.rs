@@ -1,5 +1,5 @@
 //! Rotates the fleet's root and intermediate CAs. This is needed after removing a compromised
-//! voter, because it had their keys.
+//! voter, because every voter has the CA keys.
 
 use anyhow::Context as _;
 use muster_secrets::pki::Successor;
@@ -13,7 +13,7 @@ use muster_trust::{Anchor, ServerVerifier};
 
 use crate::context::{OperationError, Server, sealed_secret::Secret};
 
-/// Maximum number of nodes listed by name. The rest are only counted.
+/// Maximum number of nodes that the CA rotation status lists by name. The rest are only counted.
 const NAMED_MAX: usize = 20;
 
 /// The progress of a CA rotation.
@@ -39,7 +39,7 @@ pub async fn run(server: &Server, request: Request) -> Result<(), OperationError
     let (keys, now_ms) = (server.keys()?, server.store.clock_ms());
     let fleet = server.store.read(|state| state.fleet.clone()).context("the fleet has not been created")?;
     let revision = |role: &str| fleet.keys.get(role).map_or(1, |key| key.revision + 1);
-    let sealed = fleet.keys.get("root").context("no root CA key")?;
+    let sealed = fleet.keys.get("root").context("the fleet has no root CA key")?;
     let root_key = SecretBytes::from(Secret::FleetKey("root").open(&keys.sealer, sealed)?);
     let Successor { fleet: new, crossing } = keys.pki.successor(&root_key, now_ms).context("generating the new CAs")?;
     let (intermediates, sealed) = super::create::stored(&new.pki, &new.root_key, &keys.sealer, revision)?;

@@ -44,8 +44,8 @@ impl Syncer {
     }
 }
 
-/// Syncs a file, or stops the server: after an I/O error, reads may still return data that never
-/// reaches the disk. A full disk is an ordinary error.
+/// Syncs a file. An I/O error stops the server, because later reads could return data that never
+/// reaches the disk. A full disk is returned as an ordinary error.
 fn fsync(file: &File) -> io::Result<()> {
     match file.sync_all() {
         Err(error) if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {

@@ -21,7 +21,7 @@ use crate::{
 };
 
 const UNIT: &str = "muster.service";
-/// The file that the unit names in `LoadCredentialEncrypted=`.
+/// The encrypted seal key file, as specified by `LoadCredentialEncrypted=` in the systemd unit.
 const CREDENTIAL: &str = "/etc/muster/seal-key.cred";
 /// The exit status with which systemd reports that it could not load a credential.
 const EXIT_CREDENTIALS: &str = "243";

@@ -68,7 +68,8 @@ impl IdentityKey {
         Ok(CertificateRequest::parse(&self.request_der()?)?)
     }
 
-    /// Signs `statement`, a claim that this server makes about itself.
+    /// Signs the bytes of `statement` with the identity key, to prove that they come from this
+    /// server.
     ///
     /// # Errors
     /// Returns an error if signing fails.

@@ -1,5 +1,6 @@
-//! A marker file next to the seal key that records this host's server ID and fleet. It survives the
-//! loss of the data directory, so that the host does not rejoin with an empty log under its old ID.
+//! A marker file that records this host's server ID and fleet. It is stored outside the data
+//! directory, so that a host that loses that directory does not rejoin under its old ID with an
+//! empty Raft log.
 
 use std::{
     fmt, fs,
@@ -98,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn marker_path_ignores_seal_key_location() {
+    fn marker_path_does_not_depend_on_the_seal_key_location() {
         let mut config = Config::default();
         config.server.data_dir = PathBuf::from("/var/lib/muster");
         config.seal.path = Some(PathBuf::from("/run/credentials/key"));

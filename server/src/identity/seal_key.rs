@@ -17,8 +17,8 @@ const PASSPHRASE: &str = "seal-passphrase";
 /// Environment variable that holds a passphrase.
 const PASSPHRASE_VARIABLE: &str = "MUSTER_SEAL_PASSPHRASE";
 
-/// Loads the seal key. If the key file is missing and `first` is true (a first start), creates it
-/// and calls `made` with its path. Later starts need the original key.
+/// Loads the seal key. On the server's first start (`first`), creates a missing key file and calls
+/// `made` with its path. Later starts need the original key.
 ///
 /// # Errors
 /// Returns an error if the key is missing, invalid or readable by other users.
@@ -58,8 +58,8 @@ pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::R
     }
 }
 
-/// Checks that a command on a packaged server's disk has access to the service's seal key
-/// credential.
+/// Checks that an offline command can read the seal key, if the key is supplied as a systemd
+/// credential (as in a package installation).
 ///
 /// # Errors
 /// Returns an error if the seal key is a systemd credential and this process has no credentials.

@@ -22,7 +22,8 @@ use crate::{
     context::{OperationError, Server},
 };
 
-/// The maximum number of jobs in a list. The jobs and their evidence must fit in one gRPC message.
+/// The maximum number of jobs in a list response. The jobs and their reported results must fit in
+/// one gRPC message.
 const LISTED_MAX: usize = 1_000;
 
 pub(crate) async fn order(server: &Server, request: Request<SubmitJobRequest>) -> RpcResult<Job> {

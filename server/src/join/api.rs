@@ -1,4 +1,4 @@
-//! The node API, which sends instructions to agents and receives their reports.
+//! The gRPC API for node agents, which sends each agent the jobs to run and receives its reports.
 
 mod instruction;
 mod stream;
@@ -33,11 +33,11 @@ use crate::{
 };
 use crate::{enrolment, etcd_backup};
 
-/// The timeout for an agent's hello. It is the first message, but can take seconds on a slow
+/// The timeout for an agent's first message (`Hello`), which can take seconds to arrive on a slow
 /// network.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
-/// The capacity of the queue of messages to one agent. Instructions are built from the latest
-/// state, so a slow agent skips intermediate ones.
+/// The capacity of the queue of messages to one agent. Each job list is built from the latest
+/// state, so a slow agent skips intermediate versions.
 const SEND_QUEUE_CAPACITY: usize = 8;
 
 /// The implementation of the `JoinService` gRPC service.
@@ -47,8 +47,8 @@ pub struct Join {
 }
 
 impl Join {
-    /// Identifies the calling node. A learner rejects the call, so that the agent tries another
-    /// server.
+    /// Identifies the calling node. Fails if this server is a learner, so that the agent tries
+    /// another server.
     fn caller<T>(&self, request: &Request<T>) -> Result<caller::NodeCaller, Status> {
         self.server.require_voter().map_err(|error| status::operation_status(error.into()))?;
         caller::node(request)

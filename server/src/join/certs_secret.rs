@@ -1,6 +1,6 @@
-//! Builds the Secrets that the leader uploads for control plane joins: `kubeadm-certs`, which holds
-//! the PKI encrypted with the join window's certificate key, and the bootstrap token whose expiry
-//! deletes it.
+//! Builds the two Secrets that the leader uploads for control plane joins: `kubeadm-certs`, which
+//! holds the PKI encrypted with the current certificate key, and a bootstrap token that owns
+//! `kubeadm-certs`, so that both are deleted when the token expires.
 
 use anyhow::{Context as _, anyhow};
 use jiff::Timestamp;
@@ -19,8 +19,8 @@ use zeroize::Zeroizing;
 use super::payload::open_certificate_key;
 use crate::context::{Server, sealed_secret::Secret};
 
-/// Lifetime of an upload, as in kubeadm (`DefaultCertTokenDuration`). The upload expires even if
-/// Muster is down.
+/// Lifetime of an uploaded `kubeadm-certs` Secret, as in kubeadm (`DefaultCertTokenDuration`). The
+/// Secret expires even if Muster is down.
 const LIFETIME_MS: u64 = 2 * 60 * 60 * 1000;
 /// Alphabet of a bootstrap token ID.
 const SYMBOLS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";

@@ -1,5 +1,5 @@
-//! Plans tokens and instructions for nodes that are waiting to join a running cluster. Nodes join
-//! in parallel; only the etcd step is serialized.
+//! Plans bootstrap tokens and join steps for nodes that are waiting to join a running cluster.
+//! Nodes join in parallel; only the etcd step is serialized.
 
 pub(crate) mod init;
 pub(crate) mod locks;
@@ -68,16 +68,17 @@ pub(super) fn certificates_are_available(view: PlanInput<'_>, cluster: &Cluster,
     direct || cluster.has_certificates(view.now_ms)
 }
 
-/// Checks whether a kubelet would use a certificate that is already in its default directory.
-/// Without rotation it always submits a CSR (kubelet `certificate/bootstrap.LoadClientCert`).
+/// Checks whether the cluster's kubelets would use a client certificate that Muster has placed in
+/// their default directory. With certificate rotation disabled, a kubelet always submits a CSR
+/// instead (kubelet `certificate/bootstrap.LoadClientCert`).
 fn uses_issued_certificate(cluster: &Cluster) -> bool {
     let flag =
         |name| muster_kubeadm::config::flag(&cluster.spec.kubeadm.join["nodeRegistration"]["kubeletExtraArgs"], name);
     flag("cert-dir").is_none() && flag("rotate-certificates").is_none_or(|value| value == "true")
 }
 
-/// Checks whether the node's kubeadm can run the etcd phase separately and its feature gate is not
-/// disabled.
+/// Checks whether the node's kubeadm can run the `etcd-join` phase separately, and the feature gate
+/// that the phase needs is not disabled.
 fn joins_etcd_separately(cluster: &Cluster, node: &Node) -> bool {
     let has_phase = |report: &Preflight| report.join_phases.iter().any(|phase| phase == ETCD_PHASE);
     node.preflight.as_ref().is_some_and(has_phase) && cluster.spec.kubeadm.feature_gate(ETCD_PHASE_GATE) != Some(false)

@@ -27,8 +27,8 @@ use crate::store::ProposeError;
 /// Window in which repeated downloads with the same token from the same network are recorded only
 /// once. Otherwise a token holder could flood the events.
 const DEDUP_WINDOW: Duration = Duration::from_secs(60);
-/// Maximum number of recent downloads tracked, which limits how many machines can join per minute.
-/// Uses about 1 MB.
+/// Maximum number of recent discovery file downloads that are tracked, using about 1 MB. Further
+/// downloads are rejected, so this limits how many machines can join per minute.
 const RECORDED_MAX: usize = 16_384;
 /// Maximum number of recent downloads tracked per token. Enough for one join command run on a whole
 /// rack.
@@ -89,7 +89,8 @@ impl DiscoveryFiles {
         from: IpAddr,
     ) -> Result<SecretText, DiscoveryFileError> {
         let address = self.cluster_address(cluster).ok_or(DiscoveryFileError::Unknown)?;
-        let endpoint: Endpoint = address.endpoint.parse().map_err(|err| damaged(&anyhow!("stored endpoint: {err}")))?;
+        let endpoint: Endpoint =
+            address.endpoint.parse().map_err(|err| damaged(&anyhow!("invalid stored endpoint: {err}")))?;
         let file = discovery::Discovery { ca_pem: &address.ca_pem, endpoint: &endpoint };
         let Some(presented) = presented else { return Ok(SecretText::from(file.cluster_info())) };
         let (token, role) = self.verify_token(&address.cluster, presented)?;
@@ -107,9 +108,8 @@ impl DiscoveryFiles {
         })
     }
 
-    /// Checks that `presented` is a valid join command token of `cluster`. The stored token is
-    /// decrypted only for the comparison, without proposing a command, so that unauthenticated
-    /// clients cannot write to the log by guessing.
+    /// Checks that `presented` is a valid join command token of `cluster`. The check writes nothing
+    /// to the Raft log, so that unauthenticated clients cannot fill the log by guessing tokens.
     fn verify_token(
         &self,
         cluster: &ClusterId,
@@ -130,7 +130,7 @@ impl DiscoveryFiles {
         Ok((id, role))
     }
 
-    /// Commits a record of the recipient before the token is released.
+    /// Records the client's address in the Raft log before the token is sent to that client.
     async fn record(&self, token: TokenId, role: Role, from: IpAddr) -> Result<(), DiscoveryFileError> {
         let key = (token, network(from));
         if self.is_recorded(&key)? {
@@ -163,7 +163,7 @@ impl DiscoveryFiles {
     }
 }
 
-/// The smallest address, as the start of a range.
+/// The IP address that sorts first, used as the lower bound of range queries.
 const LOWEST: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 fn damaged(err: &anyhow::Error) -> DiscoveryFileError {

@@ -1,5 +1,5 @@
-//! Computes the work that a node's agent must do now, as a pure function of the state. Instructions
-//! contain no secrets.
+//! Computes the work that a node's agent must do now (its [`Instruction`]), as a pure function of
+//! the state. The result contains no secrets.
 
 use muster_cluster::Requirements;
 use muster_cluster::certificates::{DEFAULT_LIFETIME_MS, RenewalSettings};
@@ -24,11 +24,12 @@ pub struct Instruction {
     pub phase: Phase,
     /// Description of what the node is waiting for.
     pub message: String,
-    /// Whether the node is locked, so the agent must start no new jobs.
+    /// Whether the node is quarantined (locked), so the agent must start no new jobs.
     pub hold: bool,
     /// Whether all join steps have succeeded.
     pub complete: bool,
-    /// The steps of the current attempt in order, followed by unfinished tasks and orders.
+    /// The steps of the current join attempt in order, followed by the node's other unfinished
+    /// jobs.
     pub jobs: Vec<InstructionJob>,
     /// IDs of the Muster servers that have been removed.
     pub removed_servers: Vec<u64>,
@@ -37,7 +38,8 @@ pub struct Instruction {
     pub requirements: Option<Requirements>,
     /// Whether a machine without a TPM should create a device key in its firmware variables.
     pub wants_firmware_key: bool,
-    /// Whether the agent should offer tunnels to its cluster's API.
+    /// Whether the agent should offer tunnels through which the servers can reach its cluster's
+    /// API.
     pub wants_tunnel: bool,
 }
 
@@ -48,14 +50,13 @@ pub struct InstructionJob {
     pub id: JobId,
     /// The kind of work to do.
     pub kind: JobKind,
-    /// Whether the job is a step, a task or an order, with its parameters.
+    /// The job's category (such as a join step or a user-requested job), with its parameters.
     pub input: JobInput,
     /// Certificate settings, for a job that issues control plane certificates. During a join, only
-    /// simulated machines read them; kubeadm uses its own configuration.
+    /// simulated machines use these settings, because real kubeadm reads its own configuration.
     pub certificates: Option<RenewalSettings>,
-    /// Whether the agent may run the job now. A closed job is waiting for an earlier job, a
-    /// maintenance lock, or the node to be unlocked. Its payload is released only once it is
-    /// open.
+    /// Whether the agent may run the job now. If not, the job is waiting for an earlier job, for a
+    /// maintenance lock, or for the node to leave quarantine, and its payload is not sent yet.
     pub open: bool,
     /// Whether the job's success has been committed.
     pub done: bool,
@@ -69,7 +70,7 @@ impl InstructionJob {
     }
 }
 
-/// Returns the current instruction for node `id`, or `None` if the node does not exist.
+/// Returns the work that the agent of node `id` must do now, or `None` if the node does not exist.
 pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     let node = state.nodes.get(id)?;
     let placement = node.placement();

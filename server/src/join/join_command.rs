@@ -1,5 +1,5 @@
-//! Generates a plain `kubeadm join` command for a machine without an agent. The command works
-//! immediately, or waits for its cluster's first control plane.
+//! Generates a plain `kubeadm join` command for a machine without an agent. If the cluster has no
+//! control plane yet, the generated command waits for one when it is run.
 
 mod configured;
 mod token;
@@ -74,7 +74,7 @@ pub struct PrintedJoinCommand {
     pub token: TokenId,
     /// Tokens of earlier join commands for the same node, which are no longer valid.
     pub replaced: Vec<TokenId>,
-    /// The approver of the machine's certificate signing request.
+    /// Who will approve the machine's certificate signing request.
     pub approval: Approval,
     /// Whether the command embeds the fleet's root CA certificate.
     pub embeds_root_ca: bool,
@@ -151,7 +151,8 @@ pub async fn run(
     })
 }
 
-/// Rejects a node name that belongs to a machine with an agent, which joins with its own token.
+/// Rejects a node name that belongs to a machine with an agent. Such a machine gets its own token
+/// and needs no join command.
 fn refuse_taken(state: &State, cluster: &ClusterId, name: Option<&NodeName>) -> Result<(), Refusal> {
     match name.and_then(|name| Some((name, state.node_named(cluster, name)?))) {
         Some((name, holder)) => Err(Refusal::NameTaken { name: name.clone(), holder: holder.id.to_string() }),
@@ -176,7 +177,7 @@ fn cluster(server: &Server, id: &ClusterId) -> Result<Cluster, OperationError> {
     Ok(server.store.read(|state| state.cluster(id).cloned()).map_err(crate::store::ProposeError::Refused)?)
 }
 
-/// Rejects a join command that could not work with any token.
+/// Rejects a request for a join command whose role or discovery method cannot work in this cluster.
 fn check(cluster: &Cluster, role: Role, params: &JoinCommandParams) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     let why = if !cluster.initialised {
@@ -197,8 +198,8 @@ fn check(cluster: &Cluster, role: Role, params: &JoinCommandParams) -> Result<()
     Err(OperationError::FailedPrecondition(why))
 }
 
-/// Checks whether `cluster-info` is not public. Falls back to the spec until the cluster has been
-/// observed.
+/// Checks whether anonymous access to `cluster-info` is disabled. Uses the cluster's spec until the
+/// actual access has been checked.
 fn is_closed(cluster: &Cluster) -> bool {
     match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
         Some(public) => !public,
@@ -226,9 +227,13 @@ fn render(
     discovery: Discovery,
 ) -> Result<SecretText, OperationError> {
     let token = open_token(server, record)?;
-    let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
+    let ca = cluster
+        .certificates
+        .iter()
+        .find(|ca| ca.name == "ca.crt")
+        .ok_or_else(|| anyhow!("the cluster has no ca.crt"))?;
     let pins = pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?;
-    let endpoint = cluster.spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("stored endpoint: {err}"))?;
+    let endpoint = cluster.spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("invalid stored endpoint: {err}"))?;
     let key = match record.purpose.join_command_role() {
         Some(Role::ControlPlane) => Some(open_certificate_key(server, &cluster.id, cluster)?),
         Some(Role::Worker) | None => None,
@@ -263,7 +268,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn closed_cluster_info_requires_file_discovery() {
+    fn file_discovery_is_required_when_cluster_info_is_not_public() {
         let mut cluster = mk_state().clusters[&ClusterId::from(CLUSTER)].clone();
         cluster.initialised = true;
         let params =
@@ -278,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn named_join_command_uses_role_from_cluster_file() {
+    fn join_command_for_a_listed_node_uses_its_role_from_the_cluster_file() {
         let mut cluster = mk_state().clusters[&ClusterId::from(CLUSTER)].clone();
         let pool = cluster.spec.pools.iter_mut().find(|pool| pool.role == Role::ControlPlane).unwrap();
         pool.nodes.push(muster_cluster::NamedNode::new(NodeName::parse("control-2").unwrap()));

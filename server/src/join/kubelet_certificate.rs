@@ -29,12 +29,12 @@ pub struct KubeletCertificateParams {
 }
 
 /// Verifies the node's request, commits an audit record, then signs the kubelet's client
-/// certificate. Returns it in DER. Only the public key is taken from the request: the subject comes
-/// from the node's record.
+/// certificate and returns it in DER. Only the public key is taken from the request: the subject
+/// comes from the node's record.
 ///
 /// # Errors
-/// Returns [`SignError::Refused`] unless the node is starting a join under a name that no Ready
-/// Node has.
+/// Returns [`SignError::Refused`] if the node is not starting a join, or if a Ready Node already
+/// has its name.
 pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<Bytes, SignError> {
     let keys = server.keys()?;
     let KubeletCertificateParams { node, key, attempt, csr } = params;

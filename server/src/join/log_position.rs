@@ -1,4 +1,6 @@
-//! Seals a log position for one node, so that no machine can pause the fleet with a forged one.
+//! Seals the Raft log positions that agents store and present when they reconnect. An unknown
+//! position makes the fleet assume a data rollback and pause, so machines must not be able to forge
+//! one.
 
 use muster_secrets::seal::SecretContext;
 use muster_state::NodeId;
@@ -10,8 +12,8 @@ fn context(node: &NodeId) -> SecretContext<'_> {
     SecretContext { cluster: "", kind: "log-position", object: node.as_str(), revision: 1 }
 }
 
-/// Seals a log position for `node`, together with the state's current time. Returns `None` on a
-/// learner, which has no keys.
+/// Seals a Raft log position for `node`, together with the replicated state's current time. Returns
+/// `None` on a learner, which has no data keys.
 pub fn seal(server: &Server, node: &NodeId, position: LogPosition) -> Option<Vec<u8>> {
     let plain = serde_json::to_vec(&(position, server.store.now_ms())).ok()?;
     serde_json::to_vec(&server.keys().ok()?.sealer.seal(&context(node), &plain).ok()?).ok()

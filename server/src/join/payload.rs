@@ -1,5 +1,6 @@
-//! Builds a job's payload: the files and configuration that it needs on the machine. A payload is
-//! built only after a `Release` has been committed, and is sent only sealed to the node's own key.
+//! Builds a job's payload: the files and configuration that the job needs on the machine. A payload
+//! is built only after its disclosure has been recorded in the Raft log, and is always sealed to
+//! the node's own key for sending.
 
 mod init;
 mod join;
@@ -114,7 +115,7 @@ pub(super) fn open_token(server: &Server, record: &BootstrapToken) -> anyhow::Re
     token::BootstrapToken::parse(&whole).context("a stored bootstrap token is malformed")
 }
 
-/// Decrypts the certificate key of the cluster's current join window.
+/// Decrypts the cluster's current certificate key, which encrypts the `kubeadm-certs` Secret.
 pub(super) fn open_certificate_key(
     server: &Server,
     id: &ClusterId,

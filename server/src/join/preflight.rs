@@ -66,8 +66,8 @@ fn claimed(node: &Node) -> Vec<IpAddr> {
     node.facts.addresses.iter().filter_map(|address| address.parse().ok()).collect()
 }
 
-/// Reports a machine address inside the cluster's subnets, but only while the subnets can still be
-/// changed.
+/// Reports a machine address that lies inside the cluster's Pod or Service subnets. Applies only
+/// before the cluster is initialised, while the subnets can still be changed.
 fn subnet_overlap_problem(cluster: &Cluster, node: &Node) -> Option<String> {
     // The first address is that of the default route. Later ones may belong to the network plugin.
     let address = claimed(node).first().copied().filter(|_| !cluster.initialised)?;
@@ -78,8 +78,9 @@ fn subnet_overlap_problem(cluster: &Cluster, node: &Node) -> Option<String> {
     ))
 }
 
-/// Reports an etcd and API server address that another machine also has, when both have a unique
-/// address too. This is typical of virtual machines with a NAT adapter.
+/// Reports that the address which the node would use for etcd and its API server also belongs to
+/// another machine. Applies only if each machine has a unique address too, as is typical of virtual
+/// machines with a NAT adapter.
 fn duplicate_address_problem<'a>(
     node: &Node,
     address: IpAddr,
@@ -113,7 +114,7 @@ fn skew(spec: &ClusterSpec, report: &Preflight) -> Result<(), String> {
     let kubelet = parse("kubelet", &report.kubelet_version)?;
     // This kubeadm could not parse the configuration that Muster writes for the cluster.
     if kubeadm.minor() < cluster.config_api().first_minor() {
-        return Err(format!("kubeadm {kubeadm} is too old for the cluster's {cluster}: install that version"));
+        return Err(format!("kubeadm {kubeadm} is too old: install the cluster's version, {cluster}"));
     }
     check_skew(&cluster, &kubeadm, &kubelet).map(|_| ()).map_err(|err| match err {
         SkewError::KubeletNewer { .. } | SkewError::ClusterTooOld { .. } => format!(
@@ -131,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn version_skew_error_names_version_to_install() {
+    fn version_skew_error_says_which_version_to_install() {
         let mut spec = ClusterSpec::default();
         spec.kubernetes.version = "v1.34.3".into();
         for (kubeadm, kubelet) in [("v1.30.1", "v1.30.1"), ("v1.34.3", "v1.30.1"), ("v1.36.2", "v1.36.2")] {
@@ -143,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_version_blocks_unless_agent_finding_is_fatal() {
+    fn missing_kubeadm_version_is_reported_unless_the_agent_already_reported_it_as_fatal() {
         let mut spec = ClusterSpec::default();
         spec.kubernetes.version = "v1.36.2".into();
         let mut report = Preflight { kubelet_version: "v1.36.2".into(), ..Preflight::default() };

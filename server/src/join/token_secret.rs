@@ -19,8 +19,8 @@ pub struct TokenObject {
     pub secret: SecretManifest,
     /// The token that the Secret contains.
     pub token: token::BootstrapToken,
-    /// Whether the token is used for discovery, in which case it works only once `cluster-info` is
-    /// signed with it.
+    /// Whether the token is used for discovery. Such a token works only after `cluster-info` has
+    /// been signed with it.
     pub signing: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Renders agent instructions, without their payloads.
+//! Converts the job list for an agent to its protobuf message, without the jobs' payloads.
 
 pub mod report;
 
@@ -8,7 +8,7 @@ use muster_state::record::{JobInput, Task};
 use super::instruction::{Instruction, InstructionJob};
 use crate::nodes;
 
-/// Renders an instruction for an agent. The caller adds the step payloads.
+/// Converts the job list for an agent to its protobuf message. The caller adds the jobs' payloads.
 pub fn render(now: &Instruction, revision: u64) -> Wire {
     Wire {
         revision,

@@ -1,4 +1,5 @@
-//! Lists the API servers of a cluster, and connects to one of them with one of three identities.
+//! Lists the API servers of a cluster, and connects to one of them as a least-privilege user, as an
+//! administrator or anonymously.
 
 use std::{sync::Arc, time::Duration};
 
@@ -158,7 +159,8 @@ pub(super) fn api_server(cluster: &Cluster, node: &Node) -> Destination {
     Destination::on(cluster, node, api_port(&cluster.spec.kubeadm), TunnelTarget::ApiServer, API_SERVER_NAME)
 }
 
-/// Returns the values that an [`Access`] depends on. The access must be recreated when they change.
+/// Returns the values that an [`Access`] depends on. The `Access` must be recreated when they
+/// change.
 pub(super) fn inputs(state: &State, cluster: &Cluster) -> (Option<u64>, String, bool) {
     let revision = cluster.credentials.as_ref().map(|credentials| credentials.secret.revision);
     (revision, cluster.spec.kubernetes.endpoint.clone(), is_simulated(state, cluster))

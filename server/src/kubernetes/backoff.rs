@@ -1,5 +1,5 @@
-//! Exponential backoff from 0.5 to 5 seconds. Jitter keeps the links to many clusters from
-//! reconnecting at the same time.
+//! Exponential backoff from 0.5 to 5 seconds. Jitter keeps the leader from reconnecting to many
+//! clusters at the same time.
 
 use std::time::{Duration, Instant};
 
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn backoff_grows_to_limit_and_never_ends() {
+    fn backoff_delay_grows_to_its_maximum_and_retries_never_run_out() {
         let all: Vec<Duration> = pauses().take(1_000).collect();
         assert_eq!(all.len(), 1_000);
         assert!(all[0] >= INITIAL_DELAY && all[0] <= 2 * INITIAL_DELAY);

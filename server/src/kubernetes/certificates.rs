@@ -1,7 +1,7 @@
-//! Manages the `kubeadm-certs` Secret: uploads it while control planes need it, extends its
-//! lifetime while they wait, and deletes it when the join window ends. Each window has its own
-//! certificate key. The end of a window is committed to the Raft log, with a new key, before
-//! anything is deleted.
+//! Manages the `kubeadm-certs` Secret, which exists only while control planes need it to join (a
+//! join window). Uploads the Secret, extends its lifetime while they wait, and then deletes it.
+//! Each window has its own certificate key. The end of a window and the next key are committed to
+//! the Raft log before anything is deleted.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -35,9 +35,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 enum CertsAction {
     /// The Secret is needed, but is missing or about to expire.
     Upload,
-    /// No node needs the Secret any more. End the join window and rotate the key.
+    /// No node needs the Secret any more. Record that, and rotate the certificate key.
     EndWindow,
-    /// The join window has ended. Delete the Secret.
+    /// Control planes have finished joining and the certificate key has been rotated. Delete the
+    /// Secret.
     Delete,
 }
 
@@ -77,8 +78,8 @@ fn failing(err: &anyhow::Error) -> LinkError {
     LinkError::down(LinkCondition::Failing, format!("{NAME}: {err:#}"))
 }
 
-/// Uploads `kubeadm-certs`. Creates its owner token first, so that the Secret expires even if
-/// Muster never deletes it.
+/// Uploads the `kubeadm-certs` Secret. First creates the bootstrap token that owns it, so that the
+/// Secret expires even if Muster never deletes it.
 async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
     let owner = certs_secret::owner(&cluster.id, server.store.clock_ms()).map_err(|err| failing(&err))?;
     let name = owner.name().to_owned();
@@ -89,7 +90,8 @@ async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(
     record_step(server, &cluster.id, CertificatesStep::Uploaded).await
 }
 
-/// Ends the join window. A rejected proposal is ignored, because the window may have reopened.
+/// Records that no control plane needs `kubeadm-certs` any more, and rotates the certificate key. A
+/// rejection is ignored, because another control plane may have started to join.
 async fn end_window(server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
     let command = next_key(server, &cluster.id).map_err(|err| failing(&err))?;
     match server.store.propose(command).await {

@@ -20,8 +20,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 /// The interval between checks while public access is revoked. It is shorter because each `kubeadm
 /// upgrade apply` restores access.
 const CLOSED_CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// The number of checks for public access after the binding is deleted, `PROPAGATION_INTERVAL` apart (10 seconds in
-/// total). If access remains after that, another binding grants it.
+/// How many times to check that `cluster-info` is no longer public after its RoleBinding is
+/// deleted. The checks are `PROPAGATION_INTERVAL` apart (10 seconds in total). If it is still
+/// public after that, another binding must be granting access.
 const PROPAGATION_CHECKS: usize = 20;
 const PROPAGATION_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -37,8 +38,8 @@ fn binding() -> String {
     )
 }
 
-/// Checks, revokes and records public access until an error occurs. `anonymous` is an anonymous
-/// client.
+/// Periodically checks whether `cluster-info` is public, revokes that access if required, and
+/// records the result, until an error occurs. `anonymous` is a client without credentials.
 pub(crate) async fn reconcile(
     client: &Client,
     anonymous: &Client,

@@ -35,19 +35,19 @@ use crate::{
     store::{ProposeError, StateStore},
 };
 
-/// The maximum number of tracked CSRs that await manual approval. A tracked CSR is proposed only
-/// once per connection; others are proposed again.
+/// The maximum number of CSRs that are remembered as awaiting manual approval. A remembered CSR is
+/// submitted to the Raft log only once per connection; any others are submitted again.
 const WAITING_MAX: usize = 1_000;
 
-/// The interval between checks of held CSRs, which wait for a grace period, their machine or the
-/// deletion of their token.
+/// The interval between checks of CSRs whose approval is delayed until a grace period ends, their
+/// machine starts its kubelet, or their bootstrap token is deleted.
 const HELD_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The time after a token's deletion at which no API server still has it cached.
+/// How long after a bootstrap token's deletion an API server may still have it cached.
 const TOKEN_CACHE_TTL: Duration = Duration::from_millis(limits::TOKEN_CACHE_TTL_MS);
 
-/// Watches CSRs and approves or denies them until an error occurs. Cancels `listed` after the first
-/// list.
+/// Watches CSRs and approves or denies them until an error occurs. Cancels `listed` to signal that
+/// the initial list has been processed.
 pub(crate) async fn watch(
     client: Client,
     store: &StateStore,
@@ -82,14 +82,15 @@ struct Requests<'a> {
     cluster: &'a ClusterId,
     /// The UIDs of CSRs that await manual approval.
     waiting: BTreeSet<String>,
-    /// The held CSRs by UID: one for each joining machine and each join command.
+    /// The CSRs whose approval is delayed, by UID. There is at most one for each joining machine
+    /// and each join command.
     held: BTreeMap<String, HeldRequest>,
     /// The time at which each CSR's token was first seen to be deleted, by UID. Uses the monotonic
     /// clock, because the servers' wall clocks may differ.
     token_deleted_at: BTreeMap<String, Instant>,
 }
 
-/// The last observed version of a held CSR.
+/// The last observed version of a CSR whose approval is delayed.
 #[derive(Clone)]
 struct HeldRequest {
     request: CertificateSigningRequest,
@@ -140,13 +141,15 @@ impl Requests<'_> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Round {
     Any,
-    /// After all other existing CSRs, once the token can no longer be used to create another.
+    /// The final pass, after all other CSRs have been evaluated and the CSR's bootstrap token can
+    /// no longer be used to create another CSR.
     Last,
 }
 
 impl Requests<'_> {
-    /// Decides the CSRs that have been held long enough. First lists and decides all other CSRs,
-    /// because the watch may not yet have delivered a second CSR with the same token.
+    /// Approves or denies the CSRs whose approval delay has ended. First lists and evaluates all
+    /// other CSRs, because the watch may not yet have delivered a second CSR that uses the same
+    /// bootstrap token.
     async fn settle_due(&mut self, due: BTreeSet<String>) -> Result<(), LinkError> {
         let all = Watcher::new(self.api.clone().into_client()).list().await?;
         let is_due = |request: &CertificateSigningRequest| request.uid().is_some_and(|uid| due.contains(&uid));
@@ -161,8 +164,8 @@ impl Requests<'_> {
         Ok(())
     }
 
-    /// Holds a CSR for a later decision. Also enforces `LISTED_MAX`, because a watch can deliver
-    /// more objects than a list may contain.
+    /// Stores a CSR whose approval is delayed. Also enforces `LISTED_MAX`, because a watch can
+    /// deliver more objects than a list may contain.
     fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), LinkError> {
         self.held.insert(uid, held);
         if self.held.len() > LISTED_MAX { Err(too_many_objects(self.api.resource_url())) } else { Ok(()) }

@@ -1,4 +1,5 @@
-//! The error type for Kubernetes API requests and for the link.
+//! The error type for Kubernetes API requests and for the leader's connection to a cluster's API
+//! (the link).
 
 use std::{error::Error, time::Duration};
 
@@ -10,10 +11,11 @@ use super::{
 };
 use crate::store::ProposeError;
 
-/// An error from a Kubernetes API request or from the link.
+/// An error from a Kubernetes API request, or from the leader's connection to a cluster's API.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LinkError {
-    /// The link is down. The condition is stored in the cluster's record.
+    /// The connection to the cluster's API is unusable. The condition is stored in the cluster's
+    /// record.
     #[error("{condition:?}: {message}")]
     Down {
         /// The kind of failure.
@@ -38,7 +40,8 @@ pub(crate) enum LinkError {
     /// The API server rejected the request as invalid (400, 422).
     #[error("the API server rejected the request as invalid: {0}")]
     Rejected(String),
-    /// The link must reconnect immediately, for example because its certificate is about to expire.
+    /// The connection to the cluster's API must be re-established immediately, for example because
+    /// its client certificate is about to expire.
     #[error("the connection to the cluster is being re-established")]
     Renewal,
     /// A command could not be committed, for example because this server lost leadership or there
@@ -59,7 +62,7 @@ impl LinkError {
         matches!(self, Self::Down { condition: LinkCondition::Forbidden, .. })
     }
 
-    /// Returns the link condition and message to record for this error.
+    /// Returns the connection status and message to store in the cluster's record for this error.
     pub(super) fn to_link(&self) -> (LinkCondition, String) {
         match self {
             Self::Down { condition, message, .. } => (*condition, message.clone()),

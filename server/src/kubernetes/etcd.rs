@@ -1,7 +1,7 @@
-//! Monitors each cluster's etcd from the leader, unless etcd is external.
+//! Monitors each cluster's etcd from the Muster leader, unless etcd is external.
 //!
-//! Observations are committed to the Raft log first. A member removal decided there is executed
-//! only after an observation that is newer than the decision. Member IDs are random and never
+//! Each observation of etcd is committed to the Raft log. When the state machine decides to remove
+//! an etcd member, the removal runs only after a newer observation. Member IDs are random and never
 //! reused, so a late or repeated removal has no effect. kubeadm adds and promotes members.
 
 mod client;
@@ -54,7 +54,7 @@ struct Watcher<'a> {
     server: &'a Server,
     id: &'a ClusterId,
     observer: Observer<'a>,
-    /// The number of consecutive observations without a quorum.
+    /// The number of consecutive checks in which no etcd quorum responded.
     failures: u32,
 }
 

@@ -1,8 +1,8 @@
 //! Probes a cluster's components and records condition transitions.
 //!
-//! `api_servers` probes every API server and the endpoint, `components` reads the other components
-//! through the link, and `etcd` evaluates the observations of the etcd task. A healthy cluster
-//! produces no Raft log entries.
+//! `api_servers` probes every API server and the endpoint, `components` checks the other components
+//! through the Kubernetes API, and `etcd` evaluates the observations of the etcd task. A healthy
+//! cluster produces no Raft log entries.
 
 mod api_servers;
 mod components;
@@ -99,8 +99,8 @@ pub(super) async fn expire(shared: &Shared) {
     propose(shared, ClusterHealth { conditions, api_server_versions: BTreeMap::new() }).await;
 }
 
-/// Returns whether a recorded condition shows that its subject exists: it is True or False, or it
-/// was True until it expired.
+/// Checks whether a condition's component has ever been observed: the condition is True or False,
+/// or has become stale after being True.
 fn was_observed(condition: &Condition) -> bool {
     matches!(condition.status, True | False) || condition.reason == "Stale"
 }

@@ -33,17 +33,18 @@ use super::{
 };
 use crate::maintenance;
 
-/// The interval between checks that the API server is ready and accepts the link's credentials.
+/// The interval between checks that the API server is ready and accepts Muster's credentials.
 const HEARTBEAT: Duration = Duration::from_secs(10);
-/// The interval of the check that the link's RBAC and admission policy are unchanged.
+/// The interval between checks that Muster's own RBAC and admission policy in the cluster are
+/// unchanged.
 const DRIFT_INTERVAL: Duration = Duration::from_secs(30);
 /// The length of an outage after which the Nodes are listed again, because etcd may have been
 /// restored.
 const RELIST_AFTER: Duration = Duration::from_secs(10);
-/// The minimum interval between repairs of the link's RBAC.
+/// The minimum interval between repairs of Muster's own RBAC in the cluster.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(300);
 
-/// The link state that persists across reconnects.
+/// The state of the leader's connection to a cluster's API that persists across reconnects.
 struct Link<'a> {
     shared: &'a Shared,
     nodes: Option<NodeWatch<'a>>,
@@ -57,7 +58,7 @@ struct Link<'a> {
     repaired: Option<Instant>,
 }
 
-/// Maintains the link to one cluster until the future is dropped.
+/// Keeps the leader connected to one cluster's API until the future is dropped.
 pub(super) async fn maintain(shared: &Shared) {
     let disconnected = Instant::now();
     let mut link = Link {
@@ -98,8 +99,8 @@ pub(super) async fn maintain(shared: &Shared) {
     }
 }
 
-/// Records the link's condition, and returns whether it changed. A failure is ignored, because the
-/// next attempt records the condition again.
+/// Records the status of the connection to the cluster's API, and returns whether it changed. A
+/// failure to record is ignored, because the next connection attempt records the status again.
 async fn record(shared: &Shared, condition: LinkCondition, message: String) -> bool {
     let command = RecordApiAccess { cluster: shared.id.clone(), condition, message, cluster_info_public: None };
     let is_changed = shared.server.store.read(|state| command.changes_state(state));
@@ -196,7 +197,8 @@ impl Link<'_> {
     }
 }
 
-/// Creates a client that sends each request over the link's current connection.
+/// Creates a client that sends each request over the leader's current connection to the cluster,
+/// even after a reconnect.
 fn following_client(shared: &Shared) -> Client {
     let current = Arc::clone(&shared.client);
     let service = tower::service_fn(move |request| {
@@ -213,7 +215,8 @@ async fn only_if(
     if wanted { work.await } else { std::future::pending().await }
 }
 
-/// Ends the session when its API server fails, or is not ready while another one is.
+/// Returns an error, which forces a reconnect, when the connected API server fails or is not ready
+/// while another one is.
 async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<Infallible, LinkError> {
     loop {
         sleep(HEARTBEAT).await;
@@ -227,8 +230,9 @@ async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<
     }
 }
 
-/// Ends the link when its RBAC or admission policy has drifted and a repair is due. Waiting for a
-/// 403 is not enough: a missing policy causes none.
+/// Returns an error, which forces a reconnect and repair, when Muster's RBAC or admission policy
+/// has drifted and a repair is due. Polling is necessary because a missing admission policy causes
+/// no 403 errors.
 async fn watch_rights(client: &Client, cluster: &Cluster, repaired: Option<Instant>) -> Result<Infallible, LinkError> {
     sleep(HEARTBEAT).await;
     loop {

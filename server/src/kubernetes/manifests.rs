@@ -1,5 +1,5 @@
 //! Applies a cluster's manifests and the role bindings for Muster users, with administrator
-//! credentials. A failure is recorded and does not end the link.
+//! credentials. A failure is recorded and does not close the leader's connection to the cluster.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
@@ -30,7 +30,8 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(15);
 /// The interval between discovery requests while waiting for a new kind.
 const DISCOVERY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Applies the cluster's manifests whenever they are due, until a result cannot be committed.
+/// Applies the cluster's manifests whenever they need applying. Returns only if a result cannot be
+/// committed to the Raft log.
 pub(crate) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let due = |state: &State| {
         let cluster = state.clusters.get(id).filter(|cluster| !cluster.may_be_outdated())?;

@@ -77,15 +77,15 @@ pub(super) struct NodeWatch<'a> {
 }
 
 impl<'a> NodeWatch<'a> {
-    /// Creates a watch that starts with a full list. `client` must always use the link's current
-    /// connection.
+    /// Creates a watch that starts with a full list. `client` must always use the leader's current
+    /// connection to the cluster, even after a reconnect.
     pub(crate) fn new(client: Client, cache: &'a Mutex<NodeCache>) -> Self {
         *cache.lock() = NodeCache::default();
         Self { watcher: Watcher::new(client), cache, listing: None, missing_labels: BTreeMap::new() }
     }
 
-    /// Records the status of Nodes until an error occurs. Cancels `listed` once the initial list is
-    /// committed.
+    /// Records the status of Nodes until an error occurs. Cancels `listed` to signal that the
+    /// initial list has been committed.
     pub(super) async fn run(
         &mut self,
         client: Client,
@@ -256,9 +256,10 @@ async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result
     }
 }
 
-/// Records whether the cluster already has a Node with the name of a machine that is about to join.
-/// The watch reports an existing Node only when it changes. The response may be older than the
-/// latest watch event, so a caller that finds the name taken must check again.
+/// Queries and records whether the cluster already has a Node with the name of a machine that is
+/// about to join. A query is needed because the watch reports an existing Node only when it
+/// changes. The response may be older than the latest watch event, so a caller that finds the name
+/// taken must check again.
 pub(super) async fn check_name_taken(
     client: &Client,
     store: &StateStore,
@@ -280,8 +281,8 @@ pub(crate) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiN
     }
 }
 
-/// Proposes the observations that differ from the state. If `all` is true, Nodes missing from
-/// `seen` are recorded as gone.
+/// Records in the Raft log the observed Node statuses that differ from the stored ones. If `all` is
+/// true, Nodes missing from `seen` are recorded as gone.
 async fn record_changes(
     store: &StateStore,
     cluster: &ClusterId,

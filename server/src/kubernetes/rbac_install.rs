@@ -1,5 +1,5 @@
-//! Installs the RBAC for Muster's bootstrap groups and for the link itself. A link that uses a
-//! kubeconfig has the permissions of that kubeconfig's user instead.
+//! Installs the RBAC for Muster's bootstrap groups and for Muster's own API client. If Muster
+//! connects with a kubeconfig, it has the permissions of that kubeconfig's user instead.
 
 use std::time::Duration;
 
@@ -39,19 +39,21 @@ fn wanted(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
         .map_err(|err| LinkError::down(LinkCondition::Failing, err.to_string()))
 }
 
-/// Checks whether the cluster's version supports the admission policies that restrict the link's
+/// Checks whether the cluster's version supports the admission policies that restrict Muster's
 /// writes to Secrets.
 pub(super) fn has_policies(cluster: &Cluster) -> bool {
     KubernetesVersion::parse(&cluster.spec.kubernetes.version)
         .is_ok_and(|version| controller_rbac::supports_admission_policies(&version))
 }
 
-/// Checks that the API server can read from etcd, and that the link has its basic permissions.
+/// Checks that the API server can read from etcd, and that `client` has the basic permissions that
+/// Muster needs.
 pub(super) async fn check(client: &Client) -> Result<(), LinkError> {
     find(client, "/api/v1/nodes/muster-access-check").await.map(drop)
 }
 
-/// Returns the first of the link's roles, bindings and policies that is missing or was changed.
+/// Returns the first of Muster's own roles, bindings and admission policies that is missing or was
+/// changed.
 pub(super) async fn find_drift(client: &Client, cluster: &Cluster) -> Result<Option<String>, LinkError> {
     for wanted in controller_rbac::objects(&cluster.spec.name, has_policies(cluster)).unwrap_or_default() {
         if !find(client, &path(&wanted)).await?.is_some_and(|found| contains(&found, &wanted)) {
@@ -73,7 +75,7 @@ fn contains(found: &Value, wanted: &Value) -> bool {
 }
 
 /// Applies all of Muster's RBAC as an administrator, and deletes the kubeadm bindings that the
-/// cluster file excludes. Then waits for the permissions of `link` to take effect.
+/// cluster file excludes. Then waits until the client `link` has its new permissions.
 pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Connected) -> Result<(), LinkError> {
     let failing = |message: String| LinkError::down(LinkCondition::Failing, format!("installing RBAC: {message}"));
     let access = Access::new(server, cluster, Identity::Administrator("installing RBAC"))?;

@@ -30,8 +30,8 @@ use crate::context::Server;
 
 /// The timeout of a direct connection, including TLS.
 const DIRECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout for claiming and opening a tunnel. It applies separately to the TLS handshake
-/// through the tunnel.
+/// The timeout for acquiring and opening a tunnel through an agent. The TLS handshake through the
+/// tunnel has its own timeout of the same length.
 const TUNNEL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time for which only direct addresses are tried before a tunnel is also tried.
 const HEAD_START: Duration = Duration::from_millis(300);
@@ -174,8 +174,8 @@ impl Stream {
 #[derive(Clone)]
 pub(super) struct Dialer {
     pub(super) tls: TlsConnector,
-    /// The server that provides tunnels. `None` before a cluster is imported, when only direct
-    /// routes exist.
+    /// The Muster server that provides tunnels. `None` before a cluster is imported, when only
+    /// direct routes exist.
     pub(crate) server: Option<Server>,
 }
 
@@ -262,8 +262,8 @@ pub(super) async fn open_tunnel(
     Ok(near)
 }
 
-/// Claims the node's idle tunnel from the voter that the agent is connected to. Tries all voters,
-/// because the state may not show that connection yet.
+/// Takes the node's idle tunnel from the voter that the node's agent is connected to. Asks all
+/// voters, because the state may not show the agent's connection yet.
 async fn claim_tunnel(server: &Server, node: &NodeId) -> Option<Tunnel> {
     let attached = server.store.read(|state| state.nodes.get(node)?.attached).map(|at| at.server);
     let voters = server.store.status().members.into_iter().filter(|(_, member)| member.voter);

@@ -34,12 +34,14 @@ const INTERVAL: Duration = Duration::from_secs(30);
 /// The delay after a failed check.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 const KUBEADM_CONFIG: &str = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config";
-/// The annotation on the binding that is restored just before its cluster is deleted from Muster.
+/// The annotation that marks a kubeadm binding which Muster restored in preparation for no longer
+/// managing the cluster, so that the binding is not deleted again.
 const RESTORED: &str = "muster/restored";
 /// The versions of kubeadm's configuration in which an add-on cannot be disabled.
 const WITHOUT_DISABLED: [&str; 2] = ["kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v1beta3"];
-/// The maximum age, in milliseconds, of an add-on that may be deleted. The cluster may depend on an
-/// older one, or an administrator may have installed it with `kubeadm init phase addon`.
+/// The maximum age, in milliseconds, of an add-on that Muster may delete. Older add-ons are kept,
+/// because the cluster may depend on them or an administrator may have installed them with `kubeadm
+/// init phase addon`.
 const RECENTLY_CREATED_MS: u64 = 3600 * 1000;
 
 /// Reconciles all settings whenever they are due, and the auto-approval bindings every 30 seconds.
@@ -189,7 +191,8 @@ pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), 
     manifests::apply(&client, &[binding]).await
 }
 
-/// Records an event about corrected drift, unless `set_again` is empty.
+/// Records an event that lists the settings which Muster has corrected (`set_again`), unless there
+/// are none.
 pub(super) async fn record_correction(store: &StateStore, id: &ClusterId, set_again: String) -> Result<(), LinkError> {
     if !set_again.is_empty() {
         store.propose(RecordDriftCheck { cluster: id.clone(), nodes: Vec::new(), set_again }).await?;
@@ -232,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn addon_is_attributed_to_upgrade_by_manager_and_time() {
+    fn addon_counts_as_installed_by_an_upgrade_only_if_kubeadm_just_created_it_and_nobody_edited_it() {
         let written = json!({ "manager": "kubeadm", "time": "2026-12-01T10:05:00Z" });
         let config = json!({ "metadata": { "managedFields": [written] } });
         let is_its = |created: &str, managers: &[&str]| {

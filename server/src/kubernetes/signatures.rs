@@ -50,7 +50,7 @@ enum ClusterInfoData {
     Data(BTreeMap<String, String>),
     /// The ConfigMap does not exist.
     Missing,
-    /// The link is not allowed to read the ConfigMap.
+    /// Muster is not allowed to read the ConfigMap.
     Hidden,
 }
 
@@ -141,8 +141,8 @@ impl ClusterInfoData {
     }
 }
 
-/// Reads `cluster-info`. A 403 is not an error, because the link's RBAC may predate this
-/// permission.
+/// Reads `cluster-info`. A 403 is not an error, because the RBAC that an older Muster installed may
+/// lack this permission.
 async fn read(client: &Client) -> Result<ClusterInfoData, LinkError> {
     let all: Api<ConfigMap> = Api::namespaced(client.clone(), CLUSTER_INFO_NAMESPACE);
     match with_timeout(CLUSTER_INFO, all.get(CLUSTER_INFO)).await {

@@ -18,15 +18,16 @@ use crate::context::Server;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The time without a Raft leader after which the recorded cluster conditions are stale.
 const STALE_AFTER: Duration = Duration::from_secs(20);
-/// The number of consecutive seconds for which a leader must be known before it counts. After a
-/// restart, Raft reports the last leader until the election timeout, even if that leader is down.
+/// The number of consecutive seconds for which Raft must report a leader before the fleet is
+/// considered to have one. After a restart, Raft reports the last leader until the election
+/// timeout, even if that leader is down.
 const LEADER_KNOWN_S: u32 = 5;
 
-/// The state shared by a cluster's link, health and etcd tasks.
+/// The state shared by a cluster's API connection, health and etcd tasks.
 pub(super) struct Shared {
     pub(crate) server: Server,
     pub(crate) id: ClusterId,
-    /// The link's client while it is connected.
+    /// The client for the cluster's API, or `None` while the leader is not connected.
     pub(crate) client: std::sync::Arc<Mutex<Option<Client>>>,
     pub(crate) nodes: Mutex<NodeCache>,
     /// The `--quota-backend-bytes` value of each etcd member's Pod, by node name.

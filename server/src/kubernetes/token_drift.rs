@@ -22,14 +22,14 @@ use super::{
 };
 use crate::context::Server;
 
-/// The interval between two comparisons.
+/// The interval between checks for bootstrap token drift.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The number of tokens per batch. After each batch, the results are recorded and the task pauses.
 const BATCH_SIZE: usize = 50;
 /// The pause between batches. At 50 requests per second, 10,000 tokens take under 4 minutes.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The time after deletion at which a token is checked again. By then, the previous leader's last
-/// request has arrived or timed out.
+/// How long after a token's deletion Muster checks that its Secret is really gone. By then, any
+/// late write from a previous leader has arrived or timed out.
 const RECHECK_DELAY_MS: u64 = 15 * 1000;
 /// The time after deletion beyond which a token is no longer checked, so that each is checked only
 /// once or twice. Kubernetes deletes expired tokens itself.
@@ -99,7 +99,7 @@ async fn check_token(
     }
 }
 
-/// Proposes only the results that differ from the state.
+/// Records in the Raft log only those check results that differ from the stored state.
 async fn record_drift(
     server: &Server,
     cluster: &ClusterId,

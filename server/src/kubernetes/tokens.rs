@@ -58,7 +58,7 @@ fn tokens_to_create(state: &State, cluster: &ClusterId, now_ms: u64, also: impl 
     tokens.filter(|id| also(id)).take(BATCH_SIZE).cloned().collect()
 }
 
-/// Rechecks whether the Node names that blocked a join are still taken.
+/// Rechecks whether the Node names that blocked a join are still in use in the cluster.
 async fn recheck_taken_names(client: &Client, server: &Server, cluster: &ClusterId) -> Result<(), LinkError> {
     let now_ms = server.store.now_ms();
     let taken = |state: &State| {

@@ -49,10 +49,11 @@ fn parse_release(text: &str) -> Option<KubernetesVersion> {
     KubernetesVersion::parse(text.split(['-', '+', '_']).next()?).ok()
 }
 
-/// Returns the command that sets the cluster's version to that of its oldest API server, if it
-/// differs. `kubelets` maps control plane Node names to kubelet versions, which serve as a lower
-/// bound for API servers that cannot be queried. Returns `None` while any Muster-managed API server
-/// is unresponsive.
+/// Returns the command that sets the cluster's recorded version to that of its oldest API server,
+/// if the two differ. Returns `None` while any Muster-managed API server is unresponsive.
+///
+/// `kubelets` maps control plane Node names to kubelet versions, which serve as a lower bound for
+/// API servers that cannot be queried.
 pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, String>) -> Option<RecordClusterVersion> {
     let (is, reported) = (parse_release(&cluster.spec.kubernetes.version)?, &cluster.health.api_server_versions);
     let has_reported = |name: &String| reported.get(name).is_some_and(|version| !version.is_empty());
@@ -80,8 +81,8 @@ pub(super) fn spec_error_at_version(cluster: &Cluster, version: &KubernetesVersi
     faults(&spec).into_iter().next().map(|fault| format!("{}: {}", fault.field, fault.problem))
 }
 
-/// Keeps the cluster's current version if `file` still names an earlier one from before an observed
-/// upgrade. Updates `file` and returns a note for the user.
+/// Prevents an outdated cluster file from reverting the recorded version after an upgrade: replaces
+/// the older version in `file` with the current one, and returns a note for the user.
 pub fn keep_upgraded_version(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
     let is = &cluster.spec.kubernetes.version;
     (cluster.drift.has_followed && parse_release(&file.kubernetes.version)? < parse_release(is)?).then(|| {
@@ -97,8 +98,9 @@ pub fn observed(cluster: &Cluster) -> Option<KubernetesVersion> {
     cluster.health.api_server_versions.values().filter_map(|version| parse_release(version)).min()
 }
 
-/// Checks that the version of a running cluster may change to `to`, and returns notes for the user.
-/// `already_applied` counts only if no API server reports its version.
+/// Checks that the recorded version of a running cluster may change to `to`, and returns notes for
+/// the user. The user's assertion that the upgrade has happened (`already_applied`) is trusted only
+/// if no API server reports its version.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] unless the cluster already runs `to`.
@@ -206,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn spec_rejects_patch_version_that_is_not_running() {
+    fn spec_cannot_be_changed_to_a_patch_version_that_the_cluster_does_not_run() {
         let mut state = mk_running(&["v1.36.3"], &[]);
         state.clusters.get_mut(&CLUSTER.into()).unwrap().health.api_server_versions = by_name(&["v1.36.2"]);
         assert!(changed(&state, "v1.36.3").unwrap_err().contains("muster cluster upgrade prod --to v1.36.3"));
@@ -261,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn only_api_server_can_lower_cluster_version() {
+    fn old_api_server_lowers_the_recorded_cluster_version_but_an_old_kubelet_does_not() {
         assert_eq!(followed(&["v1.36.2"], &["v1.35.0", "v1.35.0"]), None);
         assert_eq!(followed(&["v1.35.1"], &[]).unwrap(), "v1.35.1");
     }
@@ -274,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn unobserved_version_advances_one_minor_at_a_time() {
+    fn spec_version_may_advance_only_one_minor_when_the_running_version_is_unknown() {
         let state = mk_running(&[], &[]);
         assert!(changed(&state, "v1.37.1").is_ok() && changed(&state, "v1.36.9").is_ok());
         let unconfirmed = change(&state, &state.clusters[&CLUSTER.into()], "v1.36.9", false).unwrap_err();

@@ -1,5 +1,5 @@
-//! Runs the drain rounds and cluster surveys that maintenance requires, and records their results.
-//! A failure is recorded and does not end the link.
+//! Drains Nodes and inspects the cluster as maintenance requires, and records the results. A
+//! failure is recorded and does not close the leader's connection to the cluster.
 
 pub(crate) mod drain;
 pub(crate) mod preflight;
@@ -22,7 +22,8 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// The polling interval outside maintenance, which detects machines that newly need a reboot.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Runs the cluster's drain rounds and surveys until a result cannot be committed.
+/// Drains Nodes and inspects the cluster whenever maintenance requires it. Returns only if a result
+/// cannot be committed to the Raft log.
 pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let store = &server.store;
     let (mut watch, mut etcd) = (store.watch(cluster_change_filter(id)), Observer::new(server, id));

@@ -1,5 +1,5 @@
 //! Plans a Kubernetes upgrade: its steps with time estimates, warnings and blockers. The plan is a
-//! pure function of the state, which includes the preflight survey.
+//! pure function of the state, which includes the results of the upgrade preflight checks.
 
 mod blockers;
 mod warnings;
@@ -16,8 +16,8 @@ use muster_state::{
 
 use super::cluster_version::version_of;
 
-/// Maximum age of the preflight survey used for a plan, in milliseconds. It leaves time for a user
-/// to read and confirm the plan.
+/// Maximum age of the preflight results used for a plan, in milliseconds. The limit leaves time for
+/// a user to read and confirm the plan.
 const SURVEY_MAX_AGE_MS: u64 = 15 * 60_000;
 /// Maximum number of names listed in one message. The rest are only counted.
 const NAMES_SHOWN: usize = 5;
@@ -57,7 +57,7 @@ struct Inputs<'a> {
     now_ms: u64,
 }
 
-/// Builds the plan for the upgrade `request` of `cluster`. `asked.from` is ignored.
+/// Builds the plan for the upgrade `request` of `cluster`. `request.from` is ignored.
 pub fn plan(state: &State, cluster: &Cluster, request: &UpgradeCluster, now_ms: u64) -> UpgradePlan {
     let nodes: Vec<&Node> = state.nodes_of(&cluster.id).filter(|node| node.has_joined()).collect();
     let survey = cluster.survey_since(now_ms.saturating_sub(SURVEY_MAX_AGE_MS));

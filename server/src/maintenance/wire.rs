@@ -17,8 +17,8 @@ use muster_state::{
 
 use crate::api::wire::time::timestamp;
 
-/// The maximum number of wait reasons shown for a cluster. `LISTED_NAMES_MAX` limits the node names in
-/// each.
+/// The maximum number of reasons shown for why a cluster's maintenance is waiting.
+/// `LISTED_NAMES_MAX` limits the node names in each reason.
 const LISTED_WAITS_MAX: usize = 8;
 const LISTED_NAMES_MAX: usize = 3;
 

@@ -8,15 +8,16 @@ use crate::{servers::remove::VOTER_UNREACHABLE_AFTER_MS, store::Status};
 /// Maximum lag, in entries, of an up-to-date server. That many may be in flight on a busy leader.
 const LAG_MAX: u64 = 256;
 
-/// The time since which each server has been up to date. It starts empty in each leader's term.
+/// Tracks since when each server has been up to date with the leader. The tracker is reset at the
+/// start of each leader's term.
 #[derive(Debug, Default)]
 pub struct CatchUpTracker {
     since: BTreeMap<u64, Duration>,
 }
 
 impl CatchUpTracker {
-    /// Records the group's status at `now`, which is read from any monotonic clock. A server that
-    /// lags or is unresponsive even once starts again from zero.
+    /// Records the Raft group's status at `now`, which is read from any monotonic clock. A server's
+    /// timer is reset if it lags or is unresponsive even once.
     pub fn observe(&mut self, status: &Status, now: Duration) {
         let keeps_up = |id: &u64| {
             status.members.get(id).is_some_and(|member| {
@@ -68,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn single_lagging_or_silent_sample_resets_timer() {
+    fn catch_up_timer_is_reset_if_a_server_lags_or_is_unresponsive_even_once() {
         for (lag, silence) in
             [(Some(LAG_MAX + 1), Some(100)), (None, Some(100)), (Some(0), Some(9_000)), (Some(0), None)]
         {
@@ -82,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn rejoined_server_restarts_timer() {
+    fn catch_up_timer_is_reset_when_a_server_leaves_and_rejoins() {
         let mut tracker = CatchUpTracker::default();
         observe_at(&mut tracker, 0, Some(0), Some(0));
         tracker.observe(&mk_status(1, []), at(5));

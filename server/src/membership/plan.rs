@@ -41,11 +41,11 @@ pub enum Step {
     ChangeVoters(BTreeSet<u64>),
     /// Remove a learner from the group.
     RemoveMember(u64),
-    /// Give a server the data keys of all epochs.
+    /// Give a server all versions of the data key.
     DistributeDataKeys(u64),
-    /// Start a new data key epoch, whose key removed servers do not have.
+    /// Create a new version of the data key, which removed servers do not have.
     StartEpoch,
-    /// Re-encrypt secrets of older epochs with the current data key.
+    /// Re-encrypt with the current data key all secrets that still use an older version.
     ResealSecrets,
     /// Delete an old data key that no secret is sealed with any more.
     EndEpoch(u32),
@@ -60,8 +60,9 @@ pub struct View<'a> {
     pub status: &'a Status,
     /// Learners that have been up to date long enough to be promoted.
     pub caught_up: &'a BTreeSet<u64>,
-    /// Servers that were seen to present a voter's certificate. Without one, lagging servers would
-    /// not accept them as voters.
+    /// Servers that were seen to present a voter's certificate. Promotion requires that
+    /// certificate, because a lagging server would otherwise not accept the promoted server as a
+    /// voter.
     pub certified: &'a BTreeSet<u64>,
     /// Whether this server has the data keys.
     pub has_keys: bool,
@@ -133,9 +134,10 @@ impl View<'_> {
         missing.next().map(|(record, _)| Step::AddLearner { server: record.id, address: record.address.clone() })
     }
 
-    /// Promotes learners that have the data keys and a voter's certificate. The keys must come
-    /// first, because a new voter might become the only one left. All ready learners are promoted
-    /// together, so that a group grows from one voter to three without passing through two.
+    /// Plans the promotion of learners that have the data keys and a voter's certificate. A learner
+    /// needs the keys before promotion, because it might later be the only voter left. All ready
+    /// learners are promoted together, so that a group grows from one voter to three without
+    /// passing through two.
     fn promotion(self) -> Option<Step> {
         let ready: Vec<u64> = self.trusted().filter(|id| self.certified.contains(id)).collect();
         let voters: BTreeSet<u64> = self.status.voters().chain(ready.iter().copied()).collect();
@@ -154,16 +156,17 @@ impl View<'_> {
         if self.has_keys { missing.next() } else { None }
     }
 
-    /// Returns whether to start a new epoch now. All removed servers must have left first,
-    /// including this leader if it was removed: they must not learn the new key.
+    /// Returns whether to create a new version of the data key now. All removed servers, including
+    /// this leader if it was removed, must have left the Raft group first, so that they do not
+    /// learn the new key.
     fn is_epoch_next(self) -> bool {
         let is_full = self.state.fleet.as_ref().is_none_or(|fleet| fleet.epochs.len() >= limits::EPOCHS_MAX);
         let have_left = !self.status.members.keys().any(|id| self.is_leaving(*id));
         self.has_keys && have_left && !is_full && self.state.is_epoch_due() && !self.state.epoch_holders().is_empty()
     }
 
-    /// Returns the next step in retiring the oldest data key. Only one step, so that a new epoch
-    /// that is due can go first.
+    /// Returns the next step in retiring the oldest data key. Only one step is planned at a time,
+    /// so that creating a new data key can take priority if that becomes necessary.
     fn rotation(self) -> Option<Step> {
         let fleet = self.state.fleet.as_ref().filter(|_| self.has_keys)?;
         let oldest = fleet.epochs.keys().next().copied().filter(|oldest| *oldest < fleet.epoch)?;
@@ -196,8 +199,8 @@ impl View<'_> {
         self.status.members.get(&id).is_some_and(|member| member.voter)
     }
 
-    /// Returns whether the server was removed; its record may already be gone. The fleet's first
-    /// server also has no record until it registers, but it has a data key.
+    /// Returns whether the server was removed. A missing server record counts as a removal, except
+    /// for the fleet's first server, which has a data key but no record until it registers.
     fn is_leaving(self, id: u64) -> bool {
         match self.state.servers.get(&id) {
             Some(record) => record.approval_status.is_removed(),

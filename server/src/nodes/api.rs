@@ -65,8 +65,8 @@ pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decis
     Ok(Response::new(render_node(server, &id, before, workers_only)))
 }
 
-/// Checks whether a retry could stop a joined control-plane node. Returns `true` if the
-/// linearizable read fails.
+/// Checks whether retrying this node's join could stop a control plane that has already joined.
+/// Returns `true` if the linearizable read fails.
 async fn may_stop_control_plane(server: &Server, id: &NodeId) -> bool {
     let is_joined = |node: &Record| node.is_control_plane() && node.has_joined() && node.failure.is_none();
     server.store.linearizable_read(|state: &State| state.nodes.get(id).is_some_and(is_joined)).await.unwrap_or(true)

@@ -81,8 +81,9 @@ pub fn render(state: &State, node: &Node) -> Wire {
     }
 }
 
-/// Returns the user-supplied reasons that the node's message may include. The message of a pending
-/// machine also explains the removal of nodes that it resembles.
+/// Returns the user-written reasons that the node's status message may quote. For a machine that
+/// awaits approval, these include the reasons for removing earlier nodes with the same key or
+/// hardware.
 fn user_reasons(state: &State, node: &Node) -> Vec<String> {
     let removed = node.pending_from().map(|_| {
         let undoable = state.undoable(node).and_then(|was| state.removed_nodes.get(&was.id));
@@ -141,8 +142,8 @@ fn health_problem(health_problem: NodeProblem) -> WireProblem {
     }
 }
 
-/// Checks whether the node's view depends on other records, and so may change without a change to
-/// the node's own record.
+/// Checks whether the node's API representation depends on other records, and so may change without
+/// a change to the node's own record.
 pub fn depends_on_others(node: &Node) -> bool {
     matches!(node.phase, Phase::PendingApproval | Phase::WaitingForToken)
         || node.is_control_plane()
@@ -174,7 +175,8 @@ fn message(node: &Node) -> String {
 
 /// A node's cluster, pool and role, or the suggested ones while it awaits approval.
 ///
-/// The name is omitted: until approval fixes it, it is based on unverified claims.
+/// The node's name is omitted, because before approval it is based on unverified data from the
+/// machine.
 #[derive(Default)]
 struct PoolView<'a> {
     spec: Option<&'a ClusterSpec>,

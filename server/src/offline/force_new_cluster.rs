@@ -1,9 +1,9 @@
-//! Implements `muster storage force-new-cluster`, which makes a surviving server the only member of its
-//! fleet after a permanent loss of quorum (like etcd's `--force-new-cluster`).
+//! Implements `muster storage force-new-cluster`, which makes a surviving server the only member of
+//! its fleet after a permanent loss of quorum (like etcd's `--force-new-cluster`).
 //!
 //! The fleet keeps its ID, keys and certificates. The other servers are removed as by `muster
 //! server remove --force`, so they are rejected if they return. A new data key is created, which
-//! they never receive.
+//! the removed servers never receive.
 
 use std::fmt::Write as _;
 
@@ -76,8 +76,8 @@ fn describe(state: &State, id: u64, last: u64, others: &[ServerRecord]) -> Strin
     text
 }
 
-/// Builds the commands that remove the other servers. They are first applied to a copy of the
-/// state, because a refusal after they are in the log would come too late.
+/// Builds the commands that remove the other servers. The commands are tested on a copy of the
+/// state, because they cannot be withdrawn once they are in the Raft log.
 fn removals(state: &State, id: u64, others: &[ServerRecord]) -> anyhow::Result<Vec<CommandEnvelope>> {
     let mut trial = state.clone();
     let reason = format!("quorum lost; server {id} continues as the only server");

@@ -22,7 +22,7 @@ use crate::{
 
 /// ID of the restored fleet's first server, regardless of the old fleet's server IDs.
 const FOUNDER: u64 = 1;
-/// The directory that a newly created file system contains.
+/// The name of the directory that `mkfs` creates in an otherwise empty file system.
 const LOST_AND_FOUND: &str = "lost+found";
 
 /// Restores a backup into the data directory, and prints the result and the next steps.
@@ -67,7 +67,7 @@ async fn restore_data_dir(config: &Config, contents: Contents) -> anyhow::Result
     let peer = Peer { address: config.server.peer_address() };
     Consensus::<State>::bootstrap_from(options, peer, &restored.state).await?;
     let history = History::open(&history::directory(directory, restored.fleet.as_str()));
-    history.add_audit_records_blocking(&audit).context("the audit log")?;
+    history.add_audit_records_blocking(&audit).context("cannot restore the audit log")?;
     put_snapshots(config, &restored.state, &enclosed);
     // Write the identity last, so that no server starts on a partially restored directory.
     let _owned = DataDirectory::open(directory)?;
@@ -75,8 +75,8 @@ async fn restore_data_dir(config: &Config, contents: Contents) -> anyhow::Result
     Ok(restored)
 }
 
-/// Drops the records of etcd snapshots that the backup does not contain. The server reports this
-/// after it starts.
+/// Drops the records of etcd snapshots that the backup does not contain. The restored server
+/// reports the missing snapshots after it starts.
 fn forget_other_snapshots(state: &mut State, enclosed: &[EmbeddedEtcdSnapshot]) {
     for cluster in state.clusters.values_mut() {
         cluster.snapshots.kept.retain(|snapshot| enclosed.iter().any(|it| it.sha256 == snapshot.content.sha256));

@@ -73,8 +73,8 @@ impl Survivor {
     }
 }
 
-/// Refuses to run as root on another user's directory: that user's server could not open the files
-/// that root writes.
+/// Fails if this process is root and the data directory belongs to another user, because a server
+/// running as that user could not open the files that root writes.
 fn check_user(directory: &Path) -> anyhow::Result<()> {
     let Ok(found) = fs::metadata(directory) else { bail!("{} can't be opened", directory.display()) };
     if rustix::process::geteuid().is_root() && found.uid() != 0 {

@@ -1,9 +1,9 @@
-//! Tracks servers whose address has changed, until the log has their new address.
+//! Tracks servers whose address has changed, until the Raft log has their new address.
 //!
-//! A server that moved cannot update the log before the others can reach it. So it announces its
-//! start with its new address, and they call it there. That is safe because every connection
-//! verifies the certificate, not the address. Servers also share the addresses at which they reach
-//! it.
+//! A server that moved cannot update the log until the others can reach it. It therefore sends them
+//! its new address at startup, and they call it there. That is safe because every connection
+//! verifies the certificate, not the address. Servers also tell each other the addresses that they
+//! know.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 /// Maximum unconfirmed addresses to try per server, in addition to its known ones.
 const HINTS_MAX: usize = 8;
-/// Maximum servers for which hints are kept. A fleet has fewer.
+/// Maximum number of servers for which unconfirmed addresses are kept. No fleet has this many.
 const SERVERS_MAX: usize = 64;
 
 /// Addresses of servers that moved. Clones share them.
@@ -24,13 +24,13 @@ pub struct PeerAddresses(Arc<Mutex<AddressBook>>);
 #[derive(Debug, Default)]
 struct AddressBook {
     moved: BTreeMap<ServerId, AddressChange>,
-    /// Unconfirmed addresses. They are used only to announce a start, until the server responds at
-    /// one.
+    /// Unconfirmed addresses of each server. Until the server responds at one, they are used only
+    /// to send it this server's startup announcement.
     hints: BTreeMap<ServerId, Vec<Peer>>,
 }
 
-/// A server's actual address, which overrides `logged`. It no longer applies once the log has a
-/// different address.
+/// A server's actual address, which overrides its address in the Raft log (`logged`) until that one
+/// changes.
 #[derive(Debug)]
 struct AddressChange {
     logged: Option<Peer>,
@@ -46,7 +46,8 @@ impl PeerAddresses {
         moved.map_or(logged, |moved| &moved.to).clone()
     }
 
-    /// Records that the server responded at the address `at`, or announced its start from there.
+    /// Records `at` as the server's address, because it responded there or reported that address at
+    /// startup. `logged` is its address in the Raft log.
     pub fn confirm(&self, server: ServerId, logged: Option<&Peer>, at: &Peer) {
         let mut book = self.0.lock();
         book.hints.remove(&server);
@@ -92,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn announced_address_overrides_log_until_log_changes() {
+    fn address_announced_by_a_server_overrides_the_raft_log_until_the_log_changes() {
         let addresses = PeerAddresses::default();
         assert_eq!(addresses.resolve(2, &at("old")), at("old"));
         addresses.clone().confirm(2, Some(&at("old")), &at("new"));
@@ -103,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn address_hint_is_tried_but_not_trusted() {
+    fn unconfirmed_address_is_tried_but_does_not_replace_the_known_address() {
         let addresses = PeerAddresses::default();
         for _ in 0..2 {
             addresses.hint(2, at("there"));

@@ -43,36 +43,39 @@ pub enum SignError {
     /// The state machine rejected the command.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The signed statement is invalid. Holds the reason.
+    /// The signed enrolment or join request is invalid. Holds the reason.
     #[error("{0}")]
     Statement(String),
     /// The token is invalid, or the sender did not prove that it holds it. Holds the reason.
     #[error("{0}")]
     Token(String),
-    /// The certificate request claims more than its owner's identity. Holds the reason.
+    /// The certificate request is invalid, for example because it asks for an identity other than
+    /// the requester's. Holds the reason.
     #[error("{0}")]
     Request(String),
     /// A temporary failure: retry later or on another voter. Holds the reason.
     #[error("{0}")]
     Unavailable(String),
-    /// The state has changed, and there is no longer anything to release to the node.
-    #[error("there is nothing to release to this node")]
+    /// The state has changed since the request was made, so the secret or data is no longer to be
+    /// delivered.
+    #[error("the requested secret or data is no longer available")]
     Moved,
     /// An internal error on the voter. Its log has the details.
     #[error("internal error on the voter; see its log for details")]
     Failed,
 }
 
-/// The server that backs the peer service. `from` is a member of the group, authenticated by its
-/// certificate.
+/// The operations that the peer service delegates to the rest of this server. In each method,
+/// `from` is the calling member of the Raft group, authenticated by its certificate.
 #[async_trait::async_trait]
 pub trait Backend: Send + Sync + 'static {
-    /// Looks up a server. Must be fast: it is called for each announcement, proposal and request.
+    /// Looks up a server's membership status. Must be fast: it is called for each request from a
+    /// peer.
     fn approval_status(&self, id: ServerId) -> ServerInfo;
 
-    /// Returns whether this server follows a leader that is a member in its own log, or is the
-    /// leader with a quorum. A learner cannot determine whether its leader is alive, and returns
-    /// false.
+    /// Returns whether this server is the leader and has a quorum, or follows a leader that the
+    /// local Raft log lists as a member. Always false on a learner, which cannot tell whether its
+    /// leader is alive.
     fn has_known_leader(&self) -> bool;
 
     /// Returns the members' replication status. If this server is not the leader, returns `Err`

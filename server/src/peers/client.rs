@@ -48,14 +48,14 @@ struct Inner {
     access: RaftAccess,
     memory: PeerHistories,
     addresses: PeerAddresses,
-    /// Set once another server reports that a different process has replaced this one.
+    /// Set once a peer reports that another process has taken over this server's id.
     replaced: watch::Sender<ReplacedReports>,
     // Each lock is held only for a map operation, never across an await.
     credentials: RwLock<Option<Arc<Credentials>>>,
     connections: Mutex<BTreeMap<(ServerId, Lane, String), CachedConnection>>,
 }
 
-/// Whether a voter or a learner has reported that this process was replaced.
+/// Whether a voter or a learner has reported that another process has taken over this server's id.
 #[derive(Clone, Copy, Debug, Default)]
 struct ReplacedReports {
     voter: bool,
@@ -107,9 +107,9 @@ impl Client {
         &self.inner.addresses
     }
 
-    /// Waits until another server reports that a different process has replaced this one. A
-    /// learner's report counts only if there are no other voters, so that a compromised learner
-    /// cannot stop one voter after another.
+    /// Waits until a peer reports that another process has taken over this server's id. A learner's
+    /// report counts only if there are no other voters, so that a compromised learner cannot shut
+    /// down the voters one by one.
     pub async fn until_replaced(&self, others_vote: impl Fn() -> bool + Send) {
         let counts = |replaced: &ReplacedReports| replaced.voter || (replaced.learner && !others_vote());
         // `self` holds a sender, so the channel cannot close during the wait.
@@ -156,8 +156,8 @@ impl Client {
         dial::fetch_certificate(&Target { id: to, peer, credentials }, verifier).await.map_err(unreachable)
     }
 
-    /// Claims the idle tunnel that `node` has offered to another server. The tunnel gets its own
-    /// connection, so that it delays no Raft message.
+    /// Takes over the idle tunnel that the agent on `node` has opened to server `to`. The tunnel
+    /// gets its own connection, so that it delays no Raft message.
     ///
     /// # Errors
     /// Returns [`TransportError::Unreachable`] if the connection fails or that server has no such
@@ -292,7 +292,7 @@ fn is_timeout(cause: &(dyn StdError + 'static)) -> bool {
     cause.is::<TimeoutExpired>() || cause.source().is_some_and(is_timeout)
 }
 
-/// Converts a status that the other server returned.
+/// Converts a gRPC status returned by another server to a transport error.
 fn error_from_status(status: &Status) -> TransportError {
     let text = status.message().to_owned();
     match status.code() {

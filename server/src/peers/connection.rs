@@ -20,7 +20,8 @@ use crate::telemetry::metrics::PeerMetrics;
 
 /// The backoff after the first failure.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
-/// The maximum backoff. It adds to how long a returning server waits for its first heartbeat.
+/// The maximum backoff between connection attempts. It is short because it delays the first
+/// heartbeat to a restarted server.
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 /// A connection is replaced at this age, so that the peer's current certificate is checked again.
 const AGE_MAX: Duration = Duration::from_secs(3600);
@@ -57,9 +58,9 @@ pub(super) struct Established {
     own_fingerprint: Fingerprint,
     /// Whether the peer presented a voter's certificate.
     pub(super) to_voter: bool,
-    /// Whether a call has received a response on this connection. In TLS 1.3 a server rejects the
-    /// client certificate after the handshake, at the first call, and that must count as a failure
-    /// to connect.
+    /// Whether a call has received a response on this connection. Until then, an error counts as a
+    /// failure to connect, because in TLS 1.3 a rejected client certificate is reported only at the
+    /// first call.
     proven: bool,
 }
 
@@ -105,7 +106,8 @@ impl Connection {
         }
     }
 
-    /// Dials, then drops the connection once the server's certificate is no longer trusted.
+    /// Connects to the server, then watches the connection and drops it if the server's certificate
+    /// stops being trusted.
     async fn dial(self: Arc<Self>, failures: u32) {
         let credentials = &self.target.credentials;
         let own_fingerprint = credentials.identity.fingerprint();
@@ -136,9 +138,9 @@ impl Connection {
         });
     }
 
-    /// If it is time to dial, returns the number of failures so far. Also dials after this server's
-    /// certificate has changed: otherwise the peer would not learn that this server has become a
-    /// voter.
+    /// Decides whether to dial now, and if so returns the number of failed attempts so far. A
+    /// change of this server's certificate also causes a dial, so that the peer learns when this
+    /// server becomes a voter.
     fn begin(&self) -> Option<u32> {
         let (now, own_fingerprint) = (Instant::now(), self.target.credentials.identity.fingerprint());
         let mut started = None;

@@ -29,8 +29,9 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The HTTP/2 flow-control window of a stream. Responses are small.
 const WINDOW_BYTES: u32 = 1024 * 1024;
 
-/// The error when a connection is already closed at its first use. A server that rejects a
-/// certificate does so after the handshake.
+/// The error message for a connection that is already closed at its first use. This usually means
+/// that the peer rejected this server's certificate, which TLS 1.3 reports only after the
+/// handshake.
 const HUNG_UP: &str =
     "the peer closed the connection immediately: it may have rejected this server's certificate; compare both clocks";
 
@@ -41,7 +42,7 @@ pub struct Credentials {
     pub fleet: String,
     /// This server's id.
     pub id: ServerId,
-    /// The id of this server's current start.
+    /// Identifies this run of the server process.
     pub start: StartId,
     /// The advertised address of this server's peer listener.
     pub advertised: Peer,
@@ -58,9 +59,9 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Completes when `servers` rejects the chain that a peer has just presented, leaf first. That
-    /// happens at the end of a CA rotation, or when another key is recorded for the peer's id.
-    /// Certificate expiry and clock jumps close no connection.
+    /// Completes when the verifier `servers` no longer trusts a connected peer's certificate
+    /// `chain` (leaf first). That happens at the end of a CA rotation, or when another key is
+    /// recorded for the peer's id. Certificate expiry and clock jumps do not trigger it.
     pub fn until_refused(&self, chain: Vec<CertificateDer<'static>>) -> impl Future<Output = ()> + use<> {
         // The clone has seen no signal yet, so one that came during the handshake counts too.
         let (servers, mut reverify) = (self.servers.clone(), self.reverify.clone());

@@ -3,8 +3,9 @@
 use muster_consensus::ServerId;
 use muster_state::command::Command;
 
-/// Checks whether member `from` may forward a command to the leader. A learner may only report on
-/// itself. No server may report another server's start or state.
+/// Checks whether member `from` may forward a command to the leader. A learner may forward only
+/// commands that report its own status. No server may report the startup or status of another
+/// server.
 #[must_use]
 pub fn may_forward(from: ServerId, votes: bool, command: &Command) -> bool {
     match command {
@@ -41,7 +42,7 @@ mod tests {
     }
 
     #[test]
-    fn server_may_record_only_its_own_start() {
+    fn server_may_report_its_own_startup_but_not_that_of_another_server() {
         let start = Command::from(RecordServer {
             server: 2,
             key: Digest([0; 32]),

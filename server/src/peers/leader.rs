@@ -37,7 +37,8 @@ pub struct MemberProgress {
     pub lag_entries: Option<u64>,
     /// Milliseconds since the member last responded.
     pub last_contact_age_ms: Option<u64>,
-    /// The offset of the member's clock from the voters' quorum in milliseconds; positive if ahead.
+    /// The offset of the member's clock in milliseconds from the time that a quorum of voters
+    /// agrees on; positive if ahead.
     pub clock_offset_ms: Option<i64>,
     /// The error from the latest attempt to reach the member, if it failed.
     pub health_problem: Option<String>,

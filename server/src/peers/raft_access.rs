@@ -1,9 +1,10 @@
-//! Blocks Raft messages until peers have accepted this server's start. A server that has lost
-//! acknowledged data must not vote or count towards a quorum before a peer can detect that.
+//! Blocks Raft messages until peers have run the startup check, which verifies that this server has
+//! lost no acknowledged data. A server that has lost such data must not vote or count towards a
+//! quorum.
 //!
-//! No message passes until one peer has accepted the start, and none to or from a peer that was
-//! asked and has not responded. So when a peer checks the start, it has not yet received any Raft
-//! message from this process.
+//! All messages are blocked until the check has passed on one peer. After that, they stay blocked
+//! for each peer that was asked and has not responded. A peer therefore runs the check before it
+//! receives any Raft message from this process.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,14 +34,15 @@ struct State {
 }
 
 impl RaftAccess {
-    /// Requires each of these peers to accept this server's start before messages are exchanged
-    /// with it.
+    /// Blocks Raft messages with each of these peers until it has verified that this server lost no
+    /// data across its restart.
     pub fn require(&self, peers: impl IntoIterator<Item = ServerId>) {
         self.0.state.lock().unconfirmed.extend(peers);
     }
 
-    /// Records a call from a peer. Even a peer that is not in the log is then asked to accept this
-    /// server's start, because the peers in the log may be gone.
+    /// Records a call from a peer during startup, so that the peer is also asked to verify that
+    /// this server has lost no data. This includes peers that are not in the local Raft log,
+    /// because all those in the log may have been replaced.
     pub fn called_by(&self, peer: ServerId) {
         let mut state = self.0.state.lock();
         if !state.allowed && !state.accepted_by.contains(&peer) && state.unconfirmed.insert(peer) {
@@ -49,26 +51,28 @@ impl RaftAccess {
         }
     }
 
-    /// Waits until a new peer calls that must be asked to accept this server's start.
+    /// Waits for a call from a new peer that has yet to verify that this server has lost no data.
     pub async fn called(&self) {
         self.0.called.notified().await;
     }
 
-    /// Returns the peers that have not accepted this server's start yet.
+    /// Returns the peers that have not yet verified that this server lost no data across its
+    /// restart.
     #[must_use]
     pub fn unconfirmed(&self) -> BTreeSet<ServerId> {
         self.0.state.lock().unconfirmed.clone()
     }
 
-    /// Records that the peer has accepted this server's start.
+    /// Records that the peer has verified that this server lost no data across its restart.
     pub fn accepted_by(&self, peer: ServerId) {
         let mut state = self.0.state.lock();
         state.unconfirmed.remove(&peer);
         state.accepted_by.insert(peer);
     }
 
-    /// Allows Raft messages and returns true, unless a peer that has just called is not in `contacted`.
-    /// That peer must be asked first, or it never would be.
+    /// Enables Raft messages and returns true, provided that every peer whose startup check is
+    /// outstanding is in `contacted`. Otherwise returns false: the caller must first contact the
+    /// remaining peers, or they would stay blocked forever.
     #[must_use]
     pub fn allow(&self, contacted: &BTreeSet<ServerId>) -> bool {
         let mut state = self.0.state.lock();
@@ -106,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_are_blocked_until_allowed_and_peer_accepts() {
+    fn raft_messages_are_blocked_until_enabled_and_the_peer_has_run_the_startup_check() {
         let access = RaftAccess::default();
         access.require([2, 3]);
         access.accepted_by(2);
@@ -119,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn early_caller_must_be_asked_before_allowing_messages() {
+    fn peer_that_calls_during_startup_must_be_contacted_before_raft_messages_are_enabled() {
         let access = RaftAccess::default();
         access.require([2]);
         access.accepted_by(2);

@@ -17,17 +17,19 @@ use crate::telemetry::metrics::PeerCall;
 /// A request. Who may send it depends on its kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerRequest {
-    /// A Raft request, between servers that have accepted each other's start.
+    /// A Raft request. It is allowed only after each of the two servers has verified that the other
+    /// lost no data across its last restart.
     Raft(RaftRequest),
     /// A request from any member of the group.
     Member(MemberRequest),
     /// Reads the server's clock. Fleet time follows the clocks of a quorum of voters.
     ReadClock,
-    /// Reports the log position and vote of a server that has just started. A peer that saw it
-    /// acknowledge more rejects it.
+    /// Reports the log position and vote of a server that has just started. The recipient rejects
+    /// that server if it previously acknowledged later entries or votes, which means that it has
+    /// lost data.
     AnnounceStart(Announcement),
-    /// Asks whether the called process has the given start id and address. Sent before a new
-    /// process is accepted as that server: if both are running, one has a copy of the other's data.
+    /// Asks whether the recipient is the process with the given start id and address. Used to
+    /// detect two processes that run as the same server, one of them on a copy of the other's data.
     ConfirmStart(StartId, Peer),
 }
 
@@ -77,7 +79,8 @@ pub enum MemberRequest {
     HandOver(ServerId),
     /// Reads the log lines of a node's agent, on behalf of a user who called another server.
     ReadLog(LogRequest),
-    /// Reads the audit records after this sequence number, for a server that was down.
+    /// Reads the audit records after this sequence number, so that a server can fetch those that it
+    /// missed while it was down.
     ReadAudit(u64),
     /// Reads a chunk of an etcd snapshot.
     Snapshot(SnapshotRequest),
@@ -132,7 +135,7 @@ impl Malformed {
     }
 }
 
-/// Converts the sender's start id to its wire form.
+/// Converts the id of the sender's process run to its wire form.
 pub fn render_start(start: StartId) -> WireStart {
     WireStart { generation: start.generation, number: start.number }
 }

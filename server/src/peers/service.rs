@@ -60,7 +60,7 @@ pub struct PeerServer<M: Machine> {
     pub may_forward: fn(ServerId, bool, &M::Command) -> bool,
     /// The sessions of the agents connected to this server, with their logs and tunnels.
     pub sessions: Sessions,
-    /// The id of this server's current start.
+    /// Identifies this run of the server process.
     pub start: StartId,
     /// Receives the id and address of any second process that claims to be an already running
     /// server.
@@ -88,7 +88,7 @@ impl<M: Machine> PeerService for PeerServer<M> {
         let caller = request.extensions().get::<Caller>();
         let member = self.member(self.sender(caller, tunnel_request.envelope.as_ref())?)?;
         if !member.votes || !caller.is_some_and(|caller| caller.0.votes) {
-            return Err(Status::permission_denied("only a voter may claim a tunnel"));
+            return Err(Status::permission_denied("only a voter may use an agent's tunnel"));
         }
         let idle = self.sessions.claim_tunnel(&tunnel_request.node.as_str().into()).await;
         let idle = idle.ok_or_else(|| Status::not_found("the node has no idle tunnel to this server"))?;
@@ -246,8 +246,9 @@ impl<M: Machine> PeerServer<M> {
         }
     }
 
-    /// Rejects Raft messages from a server that has not accepted this server's start yet, or from a
-    /// process that was replaced.
+    /// Rejects Raft messages from a peer that has not yet verified that this server lost no data
+    /// across its restart. Also rejects them from a process whose server id another process has
+    /// taken over.
     fn check_raft_sender(&self, from: ServerId, envelope: Option<&Envelope>) -> Result<(), Status> {
         if !self.access.allows(from) {
             // A removed server is not asked to accept this server's start.
@@ -269,10 +270,12 @@ impl<M: Machine> PeerServer<M> {
         Ok(())
     }
 
-    /// Rejects a voter's certificate for an id that is not in the group, while this server has a
-    /// leader. Consensus accepts one so that a server that is far behind can follow a new leader.
-    /// But no key is recorded for such an id, and a removed voter can issue a certificate for any
-    /// id.
+    /// Rejects a sender that is not in the Raft group, even with a voter's certificate, while this
+    /// server has a leader.
+    ///
+    /// The consensus layer accepts such senders so that a lagging server can follow a leader that
+    /// it does not know yet. That is unnecessary when there is a leader, and risky: a removed voter
+    /// could issue itself a certificate for any unused id.
     fn check_unknown_voter(&self, from: ServerId) -> Result<(), Status> {
         if !self.consensus.members().contains_key(&from) && self.backend.has_known_leader() {
             return Err(refused(PeerError::NotAMember { from }));
@@ -280,8 +283,8 @@ impl<M: Machine> PeerServer<M> {
         Ok(())
     }
 
-    /// Decides whether a starting server may take part in Raft. It may not if its previous process
-    /// is still running.
+    /// Decides whether a starting peer may take part in Raft. The peer is rejected if it has lost
+    /// acknowledged data, or if another process is still running with its id.
     async fn check_start(&self, from: ServerId, announcement: &Announcement, advertised: &Peer) -> StartAnswer {
         let logged = self.consensus.members().remove(&from).map(|member| member.peer);
         if let Some(logged) = logged.as_ref().filter(|_| !self.memory.is_current_start(from, announcement.start)) {

@@ -1,9 +1,10 @@
-//! Peers check that a starting server still has everything that it acknowledged.
+//! The startup check: peers verify that a starting server still has all the data that it
+//! acknowledged.
 //!
-//! A disk that was restored from a copy, or lost its tail, lacks a vote or entries that others have
-//! counted. Raft cannot detect that. Running peers can, because each remembers what the others have
-//! acknowledged. This memory is not on disk; only the count of starts survives a restart, as part
-//! of the state.
+//! A disk that was restored from a copy, or lost its latest writes, lacks votes or log entries that
+//! other servers rely on. Raft cannot detect that, but running peers can, because each remembers
+//! what the others have acknowledged. Peers keep this in memory only; just the number of times each
+//! server has started is stored in the replicated state.
 
 mod announcer;
 
@@ -19,18 +20,19 @@ use muster_consensus::types::{ServerId, Vote};
 use muster_state::version::Version;
 use parking_lot::Mutex;
 
-/// Identifies one start of a server. Two processes running on copies of the same disk have
-/// different values.
+/// Identifies one run of a server process. Two processes running on copies of the same disk have
+/// different ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartId {
     /// The number of times the server has started with its data directory.
     pub generation: u64,
-    /// A random number that distinguishes starts with the same generation.
+    /// A random number that distinguishes process runs with the same start count (`generation`).
     pub number: u64,
 }
 
 impl StartId {
-    /// Creates the id of a new start in the given generation.
+    /// Creates the id of a new process run. `generation` is the number of times the server has
+    /// started.
     #[must_use]
     pub fn new(generation: u64) -> Self {
         Self { generation, number: Uuid::new_v4().as_u64_pair().0 }
@@ -40,9 +42,9 @@ impl StartId {
 /// The state that a server reports to its peers when it starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Announcement {
-    /// The id of this start.
+    /// Identifies this run of the server process.
     pub start: StartId,
-    /// Whether the server has proposed nothing since it started.
+    /// Whether the server has submitted no command to Raft since it started.
     pub fresh: bool,
     /// The index of the last entry in the server's log.
     pub last_index: Option<u64>,
@@ -52,7 +54,7 @@ pub struct Announcement {
     pub knows: Version,
 }
 
-/// A peer's response to a start announcement.
+/// A peer's decision on whether a server that has just started may take part in Raft.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StartAnswer {
     /// The server may take part in Raft.
@@ -101,13 +103,13 @@ pub enum StartRejection {
     /// The data directory is a copy, or was restored from one.
     #[error(
         "this server's data is a copy or was rolled back: its start count is {generation}, but a peer has already \
-         seen start {known}"
+         seen start count {known}"
     )]
     StaleGeneration {
         /// The generation (start count) that the server reported.
         generation: u64,
-        /// The newest generation known to a peer. It equals `generation` if another start has used
-        /// that number.
+        /// The highest start count of this server that a peer has seen. It equals `generation` if
+        /// another process has already used that count.
         known: u64,
     },
     /// Another process is running with this server's id.
@@ -181,13 +183,13 @@ impl PeerHistories {
         keep_highest_vote(&mut self.0.lock().entry(server).or_default().vote, vote);
     }
 
-    /// Returns whether `start` is the latest known start of `server`.
+    /// Returns whether `start` identifies the latest known process run of `server`.
     pub fn is_current_start(&self, server: ServerId, start: StartId) -> bool {
         self.0.lock().get(&server).is_some_and(|seen| seen.start == Some(start))
     }
 
-    /// Records a message from the given start of `server`. Returns false if another process has
-    /// since replaced it; its messages must then be ignored.
+    /// Records a message from the process run `start` of `server`. Returns false if a newer process
+    /// has taken over that server's id; the message must then be ignored.
     pub fn accept_message_from(&self, server: ServerId, start: StartId) -> bool {
         let mut all = self.0.lock();
         let known = &mut all.entry(server).or_default().start;
@@ -198,9 +200,12 @@ impl PeerHistories {
         !is_over
     }
 
-    /// Checks an announcement against the recorded acknowledgements and the state, and records the
-    /// start if it is accepted. An unknown server is accepted: it joined after this server's state
-    /// was last updated, and an administrator approved its certificate.
+    /// Decides whether a starting server may take part in Raft, by comparing what it reports with
+    /// what it acknowledged earlier and with the replicated state. If it may, records its process
+    /// run as the current one.
+    ///
+    /// An unknown server is accepted: its certificate shows that it was approved, so the local
+    /// state is merely out of date.
     pub fn check_announcement(
         &self,
         server: ServerId,

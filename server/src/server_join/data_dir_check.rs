@@ -1,6 +1,7 @@
-//! Checks the data directory of a joining host. It may be empty, contain an earlier join request,
-//! or contain a server's data. A second machine that was installed and started like the first has
-//! created its own fleet; the error explains this and how to leave that fleet.
+//! Checks the data directory of a host that is joining as a server. The directory may be empty,
+//! contain an earlier join request, or contain a server's data. If the host was started as a server
+//! before joining, it has created a fleet of its own; the error then explains how to discard that
+//! fleet.
 
 use std::{fs, path::Path};
 
@@ -154,8 +155,8 @@ impl LogSummary {
     }
 }
 
-/// Empties the data directory. The marker next to the seal key stays until the new server starts,
-/// so that no fleet is created here in the meantime.
+/// Empties the data directory. Leaves the marker file next to the seal key in place: it keeps
+/// `muster serve` from creating a new fleet on this host before the join completes.
 fn clear(data_dir: &Path) -> anyhow::Result<()> {
     let _owned = DataDirectory::open(data_dir)?;
     let context = || format!("failed to empty {}", data_dir.display());

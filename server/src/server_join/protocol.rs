@@ -30,8 +30,8 @@ use crate::{
 
 /// Version of the join protocol.
 const PROTOCOL: u32 = 2;
-/// The error for a wrong port: other listeners require a client certificate, and close the
-/// connection after the handshake.
+/// The error message for connecting to a port other than the enrolment port. The other listeners
+/// require a client certificate, and close the connection after the handshake.
 const WRONG_PORT_ERROR: &str =
     "the server closed the connection immediately; check that this is the enrolment port (default 9443)";
 /// Connect timeout. A healthy server responds within milliseconds, or within seconds on a poor
@@ -40,7 +40,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// HTTP/2 keep-alive interval, which detects a dead server while waiting for approval.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Capacity of the request queue. Only the hello and the proof are ever sent.
+/// Capacity of the queue of outgoing messages. Only two are ever sent: the opening message and the
+/// proof of key possession.
 const REQUEST_QUEUE_CAPACITY: usize = 2;
 
 /// The keys, addresses and token of a server that requests to join a fleet.
@@ -194,8 +195,9 @@ impl Applicant<'_> {
         Ok(Proof { statement, signature, token })
     }
 
-    /// Verifies the response before it is stored: the fleet must be the one from the challenge, its
-    /// root must match the pin, and the certificate must be a server's for this key.
+    /// Verifies the response to an approved join request before it is stored. The fleet ID must be
+    /// `expected_fleet`, the root CA must match the pin, and the certificate must be a server
+    /// certificate for this host's key.
     fn accept(&self, admitted: ServerAdmitted, expected_fleet: &str) -> Result<Membership, JoinError> {
         let root = CertificateDer::from(admitted.fleet_root.clone());
         if admitted.fleet != expected_fleet || Pin::of_certificate(&root).ok() != Some(self.pin) {

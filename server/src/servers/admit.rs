@@ -1,5 +1,5 @@
-//! Admits a new server: verifies its proof, proposes its join request, and issues its certificate
-//! once an administrator has approved it.
+//! Admits a new server: verifies that it holds its key and token, records its join request through
+//! Raft, and issues its certificate once an administrator has approved it.
 
 use muster_secrets::pki::{CertificateRequest, LeafParams};
 use muster_state::{
@@ -17,9 +17,9 @@ use crate::{
     enrolment::proof::{self, SignedJoinRequest},
 };
 
-/// The claims of a joining server, parsed from its signed statement.
+/// The contents of a joining server's signed request.
 pub struct Claims {
-    /// The challenge nonce that the statement responds to.
+    /// The challenge nonce that the signed request responds to.
     pub nonce: Vec<u8>,
     /// ID of the fleet that the server wants to join.
     pub fleet: String,
@@ -37,11 +37,11 @@ pub struct Claims {
     pub knows: Version,
 }
 
-/// Verifies a server's join request, then redeems the token and binds the server's ID and keys in
-/// one command. The statement must contain this stream's `nonce`.
+/// Verifies a server's signed join request, which must contain the challenge `nonce` sent on this
+/// stream. Then redeems the token and records the server's ID and keys in one Raft command.
 ///
 /// # Errors
-/// Returns a [`SignError`] if the nonce, proof or token is invalid, or the proposal fails.
+/// Returns a [`SignError`] if the nonce, signature or token is invalid, or the Raft command fails.
 pub async fn request(
     server: &Server,
     nonce: &[u8; 32],

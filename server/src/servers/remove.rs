@@ -12,8 +12,8 @@ use crate::context::{OperationError, Server};
 use crate::store::Status;
 use crate::users::lockout_check;
 
-/// Time in milliseconds after which a silent voter counts as unreachable: 10 times a slow
-/// heartbeat.
+/// Time in milliseconds without a response after which a voter counts as unreachable. This is many
+/// heartbeat intervals.
 pub const VOTER_UNREACHABLE_AFTER_MS: u64 = 3_000;
 
 /// Removes a server. Retrying the same request has no further effect. `seen` must be the leader's

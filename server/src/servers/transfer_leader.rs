@@ -7,8 +7,8 @@ use super::remove::VOTER_UNREACHABLE_AFTER_MS;
 use crate::context::OperationError;
 use crate::store::Status;
 
-/// Checks whether the transfer is already complete: `to` is the leader, or a server other than
-/// `from` is. This keeps a retry after a lost response from transferring again.
+/// Checks whether a leadership transfer is already complete: the leader is `to`, or is no longer
+/// `from`. This keeps a retried request from transferring leadership a second time.
 pub fn is_done(status: &Status, from: Option<u64>, to: Option<u64>) -> bool {
     let has_moved = from.is_some() && status.leader.is_some() && status.leader != from;
     has_moved || (to.is_some() && status.leader == to)

@@ -14,8 +14,8 @@ use crate::store::{Member, Role, Status};
 /// The time without a response to the leader after which a member is shown as unreachable.
 const UNREACHABLE_AFTER_MS: u64 = 3_000;
 
-/// The clock offset above which a warning is shown. It is still harmless, because certificates are
-/// backdated by 5 minutes.
+/// The clock offset above which a warning is shown. An offset of this size is still harmless,
+/// because certificates are backdated by 5 minutes.
 const CLOCK_OFFSET_WARNING_MS: u64 = 30_000;
 
 /// Selects the servers to list.

@@ -51,7 +51,7 @@ async fn failed_attempts_are_rate_limited_per_network() {
 }
 
 #[test]
-fn link_is_refused_when_certificate_has_expired() {
+fn no_sign_in_link_is_issued_when_the_dashboard_certificate_has_expired() {
     let (sign_in, ann) = mk_sign_in(now_ms() - 400 * 24 * 3600 * 1000);
     let refused = sign_in.link(&ann).unwrap_err().to_string();
     assert!(refused.contains("has expired: renew it"), "{refused}");

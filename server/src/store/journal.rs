@@ -18,8 +18,8 @@ const CHANGES_MAX: usize = 30_000;
 pub struct Revision {
     /// Index of the log entry, or 0 for the position before this journal's first entry.
     pub(super) index: u64,
-    /// The entry's timestamp, needed because a restored fleet reuses indexes. For index 0 it is a
-    /// random number unique to this journal.
+    /// The entry's timestamp, which tells apart entries with the same index before and after a
+    /// restore from backup. For index 0 it is a random number unique to this journal.
     pub(super) mark: u64,
 }
 
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn revision_expires_when_later_change_is_evicted_or_missed() {
+    fn watch_cannot_resume_from_a_revision_once_a_later_change_was_evicted_or_missed() {
         let journal = Journal::default();
         let (first, second) = (add(&journal, 1, 1), add(&journal, 2, 1));
         let third = add(&journal, 3, CHANGES_MAX);

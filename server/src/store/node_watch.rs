@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn server_change_wakes_all_node_watchers() {
+    async fn change_to_a_server_record_wakes_the_watchers_of_all_nodes() {
         let all = NodeWatches::default();
         let mut watches = [all.watch("a".into()), all.watch("b".into())];
         all.inner.lock().notify(&Change::Server(2));

@@ -66,8 +66,8 @@ impl FleetSampler {
         self.last = Some(Last { event: state.last_event, phases });
     }
 
-    /// Records the conditions of all clusters, each given with its name. The recorder cannot drop a
-    /// series, so those of a deleted cluster are set to 0.
+    /// Records the conditions of all clusters, each given with its name. The series of a deleted
+    /// cluster are set to 0, because the metrics recorder cannot remove them.
     pub fn record_conditions<'a>(&mut self, clusters: impl IntoIterator<Item = (&'a str, Vec<Condition>)>) {
         let of_cluster = |(name, all): (&'a str, Vec<Condition>)| {
             all.into_iter().map(move |it| ((name.to_owned(), it.r#type.clone()), it.status()))

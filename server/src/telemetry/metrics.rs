@@ -63,7 +63,7 @@ pub const NODES: &str = "muster_nodes";
 pub const NODE_PHASE_AGE: &str = "muster_node_phase_age_seconds";
 /// Number of machines whose agent is disconnected.
 pub const NODES_DISCONNECTED: &str = "muster_nodes_disconnected";
-/// Disconnect time of the longest-disconnected machine; 0 if all are connected.
+/// Unix time at which the longest-disconnected machine lost its connection; 0 if all are connected.
 pub const NODE_DISCONNECTED_SINCE: &str = "muster_node_disconnected_since_timestamp_seconds";
 /// Highest fraction of disconnected machines in any pool, from 0 to 1.
 pub const POOL_DISCONNECTED_RATIO: &str = "muster_pool_disconnected_ratio";
@@ -75,7 +75,8 @@ pub const CLUSTER_UPGRADES: &str = "muster_cluster_upgrades";
 pub const NODES_CORDONED: &str = "muster_nodes_cordoned";
 /// Number of clusters whose maintenance has stopped and needs manual intervention.
 pub const MAINTENANCE_STOPPED: &str = "muster_maintenance_stopped";
-/// Time of the last progress in the cluster whose maintenance has waited longest.
+/// Unix time at which node maintenance last made progress, in the cluster that has gone longest
+/// without progress.
 pub const MAINTENANCE_MOVED: &str = "muster_maintenance_progress_timestamp_seconds";
 /// 1 for the current status of each condition of each cluster, and 0 for the other statuses.
 pub const CLUSTER_CONDITION: &str = "muster_cluster_condition";
@@ -87,9 +88,9 @@ pub const JOINS: &str = "muster_joins_total";
 pub const JOIN_DURATION: &str = "muster_join_duration_seconds";
 /// Time spent in each phase by nodes that became Ready.
 pub const JOIN_PHASE_DURATION: &str = "muster_join_phase_duration_seconds";
-/// Number of locks currently held, by kind.
+/// Number of node join locks currently held, by kind.
 pub const LOCKS_IN_USE: &str = "muster_join_locks_in_use";
-/// Number of nodes waiting for a lock.
+/// Number of nodes waiting for a lock before they can join.
 pub const LOCKS_WAITING: &str = "muster_join_locks_waiting";
 /// Number of bootstrap tokens by state.
 pub const BOOTSTRAP_TOKENS: &str = "muster_bootstrap_tokens";
@@ -230,8 +231,8 @@ fn build_info() {
     gauge!(BUILD_INFO, "version" => env!("CARGO_PKG_VERSION"), "revision" => revision).set(1.0);
 }
 
-/// Starts counters of failures at 0. Prometheus sees no increase in the first value of a series, so
-/// it would miss the first burst.
+/// Initialises the failure counters to 0. Prometheus does not count the first value of a series as
+/// an increase, so it would otherwise miss the first failures.
 fn start_counters() {
     for reason in AuthenticationFailure::VARIANTS {
         counter!(AUTHENTICATION_FAILURES, "reason" => <&str>::from(reason)).increment(0);
@@ -338,7 +339,7 @@ pub enum AuthenticationFailure {
     Handshake,
     /// The certificate is no longer in the state store, or belongs to an unapproved node.
     Unknown,
-    /// The node is locked.
+    /// The node is quarantined (locked), so its certificate is refused.
     Locked,
     /// An enrolment or discovery token is invalid, spent, expired or revoked.
     Token,

@@ -41,8 +41,9 @@ pub async fn renew(
     Ok(certified)
 }
 
-/// Signs the CSR. Called before the command is proposed, so that a signing failure is never
-/// recorded as success. The client receives the certificate only after the commit.
+/// Signs a user's CSR. Called before the change is submitted to Raft, so that a signing failure is
+/// never recorded as success. The client receives the certificate only after the change is
+/// committed.
 fn sign(server: &Server, name: &str, csr: &[u8]) -> Result<(Digest, IssuedCertificate), OperationError> {
     let keys = server.keys()?;
     let invalid = |error: &dyn std::fmt::Display| OperationError::invalid("csr_der", error);

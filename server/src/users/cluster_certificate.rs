@@ -77,7 +77,7 @@ pub async fn issue(
     let terms = ClientTerms { user: &kubernetes_user, group };
     let certificate = issue_for_request((ca, ca_key.as_slice()), &request, terms, now_ms, until_ms)
         .map_err(|error| OperationError::FailedPrecondition(format!("cluster {}: {error}", cluster.spec.name)))?;
-    let end_ms = not_after_ms(&certificate).context("reading the new certificate")?;
+    let end_ms = not_after_ms(&certificate).context("failed to read the expiry of the new certificate")?;
     Ok((certificates_to_pem(&[certificate]), end_ms))
 }
 

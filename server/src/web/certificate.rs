@@ -24,7 +24,7 @@ use zeroize::Zeroizing;
 use crate::clock::now_ms;
 use crate::telemetry::metrics;
 
-/// Interval between checks of the files. A renewal writes them one after the other and need not
+/// How often the certificate and key files are checked for changes, so that a renewal need not
 /// notify the server.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum file size in bytes, about 5 times the size of a chain of 12 certificates.

@@ -9,8 +9,9 @@ use parking_lot::Mutex;
 /// The number of slots that one machine or user needs at a time.
 const SLOTS_PER_CLIENT: usize = 8;
 
-/// A limited number of connection slots. Connections from one network share a `T`, created with the
-/// first of them. A different key type `K` counts by that key instead of by network.
+/// A limited number of connection slots, counted in total and per key `K`, which by default is the
+/// client's network. All connections with the same key share one value of `T`, created with the
+/// first of them.
 #[derive(Debug)]
 pub struct ConnectionSlots<T = (), K = IpAddr> {
     all: usize,
@@ -56,7 +57,8 @@ impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
         }
     }
 
-    /// Reserves slots for networks that hold few, so that a few addresses cannot take all.
+    /// Reserves `reserve` slots for networks that have few connections, so that a few busy networks
+    /// cannot use up all slots.
     #[must_use]
     pub fn with_reserve(self, reserve: usize) -> Self {
         Self { reserve, ..self }

@@ -9,7 +9,8 @@ use tokio::sync::watch;
 /// even a long disk stall is shorter than this.
 pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// One health check and its result. The name and the failure text are public.
+/// One health check and its result. The name and the failure text are shown to unauthenticated
+/// clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Check {
     /// A short word, such as `seal` or `leader`.
@@ -120,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn silent_main_loop_fails_liveness() {
+    fn liveness_fails_when_the_main_loop_stops_reporting() {
         let (_reporter, health) = Health::starting();
         let reported_at = health.0.borrow().at;
         assert_eq!(health.liveness_failure(reported_at + HEARTBEAT_TIMEOUT), None);
@@ -137,7 +138,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn exited_main_loop_fails_liveness() {
+    async fn liveness_fails_when_the_main_loop_has_exited() {
         let (reporter, mut health) = Health::starting();
         drop(reporter);
         assert_eq!(failed(&health.liveness()), ["main-loop"]);

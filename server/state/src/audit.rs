@@ -1,5 +1,5 @@
 //! Selects the commands that are written to the audit log: those that grant or revoke rights, and
-//! those that release a secret. Commands that machines can repeat without limit are excluded, so
+//! those that disclose a secret. Commands that machines can repeat without limit are excluded, so
 //! the log cannot be flooded.
 
 pub(crate) mod messages;

@@ -74,13 +74,13 @@ impl<'de> Deserialize<'de> for Digest {
     }
 }
 
-/// An encrypted secret as stored in the log and the state, under the data key of one epoch.
-/// Decryption needs the associated data (fleet, cluster, kind, object, revision, epoch, format), so
-/// the ciphertext cannot be reused in another record.
+/// A secret as stored in the log and the state, encrypted with one version (epoch) of the data key.
+/// The ciphertext is bound to its record by associated data (fleet, cluster, kind, object,
+/// revision, epoch, format), so it cannot be decrypted as part of another record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sealed {
-    /// The epoch of the data key that encrypted the secret.
+    /// The version of the data key that encrypted the secret.
     pub epoch: u32,
     /// The format of `bytes`. Format 1 is a 12-byte nonce, followed by the AES-256-GCM-SIV
     /// ciphertext and tag.

@@ -15,8 +15,8 @@ use crate::{
 
 /// The backoff after the first failed renewal, in milliseconds. It doubles with each failure.
 const RENEWAL_BACKOFF_MS: u64 = 10 * 1000;
-/// The maximum backoff, in milliseconds. Each attempt may restart control plane components and adds
-/// events.
+/// The maximum backoff after a failed renewal, in milliseconds. It is long because each retry may
+/// restart control plane components and adds events.
 const RENEWAL_BACKOFF_MAX_MS: u64 = 3600 * 1000;
 
 impl Node {
@@ -55,9 +55,9 @@ impl State {
 
     /// Checks whether a cluster pause blocks a control plane's certificate renewal.
     ///
-    /// A renewal that a user requested is exempt. So is the renewal of expired certificates,
-    /// because that control plane is already down, unless the clock that determined the expiry may
-    /// be ahead.
+    /// A pause never blocks a renewal that a user requested. It does not block the renewal of
+    /// expired certificates either, because that control plane is already down, unless the
+    /// certificates may only appear expired because of a wrong clock.
     pub fn is_renewal_paused(&self, node: &Node, now_ms: u64) -> bool {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
         let is_down = self.has_expired(node, now_ms) && !cluster.is_paused_for(PauseReason::ClockMismatch);
@@ -71,8 +71,8 @@ impl State {
 
     /// Returns what currently blocks a control plane's certificate renewal, if anything.
     ///
-    /// A control plane with expired certificates does not wait for others that are down: it is down
-    /// itself, and they may be waiting for it.
+    /// A control plane with expired certificates is already down, so it does not wait for other
+    /// control planes to recover. Otherwise they could wait for each other forever.
     pub fn renewal_blocker(&self, node: &Node, now_ms: u64) -> Option<Blocker> {
         let has_run_out = self.has_expired(node, now_ms);
         let is_urgent = has_run_out || self.renewal(node).is_some_and(|renewal| now_ms < renewal.forced_until_ms);

@@ -60,7 +60,7 @@ impl<V: TypedCommand> From<V> for CommandEnvelope {
 
 /// A command with its typed reply.
 pub trait TypedCommand: Into<Command> + Clone + Send + 'static {
-    /// The reply that is returned to the proposer.
+    /// The reply that is returned to the caller that submitted the command.
     type Reply: Send + 'static;
 
     /// Returns the command's name, for logs and traces.

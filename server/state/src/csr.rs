@@ -47,8 +47,8 @@ pub struct CsrClaim {
     pub usages: BTreeSet<String>,
     /// The content of the PKCS#10 request. `None` if it is malformed or its signature is invalid.
     pub content: Option<CsrContent>,
-    /// Whether a Ready Node already has the name that the requester's join command is bound to.
-    /// Checked only for CSRs from such join commands.
+    /// Whether the cluster already has a Ready Node with the requested name. Set only for a CSR
+    /// from a `kubeadm join` command that is bound to a node name.
     pub node_is_ready: bool,
 }
 
@@ -80,8 +80,8 @@ pub enum CsrDecision {
     Wait(Message),
     /// Muster is not responsible for the CSR.
     Ignore,
-    /// The CSR is valid, but is held until it is certain that no one else has its token. The text
-    /// describes what it is waiting for.
+    /// The CSR is valid, but its approval is delayed until no one else can have used its bootstrap
+    /// token. The message describes what the approval is waiting for.
     Hold(Message),
 }
 
@@ -91,9 +91,9 @@ pub(crate) struct Judgement {
     pub(crate) decision: CsrDecision,
     pub(crate) node: Option<NodeId>,
     pub(crate) token: Option<TokenId>,
-    /// Whether someone else also appears to hold the token.
+    /// Whether the bootstrap token appears to be stolen.
     pub(crate) stolen: bool,
-    /// The request's stage in strict mode.
+    /// How far the CSR has progressed through the approval delay of strict mode.
     pub(crate) hold: Hold,
 }
 
@@ -104,8 +104,8 @@ pub fn bootstrap_group(cluster: &str, role: Role) -> String {
 }
 
 impl CsrClaim {
-    /// Truncates the claim to the state's size limits. A CSR that is larger than any legitimate one
-    /// is treated as unreadable, so that it cannot bloat a command.
+    /// Truncates the CSR's fields to the state's size limits. A CSR that is larger than any
+    /// legitimate one is treated as unreadable, so that it cannot bloat the Raft log.
     #[must_use]
     pub fn bounded(mut self) -> Self {
         if !self.is_bounded() {

@@ -18,16 +18,18 @@ const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
-/// How long after a version change a manual upgrade is assumed to be stalled. Until then, no
-/// control plane is restarted while the control planes run different versions.
+/// How long after a version change Muster assumes that a manual Kubernetes upgrade is still in
+/// progress. During that time, drift correction does not restart a control plane if the control
+/// planes run different versions.
 const MANUAL_UPGRADE_IDLE_MS: u64 = 10 * MINUTE_MS;
-/// How long after any machine has changed no control plane is restarted. None is restarted during a
-/// join either, because kubeadm fails if the API is unavailable.
+/// How long drift correction waits after a change on any machine before it restarts a control
+/// plane. It also waits for running joins, because kubeadm fails if the API is unavailable.
 const QUIET_MS: u64 = 20_000;
 
 impl State {
-    /// Returns the settings that the leader must reconcile in the cluster's API, if a check is due.
-    /// In an imported cluster, Muster has not removed any binding or omitted any add-on.
+    /// Returns the settings that the leader must reconcile through the cluster's API, if a drift
+    /// check is due. For an imported cluster, they do not include removing role bindings or
+    /// add-ons.
     pub fn settings_due(&self, cluster: &Cluster, now_ms: u64) -> Option<ClusterSettings> {
         let times = cluster.drift.settings;
         let is_old = now_ms.saturating_sub(times.checked_ms.max(cluster.created_ms)) >= DAY_MS;
@@ -64,8 +66,8 @@ impl State {
         Some(Relabel { nodes, ..relabel })
     }
 
-    /// Returns the settings that a machine must check on itself, if a check is due and nothing
-    /// blocks it.
+    /// Returns the local settings that a node's agent must check for drift, if a check is due and
+    /// nothing blocks it.
     pub fn machine_due(&self, node: &Node, now_ms: u64) -> Option<MachineSettings> {
         let cluster = self.clusters.get(&node.placement().filter(|_| node.drift.settings.is_outdated())?.cluster)?;
         let patches = cluster.spec.patches(node.steps.iter().any(|step| step.kind == JobKind::Init)).to_owned();
@@ -126,7 +128,8 @@ impl State {
         }
     }
 
-    /// Records a machine's successful check, with an event if it has restored something.
+    /// Records a machine's successful drift check, and emits an event if the check corrected a
+    /// setting.
     pub(crate) fn record_machine_check(&mut self, id: &ClusterId, job: &Job, summary: &str) {
         let Some(node) = self.nodes.get_mut(&job.node) else { return };
         let last_ms = std::mem::replace(&mut node.drift.settings.checked_ms, job.created_ms).max(node.created_ms);
@@ -158,7 +161,7 @@ impl State {
     }
 }
 
-/// Checks whether the job is a drift check of its own machine.
+/// Checks whether the job is a drift check of the machine that runs it.
 pub(crate) fn is_machine_drift_check(job: &Job) -> bool {
     matches!(job.task(), Some(Task::ReconcileMachine(_)))
 }

@@ -1,5 +1,6 @@
 //! Rules for etcd membership: which members may be removed, and which block a join. The functions
-//! are pure, so the replicated decision and the final check before the action use the same rule.
+//! are pure, so the same rules can be checked when a removal is scheduled and again just before it
+//! is sent to etcd.
 
 pub(crate) mod commands;
 pub(crate) mod messages;
@@ -79,9 +80,9 @@ pub fn reuses_abandoned_address(cluster: &Cluster, lock: &ClusterLock, node: &No
     lock.abandoned && addresses(cluster, node).iter().any(|address| lock.addresses.contains(address))
 }
 
-/// Returns the member that a lock holder left behind: a learner that never started, at the
-/// holder's address, after the holder was reset or removed. Never returns another node's member, or
-/// one that has run.
+/// Returns the etcd learner that the lock holder's failed join left behind, if the holder has since
+/// been reset or removed. Only a learner that has the holder's address and never started is
+/// returned.
 pub fn left_behind<'a>(cluster: &'a Cluster, lock: &ClusterLock) -> Option<&'a WatchedMember> {
     let is_over = lock.holder.is_some() && lock.etcd_check_requested && lock.abandoned;
     let view = cluster.etcd.as_ref().filter(|_| is_over)?;
@@ -131,8 +132,9 @@ impl State {
         Some(msg::etcd_join_waits_for_removal(&pending.member))
     }
 
-    /// Checks whether this learner, which blocks the lock, has never run and its machine is back,
-    /// wiped and waiting for the lock. kubeadm reuses such a learner, so it need not be removed.
+    /// Checks whether kubeadm can reuse this etcd learner, so that it need not be removed. That is
+    /// the case if the learner never started, and its machine has been reset and is waiting for the
+    /// `etcd-join` lock again.
     pub(crate) fn is_reusable_learner(&self, cluster: &Cluster, learner: &EtcdMember) -> bool {
         let lock = cluster.lock(LockKind::EtcdJoin);
         let is_its = |address: &String| learner.peer_urls.iter().any(|url| is_peer_url_of(url, address));
@@ -141,9 +143,9 @@ impl State {
         learner.name.is_empty() && lock.addresses.iter().any(is_its) && self.nodes_of(&cluster.id).any(is_back)
     }
 
-    /// Records that a lock's holder ended without becoming a voter. The lock stays until a
-    /// later member list shows no learner. `abandoned` means that its machine was reset or its node
-    /// was removed.
+    /// Records that the join of the `etcd-join` lock's holder ended before its member became a
+    /// voter. The lock is kept until a later etcd member list shows no learner. `abandoned` means
+    /// that the holder's machine was reset or its node was removed.
     pub(crate) fn want_etcd_evidence(&mut self, cluster: &ClusterId, holder: &NodeId, abandoned: bool) {
         let last_event = self.last_event;
         let Some(record) = self.clusters.get_mut(cluster) else { return };

@@ -15,14 +15,14 @@ use crate::{
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
-/// The delay before a cluster's first snapshot, so that it does not slow the first joins, and after
-/// a failed snapshot.
+/// The delay before a failed snapshot is retried. A new cluster's first snapshot is delayed by the
+/// same time, so that it does not slow down the first joins.
 const SNAPSHOT_DELAY_MS: u64 = 600_000;
 /// The number of a cluster's newest snapshots that are kept regardless of age.
 const NEWEST_KEPT: usize = 6;
 /// The minimum number of servers that should store each snapshot.
 pub const COPIES: usize = 2;
-/// The divisor of the storage ceiling that gives the maximum size of one snapshot. A cluster needs
+/// One snapshot may use at most `1 / CEILING_SHARE` of the total snapshot storage. A cluster needs
 /// room for two snapshots, and must leave room for other clusters.
 const CEILING_SHARE: u64 = 4;
 
@@ -113,11 +113,11 @@ impl State {
         turn.map(|turn| able[turn]).ok_or("the agents of its control planes are too old: upgrade one of them")
     }
 
-    /// Checks that the snapshot was requested from this node and that `bytes` fit under the storage
-    /// ceiling. Returns the node's placement.
+    /// Checks that the snapshot was requested from this node and that its size, `bytes`, fits
+    /// within the storage limit. Returns the node's placement (cluster, pool and name).
     ///
     /// # Errors
-    /// Fails if the node is unknown or locked, the snapshot is not pending, or it is too large.
+    /// Fails if the node is unknown or locked, or if the snapshot is not pending or is too large.
     pub fn check_snapshot(&self, node: &NodeId, id: &str, bytes: u64, ceiling: u64) -> Result<&Placement, Refusal> {
         let node = self.node(node)?;
         node.check_unlocked()?;
@@ -135,8 +135,8 @@ impl State {
         Ok(place)
     }
 
-    /// Returns the snapshots that are never pruned: the newest and, until that has enough copies,
-    /// the newest one that does.
+    /// Returns the snapshots that must not be pruned: the newest one, and the newest one that is
+    /// stored on enough servers.
     fn protected_snapshots<'a>(&self, cluster: &'a Cluster) -> Vec<&'a Snapshot> {
         let kept = &cluster.snapshots.kept;
         let safest = kept.iter().max_by_key(|snapshot| self.holders(snapshot).count().min(COPIES));

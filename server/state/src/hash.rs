@@ -10,13 +10,13 @@ use crate::{
     record::{Identity, Node},
 };
 
-/// The number of parts in which the state is hashed, one per log window. After this many windows,
-/// the whole state has been compared.
+/// The number of parts into which the state is split for hashing. Servers compare one part per
+/// window (a fixed range of log entries), so this many windows cover the whole state.
 pub(crate) const PARTS: u64 = 64;
 
 impl State {
-    /// Hashes the current content of the records that `changes` refers to. Equal states add equal
-    /// bytes.
+    /// Adds the current content of the records listed in `changes` to `hash`. The result is the
+    /// same on all replicas whose states are equal.
     pub fn hash_changed(&self, changes: &BTreeSet<Change>, hash: &mut Sha256) {
         let counters = (self.version, self.now_ms, self.last_event, self.last_job, self.last_server, self.audit.head);
         add(hash, &counters);
@@ -53,8 +53,9 @@ impl State {
     }
 }
 
-/// Returns the fields of a node that the state machine computes. The rest of the record is large
-/// and only copied from commands, so [`State::hash_part`] covers it.
+/// Returns the fields of a node that the state machine computes, for hashing after each change. The
+/// other fields are large and only copied from commands, so they are hashed less often, by
+/// [`State::hash_part`].
 ///
 /// Every field is named so that a new one is not forgotten. A new field may be hashed only once its
 /// state version is active.

@@ -26,8 +26,8 @@ pub(crate) struct Index {
     control_planes: BTreeMap<ClusterId, BTreeSet<NodeId>>,
     /// Approved nodes by hardware identifier.
     marks: BTreeMap<HardwareId, BTreeSet<NodeId>>,
-    /// Pending machines by hardware identifier. Kept separate, because any client can claim any
-    /// identifier.
+    /// Pending machines by hardware identifier. Kept apart from approved nodes, because an
+    /// unapproved client can report any identifier.
     claimed_marks: BTreeMap<HardwareId, BTreeSet<NodeId>>,
     /// Approved nodes by machine-id.
     machine_ids: BTreeMap<String, BTreeSet<NodeId>>,
@@ -102,11 +102,13 @@ impl ToMessage for HardwareId {
     }
 }
 
-/// Describes how the hardware of `now` differs from `before`, if it is certainly another machine.
+/// Describes how the hardware in `now` differs from that in `before`, if they are certainly
+/// different machines.
 ///
-/// That is the case if both have a UUID or serial number and they share no identifier. A different
-/// UUID and a different serial number are also enough: a network card may have been moved, and the
-/// BMCs of a whole series may report the same MAC address.
+/// They are different machines if both have a UUID or serial number and they share no identifier.
+/// They are also different if both the UUID and the serial number differ, even if a MAC address
+/// matches: a network card may have been moved, and the BMCs of a whole series may report the same
+/// MAC address.
 pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<Message> {
     if before == now {
         return None;
@@ -233,12 +235,12 @@ impl Index {
         self.machine_ids.get(id).into_iter().flatten()
     }
 
-    /// Returns the pending machines that claim this hardware identifier.
+    /// Returns the pending machines that report this hardware identifier.
     pub(crate) fn pending_with(&self, mark: &HardwareId) -> impl Iterator<Item = &NodeId> + use<'_> {
         self.claimed_marks.get(mark).into_iter().flatten()
     }
 
-    /// Checks whether any pending machine claims a hardware identifier.
+    /// Checks whether any pending machine has reported a hardware identifier.
     pub(crate) fn has_claims(&self) -> bool {
         !self.claimed_marks.is_empty()
     }

@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl State {
-    /// Finds a task or user-requested job by ID. This scans all nodes.
+    /// Finds a job by ID, excluding join steps. This scans all nodes.
     pub fn job(&self, id: &JobId) -> Option<&Job> {
         self.nodes.values().flat_map(|node| &node.jobs).find(|job| job.id == *id)
     }
@@ -25,14 +25,16 @@ impl State {
         lock.holder.as_ref() == Some(&node.id) && lock.attempt == node.attempt
     }
 
-    /// Checks whether the job may run now: no other job, lock or node lock blocks it.
+    /// Checks whether the job may run now: the node is not locked (quarantined), and the job is not
+    /// waiting for another job or for a cluster lock.
     pub fn is_due(&self, node: &Node, job: &Job) -> bool {
         // A re-enrolled worker keeps its jobs, but must join first.
         let joins_first = node.is_returning() && !job.kind.is_step() && !node.has_joined();
         !joins_first && node.locked.is_none() && node.is_unblocked(job) && self.may_run(node, job.kind)
     }
 
-    /// Returns the tasks of a cluster's control planes, each with its job.
+    /// Returns the tasks (jobs planned by the leader) of a cluster's control planes, each with its
+    /// job record.
     pub fn tasks<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = (&'a Job, &'a Task)> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
         control_planes.flat_map(|node| &node.jobs).filter_map(|job| Some((job, job.task()?)))
@@ -49,7 +51,8 @@ impl State {
         self.last_job
     }
 
-    /// Drops the matching tasks and notifies their nodes. Late reports on them are ignored.
+    /// Drops the matching tasks (jobs planned by the leader) and notifies their nodes. Later
+    /// reports on those tasks are ignored.
     pub(crate) fn drop_tasks(&mut self, cluster: &ClusterId, is_moot: impl Fn(&Job, &Task) -> bool) {
         let moot = self.tasks(cluster).filter(|(job, task)| is_moot(job, task));
         for (owner, id) in moot.map(|(job, _)| (job.node.clone(), job.id.clone())).collect::<Vec<_>>() {
@@ -75,12 +78,13 @@ impl State {
         Some(Relabel { nodes, from: from.clone(), to: Labelling::of(pool) })
     }
 
-    /// Returns the next change of labels and taints, given that `unfinished` may have reached only
-    /// some of its Nodes.
+    /// Returns the next update of Node labels and taints. `unfinished` is an interrupted update
+    /// that may have reached only some of its Nodes.
     ///
-    /// If the pool is unchanged, `unfinished` is repeated. Otherwise its Nodes are changed from its
-    /// target values to the pool's current ones. That changes no record, so [`State::relabel_due`]
-    /// completes the work afterwards.
+    /// If the pool is unchanged, `unfinished` is repeated. Otherwise the returned update replaces
+    /// the values that `unfinished` was setting with the pool's current ones. The node records
+    /// still hold the values from before `unfinished`, so [`State::relabel_due`] cleans those up
+    /// afterwards.
     pub fn relabel_next(&self, cluster: &Cluster, unfinished: Option<&Relabel>) -> Option<Relabel> {
         if cluster.may_be_outdated() {
             return None;

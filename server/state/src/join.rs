@@ -1,4 +1,4 @@
-//! Joining machines to their cluster: preflight, bootstrap tokens, instructions and retries.
+//! Joining machines to their cluster: preflight, bootstrap tokens, join attempts and retries.
 
 pub(crate) mod commands;
 pub mod failure;

@@ -6,12 +6,12 @@ use std::net::{IpAddr, Ipv6Addr};
 pub use muster_cluster::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 pub use muster_cluster::facts::FACTS_MAX;
 
-/// The maximum size of the state in a snapshot, in bytes. Above half of this, commands that add
-/// records are rejected; above a quarter, unknown machines are. Everything that is limited only by
-/// count fits into the remainder.
+/// The maximum size of the state in a snapshot, in bytes. Above a quarter of this size, unknown
+/// machines cannot enrol. Above half, all commands that add records are rejected. The other half is
+/// reserved for data that is limited only by count.
 pub const STATE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// The interval at which a state that is too large for a command is measured again, in case it has
-/// shrunk. Measuring 250 MB takes about 0.3 s.
+/// How often the state's size is measured again while commands are being rejected because it is too
+/// large. Measuring 250 MB takes about 0.3 s.
 pub const SIZE_RECHECK_INTERVAL_MS: u64 = 10 * 1000;
 /// The maximum number of machines pending approval. A flood of unknown machines must not fill the
 /// state, but 10,000 machines that boot at once still fit.
@@ -19,54 +19,61 @@ pub const PENDING_MAX: usize = 10_000;
 /// The maximum number of machines pending approval per source network (see [`network`]). A whole
 /// rack may be behind one address.
 pub const PENDING_PER_ADDRESS_MAX: usize = 512;
-/// How long a node must be disconnected before a pending machine with its token replaces it: 2
-/// minutes. An agent that is switching servers backs off for at most 30 seconds.
+/// How long a node must be disconnected before it is replaced by a pending machine that enrolled
+/// with the node's token: 2 minutes. This outlasts an agent's switch to another server, which backs
+/// off for at most 30 seconds.
 pub const NODE_DISCONNECTED_MS: u64 = 2 * 60 * 1000;
-/// How long a node must be disconnected before its device key re-admits a machine, if a server saw
-/// the stream end. A killed agent is restarted after 5 seconds.
+/// How long a node must be disconnected before a machine with the same device key is admitted in
+/// its place, if a server saw the agent's connection close. This outlasts the restart of a killed
+/// agent, which takes 5 seconds.
 pub const RETURN_AFTER_MS: u64 = 10_000;
-/// How long a node must be disconnected before its device key re-admits a machine, if no server saw
-/// the stream end. The agent may be switching servers.
+/// How long a node must be disconnected before a machine with the same device key is admitted in
+/// its place, if no server saw the agent's connection close. The delay is long because the agent
+/// may only be switching servers.
 pub const RETURN_UNSEEN_AFTER_MS: u64 = 60_000;
-/// The maximum number of copied device keys that are remembered and never bound again. Each was
-/// once bound to a node, so unapproved clients cannot add any.
+/// The maximum number of device keys that are blocklisted because they were seen on two machines.
+/// Only a key that belonged to an approved node is listed, so unapproved clients cannot fill the
+/// list.
 pub const COPIED_DEVICE_KEYS_KEPT: usize = 10_000;
-/// How long after a worker re-enrols a conflict with its own old Node does not count as a failure:
-/// 15 minutes. That Node stays Ready until about 1 minute after the control plane is up.
+/// How long a re-enrolled worker may wait for its old Node object to become NotReady before the
+/// name conflict counts as a join failure: 15 minutes. The old Node stays Ready until about 1
+/// minute after the control plane is up.
 pub const OLD_NODE_TIMEOUT_MS: u64 = 15 * 60 * 1000;
 /// The delay between join attempts while a worker waits for its old Node to become NotReady.
 pub const OLD_NODE_RETRY_DELAY_MS: u64 = 15_000;
 /// How long a machine has to answer a liveness probe. A running agent answers immediately.
 pub const PROBE_MS: u64 = 5_000;
-/// The maximum number of earlier queue entries with the same hardware identifiers that are probed
-/// when a machine enrols. Each probe costs a log entry, and a whole series of boards may share one
-/// UUID.
+/// The maximum number of pending machines that get a liveness probe when another machine enrols
+/// with the same hardware identifiers. Each probe costs a log entry, and a whole series of boards
+/// may share one UUID.
 pub const PROBED_DUPLICATES_MAX: usize = 4;
-/// The maximum number of entries of a full approval queue that are probed at once.
+/// The maximum number of pending machines that get a liveness probe at once, to free space when the
+/// approval queue is full.
 pub const PROBED_FOR_ROOM_MAX: usize = 32;
-/// How long an entry of a full approval queue must be silent before it is probed.
+/// How long a pending machine must be silent before it gets a liveness probe when the approval
+/// queue is full.
 pub const PROBED_FOR_ROOM_AFTER_MS: u64 = 20_000;
 /// The maximum number of events per hour about unapproved machines. At this rate, unapproved
-/// clients need more than 2 days to displace all other events.
+/// clients need more than 2 days to push all other events out of the event history.
 pub const QUEUE_EVENTS_MAX: u32 = 200;
 /// The number of most recent node removals that can be undone. Each keeps the node's full record.
 pub const UNDOABLE_REMOVALS_MAX: usize = 256;
 /// How long a pending machine may go unseen before its queue entry is dropped: 7 days.
 pub const PENDING_TTL_MS: u64 = 7 * 24 * 3600 * 1000;
-/// How long a denial is kept: 30 days. Until then the key is rejected; afterwards it may enrol
-/// again.
+/// How long a denied machine's record is kept: 30 days. Until then its key is rejected; afterwards
+/// the machine may enrol again.
 pub const DENIED_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
 /// The maximum number of removed or denied machines that are remembered, so that pool tokens do not
 /// admit them again. The oldest are dropped. Each takes about 500 bytes.
 pub const REMOVED_NODES_KEPT: usize = 10_000;
-/// The maximum number of past node names kept per cluster, usually 20 bytes each. Beyond this,
-/// every name that a machine claims in that cluster needs a user's approval.
+/// The maximum number of past node names kept per cluster, usually 20 bytes each. Once the list
+/// overflows, a machine can join that cluster under its own hostname only with a user's approval.
 pub const PAST_NAMES_MAX: usize = 20_000;
 /// The maximum number of clusters in a fleet.
 pub const CLUSTERS_MAX: usize = 1_000;
 /// The maximum number of pools in a cluster.
 pub const POOLS_MAX: usize = 64;
-/// The maximum number of named nodes in a pool.
+/// The maximum number of nodes that one pool in a cluster file may list by name.
 pub const NAMED_NODES_MAX: usize = 5_000;
 /// The maximum number of enrolment tokens, including spent and revoked ones that have not been
 /// swept.
@@ -80,8 +87,8 @@ pub const TOKEN_USES_MAX: u32 = 100_000;
 /// The maximum number of bootstrap tokens, including deleted ones that have not been swept. This
 /// allows one per node of the largest fleet, and as many again that are being deleted.
 pub const BOOTSTRAP_TOKENS_MAX: usize = 200_000;
-/// The maximum number of misuses of one token that cause an event. Further ones are only counted,
-/// so that an attacker cannot displace other events.
+/// The maximum number of events about the misuse of one token. Further misuses are only counted, so
+/// that an attacker cannot push other events out of the event history.
 pub const MISUSE_EVENTS_MAX: u32 = 16;
 /// The maximum number of events that are kept, about 300 bytes each. The oldest are dropped.
 pub const EVENTS_MAX: usize = 10_000;
@@ -98,16 +105,18 @@ pub const TIMELINE_MAX: usize = 128;
 pub const ENDED_JOBS_KEPT: usize = 16;
 /// The maximum number of unfinished user-requested jobs per node. The agent runs one at a time.
 pub const OPEN_ORDERS_MAX: usize = 8;
-/// How long a node may be disconnected before its user-requested jobs that have not started are
-/// cancelled: 1 hour. A machine that returns next week must not run stale jobs. Locks have no
-/// such timeout.
+/// How long a user-requested job waits for a disconnected node before it is cancelled: 1 hour. This
+/// keeps a machine that returns next week from running stale jobs. Jobs that have started, and
+/// cluster locks, have no such timeout.
 pub const JOB_START_TIMEOUT_MS: u64 = 3600 * 1000;
 /// The maximum number of Nodes in one update of labels and taints.
 pub const RELABELLED_MAX: usize = 16;
-/// The maximum number of Nodes that one drain round drains, and likewise uncordons.
+/// The maximum number of Nodes that the leader drains in one pass. The same limit applies to
+/// uncordoning.
 pub const ROUND_NODES_MAX: usize = 50;
-/// The maximum number of versions in one upgrade. A diskless machine installs only the last, and a
-/// kubelet may be at most 3 minor versions behind.
+/// The maximum number of Kubernetes versions that one upgrade passes through. A diskless machine
+/// installs only the final version, and until then its kubelet may be at most 3 minor versions
+/// behind the API server.
 pub const RELEASES_MAX: usize = 3;
 /// The maximum number of nodes that one condition lists.
 pub const CONDITION_NODES_MAX: usize = 16;
@@ -141,8 +150,8 @@ pub const SERVER_URLS_MAX: usize = 16;
 pub const SEALING_KEY_BYTES: usize = 32;
 /// The maximum size of a wrapped or sealed data key, in bytes. Either form takes about 100.
 pub const DATA_KEY_COPY_MAX: usize = 512;
-/// The maximum number of data key epochs that are kept. Each server removal or rotation adds one
-/// until the secrets are re-encrypted.
+/// The maximum number of data key versions that are kept. Each server removal or key rotation adds
+/// a version, and the old one is kept until its secrets are re-encrypted.
 pub const EPOCHS_MAX: usize = 256;
 /// The maximum number of join attempts before a user must intervene.
 pub const ATTEMPTS_MAX: u32 = 5;
@@ -150,8 +159,8 @@ pub const ATTEMPTS_MAX: u32 = 5;
 /// crashed before writing the previous one.
 pub const KUBELET_CERTIFICATES_MAX: usize = 3;
 
-/// The number of log windows whose state hashes are kept, so that a voter several windows behind
-/// can still verify itself.
+/// The number of log windows (fixed ranges of log entries) whose state hashes are kept, so that a
+/// lagging voter can still compare its hashes with those of the quorum.
 pub const COMPARISONS_KEPT: usize = 8;
 
 /// The maximum number of secrets re-encrypted in one command, so that it does not delay other
@@ -175,11 +184,12 @@ pub const ETCD_URLS_MAX: usize = 8;
 /// advertised address is among the first.
 pub const ETCD_ADDRESSES_MAX: usize = 64;
 
-/// The number of CSRs kept per bootstrap token, and per node for its serving certificate.
+/// The number of CSRs that are remembered per bootstrap token, and the number of serving
+/// certificate CSRs that are remembered per node.
 pub const REQUESTS_KEPT: usize = 4;
-/// How long the token of a held CSR stays valid after the machine reports that its kubelet is
-/// starting, in milliseconds. A kubelet submits its CSR within 1 or 2 seconds, and opens its watch
-/// a moment later.
+/// How long strict CSR approval waits, after a machine reports that its kubelet is starting, before
+/// it deletes the bootstrap token, in milliseconds. A kubelet needs the token for 1 or 2 seconds to
+/// submit its CSR, and a moment longer to start watching the CSR.
 pub const CSR_GRACE_PERIOD_MS: u64 = 3_000;
 /// How long a bootstrap token may still work after its Secret is deleted, in milliseconds. API
 /// servers cache a token for 10 seconds (kube-apiserver,

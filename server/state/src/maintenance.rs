@@ -45,10 +45,11 @@ pub const MAINTENANCE_JOB_KINDS: [JobKind; 5] = [
     JobKind::Reboot,
 ];
 
-/// The duration after which a drain counts as slow. A slow drain causes an event, and lets another
-/// machine become the first of its pool to upgrade.
+/// The duration after which a drain counts as slow. A slow drain causes an event. If the slow
+/// machine was to be upgraded first in its pool, another machine may go first instead.
 pub(crate) const SLOW_MS: u64 = 30_000;
-/// The interval between drain rounds for a Node whose step has just begun.
+/// The interval at which the leader polls a Node that has just begun a maintenance step, such as
+/// draining.
 const FAST_POLL_INTERVAL_MS: u64 = 500;
 /// The minimum and maximum interval between polls during a long wait.
 const POLL_INTERVAL_RANGE_MS: (u64, u64) = (5_000, 60_000);
@@ -61,7 +62,8 @@ pub struct MaintenancePlan<'a> {
     pub nodes: Vec<&'a Node>,
     /// The planner's input.
     pub view: View,
-    /// The planner's output. It requests a drain round or a survey only if one is due now.
+    /// The planner's output. It asks the leader to drain Nodes or to inspect the cluster only if
+    /// that is due now.
     pub plan: Plan,
 }
 
@@ -97,8 +99,8 @@ impl Node {
         self.maintenance.turn.as_ref().is_some_and(has_work) || self.maintenance_job().is_some()
     }
 
-    /// Returns why a control plane without an open job still counts as down after its maintenance,
-    /// if it does.
+    /// Returns why a control plane still counts as down although its maintenance job has finished,
+    /// or `None` if it is back.
     pub(crate) fn why_not_back(&self) -> Option<Message> {
         let turn = self.maintenance.turn.as_ref().filter(|turn| turn.is_at_work())?;
         Some(msg::maintenance_unfinished(&turn.purpose))
@@ -170,7 +172,8 @@ fn poll_interval_ms(waited_ms: u64) -> u64 {
 }
 
 impl Cluster {
-    /// Returns the cluster's last survey, if it started at or after `from_ms`.
+    /// Returns the result of the cluster's last inspection, if that inspection started at or after
+    /// `from_ms`.
     pub fn survey_since(&self, from_ms: u64) -> Option<Survey> {
         (self.maintenance.survey_ms >= from_ms).then(|| serde_json::from_str(&self.maintenance.survey).ok()).flatten()
     }
@@ -217,8 +220,8 @@ impl State {
         Some(MaintenancePlan { nodes, view, plan })
     }
 
-    /// Checks whether a node can take over the maintenance turn of a removed node with the same
-    /// name.
+    /// Checks whether a node was removed during its maintenance, and a new node with the same name
+    /// can now complete that maintenance.
     pub fn has_orphaned_turn(&self, cluster: &Cluster) -> bool {
         cluster.maintenance.left_turns.keys().any(|name| self.node_named(&cluster.id, name).is_some())
     }

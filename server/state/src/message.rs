@@ -34,8 +34,9 @@ use crate::{
 /// The maximum number of items in a [`Message::list`]. Further items are only counted.
 const LIST_MAX: usize = 64;
 
-/// The maximum length of a user's reason, in bytes. It leaves room for the rest of the message:
-/// support bundles could not redact a reason that was truncated during rendering.
+/// The maximum length of a reason that a user gives with `--reason`, in bytes. It is short enough
+/// that rendering a message does not truncate the reason, which would keep support bundles from
+/// finding and redacting it.
 const USER_REASON_MAX: usize = limits::TEXT_MAX / 2;
 
 /// The code of a [`Message::list`], the only code with a variable number of arguments.

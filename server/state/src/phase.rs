@@ -49,9 +49,10 @@ pub enum Phase {
     WaitingForNodeReady,
     /// The node has joined and its Node is Ready.
     Ready,
-    /// A step has failed. The node's record has the cause, the retry policy and the time of the
-    /// next attempt.
+    /// A join step has failed. The node's record has the cause, the retry policy and the time of
+    /// the next join attempt.
     Failed,
-    /// The node's key was copied, or a user has locked the node. It receives no instructions.
+    /// The node is quarantined, because its key was copied or a user has locked it. Its agent is
+    /// given no work.
     Locked,
 }

@@ -1,5 +1,5 @@
-//! Deliberate bugs that verify that the tests would detect them. Each is one line, placed where
-//! such a mistake could be made.
+//! Deliberate bugs, used to verify that the tests can detect such faults. Each bug is one line,
+//! placed where a real mistake of that kind could be made.
 //!
 //! Without the `planted-bugs` feature, [`is_planted`] returns `false` and the lines are compiled
 //! out. With it, one bug at a time is enabled for the whole process. Never enable the feature in a

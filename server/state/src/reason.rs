@@ -13,9 +13,9 @@ pub enum Reason {
     NodeApproved,
     /// A user denied a machine.
     NodeDenied,
-    /// A machine resumed as its former node.
+    /// A machine enrolled again and took over its former node record.
     NodeResumed,
-    /// A node was locked.
+    /// A node was locked (quarantined).
     NodeLocked,
     /// A user unlocked a node.
     NodeUnlocked,
@@ -23,7 +23,7 @@ pub enum Reason {
     NodeRemoved,
     /// A node's machine has rebooted.
     NodeRebooted,
-    /// A failed node started a new attempt.
+    /// A failed node started a new join attempt.
     NodeRetried,
     /// A user removed machines from the approval queue.
     PendingNodesRemoved,
@@ -37,7 +37,7 @@ pub enum Reason {
     DiskMoved,
     /// Two agents seem to use one key.
     DuplicateAgent,
-    /// A node proved its key again.
+    /// A node proved again that it holds its identity key.
     IdentityVerified,
     /// A node renewed its identity key.
     IdentityRenewed,
@@ -51,7 +51,7 @@ pub enum Reason {
     StepDone,
     /// A join step failed.
     StepFailed,
-    /// A task or a user-requested job failed.
+    /// An agent task or a user-requested job failed.
     JobFailed,
     /// A user requested a job.
     JobSubmitted,
@@ -61,18 +61,18 @@ pub enum Reason {
     JobCancelled,
     /// A condition of a cluster has become False, or is healthy again.
     ConditionChanged,
-    /// Secrets were released to a machine or to a user.
+    /// Secrets were disclosed to a machine or to a user.
     SecretsReleased,
-    /// A node was granted a lock.
+    /// A node was granted a cluster lock (`init` or `etcd-join`).
     LockGranted,
     /// A lock was released.
     LockReleased,
     /// A user force-released a lock.
     LockForceReleased,
-    /// A lock is held until the etcd members have been listed.
+    /// The `etcd-join` lock is kept until the etcd members have been listed.
     EtcdCheckRequested,
-    /// A lock is still held, because the etcd member list does not show that it is safe to
-    /// release.
+    /// The `etcd-join` lock is still held, because the etcd member list does not show that
+    /// releasing it is safe.
     EtcdCheckFailed,
     /// A cluster was created or imported.
     ClusterCreated,
@@ -124,7 +124,7 @@ pub enum Reason {
     CsrApproved,
     /// A CSR was denied.
     CsrDenied,
-    /// A CSR is held temporarily in strict mode.
+    /// Strict mode is delaying the approval of a CSR.
     CsrHeld,
     /// A CSR needs manual approval.
     CsrWaiting,
@@ -164,7 +164,7 @@ pub enum Reason {
     FleetRestored,
     /// A machine proved that the fleet's data was rolled back.
     DataRolledBack,
-    /// A backup was released to a user.
+    /// A backup was sent to a user.
     BackupExported,
     /// A new state version was activated.
     ServerUpgradeFinished,
@@ -174,7 +174,7 @@ pub enum Reason {
     CaRotated,
     /// A CA rotation finished, and the previous root CA is no longer trusted.
     CaRotationFinished,
-    /// Secrets are sealed with a new data key.
+    /// The data key was rotated, and new secrets are encrypted with the new key.
     EpochStarted,
     /// An old data key was deleted.
     EpochEnded,
@@ -202,7 +202,8 @@ pub enum Reason {
     UserRenewed,
     /// A user was revoked.
     UserRevoked,
-    /// The user of a removed server's host was not revoked, because it is the last administrator.
+    /// A server was removed, but the user account of its host was not revoked, because that account
+    /// is the last administrator.
     LastAdminRetained,
 }
 

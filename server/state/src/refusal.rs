@@ -108,7 +108,7 @@ pub enum Refusal {
     /// The machine was denied.
     #[error("a user denied this machine: {0}; `muster node remove` lets it enrol again")]
     Denied(Message),
-    /// The node is locked.
+    /// The node is locked (quarantined).
     #[error("the node is locked: {0}; a user must review it and run `muster node unlock`")]
     Locked(Message),
     /// A node with the same hardware is enrolled with another key.
@@ -160,13 +160,13 @@ pub enum Refusal {
         problem: Message,
     },
     /// The request ID was already used with a different body.
-    #[error("request id {0:?} was used before with a different body; use a new one")]
+    #[error("request id {0:?} was used before with a different body; use a new request id")]
     RequestReused(String),
     /// The operation is not possible in the fleet's current state, for example before the fleet is
     /// initialised.
     #[error("{0}")]
     Fleet(Message),
-    /// The identity generation is not the current one.
+    /// The given generation of the node's identity is not the current one.
     #[error("generation {given} is not current ({current})")]
     WrongGeneration {
         /// The generation that the caller gave.
@@ -221,7 +221,7 @@ pub enum Refusal {
         /// The highest count that the fleet has recorded.
         current: u64,
     },
-    /// The data keys or their epochs differ from what the proposer read.
+    /// The data keys or their versions have changed since the command was built.
     #[error("data keys: {0}")]
     Epoch(Message),
     /// The command needs a state version that is not active yet.

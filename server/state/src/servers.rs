@@ -33,7 +33,7 @@ impl State {
         self.servers.values().filter(|server| server.approval_status.is_removed()).map(|server| server.id)
     }
 
-    /// Checks whether the server has a copy of the data key of every epoch.
+    /// Checks whether the server has a copy of every version of the data key.
     pub fn holds_data_keys(&self, server: u64) -> bool {
         self.fleet.as_ref().is_some_and(|fleet| fleet.epochs.values().all(|copies| copies.contains_key(&server)))
     }
@@ -43,8 +43,9 @@ impl State {
         self.fleet.as_ref().is_some_and(|fleet| fleet.epochs.values().any(|copies| copies.contains_key(&server)))
     }
 
-    /// Returns the servers that must receive the data key of a new epoch: all voters that have the
-    /// current one. A server that is being promoted receives all epochs once it is ready.
+    /// Returns the servers that must receive the new data key in a rotation: all voters that have
+    /// the current key. A server that is being promoted receives all key versions later, once it is
+    /// ready.
     pub fn epoch_holders(&self) -> BTreeSet<u64> {
         let Some(copies) = self.fleet.as_ref().and_then(|fleet| fleet.epochs.get(&fleet.epoch)) else {
             return BTreeSet::new();
@@ -53,7 +54,7 @@ impl State {
         copies.keys().copied().filter(votes).collect()
     }
 
-    /// Checks whether a new epoch is needed because a removed server had the current data key.
+    /// Checks whether the data key must be rotated because a removed server had the current one.
     pub fn is_epoch_due(&self) -> bool {
         let epoch = self.fleet.as_ref().map_or(u32::MAX, |fleet| fleet.epoch);
         self.servers.values().any(|server| server.approval_status.is_removed() && server.knew_epoch >= epoch)
@@ -75,8 +76,8 @@ impl State {
             || self.bootstrap_tokens.contains_key(id)
     }
 
-    /// Returns an ID that no server has ever had. The first server's ID is known from its wrapped
-    /// data key, even before it registers.
+    /// Returns an ID that no server has ever had. The first server's ID counts as used even before
+    /// that server registers, because the data key is already wrapped for that ID.
     pub(crate) fn unused_server_id(&self) -> u64 {
         let founders = self.fleet.iter().flat_map(|fleet| fleet.epochs.values()).flat_map(|copies| copies.keys());
         founders.copied().fold(self.last_server, u64::max).saturating_add(1)

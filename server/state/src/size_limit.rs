@@ -1,7 +1,7 @@
-//! Limits the size of the state. A snapshot holds the whole state, and servers do not read or write
-//! snapshots above a size limit. A larger state would stop every server at the same log entry, and
-//! again at each restart. Commands that grow the state are therefore rejected well below that
-//! limit, and commands that shrink it never are.
+//! Limits the size of the state. Servers do not read or write snapshots above a size limit, and a
+//! snapshot holds the whole state. A state above that limit would therefore stop every server, even
+//! after a restart. To prevent this, commands that grow the state are rejected well below the
+//! limit. Commands that shrink the state are always accepted.
 //!
 //! The size is measured at points that depend only on the log, and is itself part of the state, so
 //! all replicas reject the same commands.
@@ -20,7 +20,8 @@ pub(crate) struct StateSize {
     bytes: u64,
     /// When the size was last measured, in Unix milliseconds.
     at_ms: u64,
-    /// The total size of the commands that have changed the state since then, in bytes.
+    /// The total size of the commands that have changed the state since the last measurement, in
+    /// bytes.
     since: u64,
 }
 
@@ -33,8 +34,8 @@ pub(crate) enum Effect {
     Adds,
     /// The command changes existing records, which may grow slightly.
     Changes,
-    /// The command removes something, revokes access, or concerns the few servers. It is always
-    /// accepted.
+    /// The command removes something, revokes access, or changes a server record, of which there
+    /// are few. It is accepted regardless of the state's size.
     Spares,
 }
 

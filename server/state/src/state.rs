@@ -24,8 +24,8 @@ use crate::{
     version::Version,
 };
 
-/// The time at which a command was proposed. The leader derives it from the clocks of a quorum of
-/// voters. The state's time never decreases.
+/// The timestamp of a command. The leader derives it from the clocks of a quorum of voters. The
+/// state's time is the latest timestamp applied so far, so it never decreases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Stamp {
@@ -36,7 +36,7 @@ pub struct Stamp {
 /// A notification of what a command changed, so that only the affected watchers wake up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
-    /// A node's instructions or status changed.
+    /// A node's status, or the work assigned to its agent, changed.
     Node(NodeId),
     /// A cluster's record changed.
     Cluster(ClusterId),
@@ -55,7 +55,7 @@ pub enum Change {
 /// The outcome of one command.
 #[derive(Debug)]
 pub struct Applied {
-    /// The reply for the proposer.
+    /// The reply for the caller that submitted the command.
     pub reply: Result<Reply, Refusal>,
     /// The change notifications for watchers.
     pub changes: Vec<Change>,
@@ -98,7 +98,7 @@ pub struct State {
     /// The latest certificate expiry of any removed node, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) left_certified_until_ms: u64,
-    /// The evidence of a rollback, once a machine has proved that the data was rolled back.
+    /// The proof that the servers' data was rolled back, if a machine has presented any.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub rollback: Option<Rollback>,
     #[serde(default, skip_serializing_if = "crate::is_default")]
@@ -117,7 +117,8 @@ pub struct State {
     pub server_tokens: BTreeMap<TokenId, ServerToken>,
     /// The users, by name. Revoked users are kept, so that their keys are never accepted again.
     pub users: BTreeMap<String, User>,
-    /// The voters' state hashes, by the index of the last log entry of each window.
+    /// The voters' state hashes for each compared range of the Raft log, by the index of the
+    /// range's last entry.
     pub comparisons: BTreeMap<u64, Comparison>,
     /// The latest events, oldest first.
     pub events: VecDeque<Event>,
@@ -297,15 +298,15 @@ impl State {
         self.event(warning, reason, message, cluster, Some(id.clone()));
     }
 
-    /// Recomputes a node's phase after a change, and wakes its stream.
+    /// Recomputes a node's phase after a change, and notifies the stream that serves its agent.
     pub(crate) fn refresh_node(&mut self, id: &NodeId) {
         if let Some(view) = self.nodes.get(id).map(|node| self.phase_of(node)) {
             self.set_phase(id, view);
         }
     }
 
-    /// Recomputes the phases of all nodes of a cluster, and wakes only those whose phase or message
-    /// has changed. One node's progress must not wake 10,000 streams.
+    /// Recomputes the phases of all nodes of a cluster. Only nodes whose phase or message has
+    /// changed are notified, so that one node's progress does not wake 10,000 agent streams.
     pub(crate) fn refresh_cluster(&mut self, id: &ClusterId) {
         self.changes.push(Change::Cluster(id.clone()));
         let moved: Vec<_> = self
@@ -317,7 +318,8 @@ impl State {
         moved.into_iter().for_each(|(id, view)| self.set_phase(&id, view));
     }
 
-    /// Recomputes and wakes all nodes of a cluster, for a change that affects every instruction.
+    /// Recomputes the phases of all nodes of a cluster and notifies every one. Use this for a
+    /// change that affects what is sent to every agent.
     pub(crate) fn touch_cluster(&mut self, id: &ClusterId) {
         self.changes.push(Change::Cluster(id.clone()));
         let nodes: Vec<NodeId> = self.nodes_of(id).map(|node| node.id.clone()).collect();

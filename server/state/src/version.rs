@@ -30,8 +30,8 @@ const NEWEST: Version = FIRST;
 /// Checks whether a command uses a feature of a version.
 type Uses = fn(&Command) -> bool;
 
-/// What each version after [`FIRST`] introduced. Entries are never removed, because they determine
-/// the version that is recorded in each log entry.
+/// Each state version after [`FIRST`], with a predicate for the commands that need it. Entries are
+/// never removed, because they determine the version that is recorded in each log entry.
 const CAME_WITH: &[(Version, Uses)] = &[];
 
 /// Returns the newest state version that this binary supports.
@@ -92,8 +92,8 @@ impl State {
         }
     }
 
-    /// Checks that the command's state version is active. The proposer checks this first, so that a
-    /// command that some server cannot apply never enters the log.
+    /// Checks that the command's state version is active. Servers call this before they submit a
+    /// command, so that the log never contains a command that some server cannot apply.
     ///
     /// # Errors
     /// Returns [`Refusal::NotYet`] if the command needs a newer version.

@@ -19,7 +19,7 @@ fn approval(world: &World, node: &NodeId) -> ApproveNode {
 }
 
 #[test]
-fn pending_machine_name_follows_current_spec() {
+fn suggested_name_of_a_pending_machine_follows_cluster_spec_changes() {
     let mut world = World::new();
     let mut machine = enrol(1, None);
     machine.facts.serial = "rack-7".into();
@@ -37,7 +37,7 @@ fn pending_machine_name_follows_current_spec() {
 }
 
 #[test]
-fn approval_without_name_uses_current_spec() {
+fn approval_without_a_name_takes_the_name_from_the_current_cluster_spec() {
     let mut world = World::new();
     let mut machine = enrol(1, None);
     machine.facts.serial = "rack-7".into();
@@ -55,7 +55,7 @@ fn approval_without_name_uses_current_spec() {
 }
 
 #[test]
-fn pending_machine_matches_cluster_created_later() {
+fn pending_machine_gets_a_suggested_name_from_a_cluster_created_later() {
     let mut world = World::new();
     let mut machine = enrol(1, None);
     machine.facts.serial = "rack-9".into();
@@ -149,7 +149,7 @@ fn same_hardware_with_new_keys_requires_explicit_replace() {
 }
 
 #[test]
-fn replacement_keeps_placement_unless_spec_changed() {
+fn replacement_machine_inherits_pool_and_name_unless_the_spec_changed() {
     let mut world = World::new();
     let old = world.worker(1);
     let place = world.node(&old).placement().cloned().expect("a place");
@@ -168,7 +168,7 @@ fn replacement_keeps_placement_unless_spec_changed() {
 }
 
 #[test]
-fn machines_with_duplicate_serial_can_be_approved_side_by_side() {
+fn two_machines_with_the_same_serial_number_can_both_be_approved() {
     let mut world = World::new();
     let one = world.worker(1);
     let other = world.done(Enrol { facts: facts(1), ..enrol(2, None) }).node;
@@ -185,7 +185,7 @@ fn by_serial(machine: u8) -> Selector {
 }
 
 #[test]
-fn control_plane_with_possible_etcd_member_is_not_replaced() {
+fn control_plane_cannot_be_replaced_while_it_may_have_an_etcd_member() {
     let mut world = World::new();
     let old = world.control_plane(1, "cp1");
     world.settle();
@@ -214,7 +214,7 @@ pub(crate) fn renewal(node: &NodeId, key: u8, generation: u64, new_key: u8) -> R
 }
 
 #[test]
-fn identity_renewal_takes_effect_on_first_use() {
+fn renewed_identity_key_becomes_current_when_it_is_first_used() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(world.confirmation(&node, digest(1)));
@@ -228,7 +228,7 @@ fn identity_renewal_takes_effect_on_first_use() {
 }
 
 #[test]
-fn competing_renewals_of_one_generation_lock_node() {
+fn node_is_quarantined_when_two_renewals_request_different_keys() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     world.settle();
@@ -248,7 +248,7 @@ fn competing_renewals_of_one_generation_lock_node() {
 }
 
 #[test]
-fn retired_key_use_locks_node_and_revokes_token() {
+fn reusing_an_old_key_quarantines_the_node_and_revokes_its_token() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
@@ -263,7 +263,7 @@ fn retired_key_use_locks_node_and_revokes_token() {
 }
 
 #[test]
-fn hello_confirms_renewed_key_and_records_nothing_for_clone() {
+fn connecting_activates_a_renewed_key_and_data_sent_with_the_old_key_is_ignored() {
     let mut world = World::new();
     let node = world.worker(2);
     world.done(renewal(&node, 2, 1, 101));
@@ -290,7 +290,7 @@ fn identity_key_cannot_belong_to_two_nodes() {
 }
 
 #[test]
-fn second_lock_keeps_first_reason() {
+fn locking_an_already_locked_node_keeps_the_original_reason() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(LockNode { node: node.clone(), reason: "the key was copied".into() });
@@ -299,7 +299,7 @@ fn second_lock_keeps_first_reason() {
 }
 
 #[test]
-fn secret_release_requires_current_key_and_open_step() {
+fn secrets_are_sent_only_for_the_current_node_key_and_an_unfinished_join_step() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     world.advance_to(&node, JobKind::Init);
@@ -322,7 +322,7 @@ fn secret_release_requires_current_key_and_open_step() {
 }
 
 #[test]
-fn unapproved_machine_gets_no_certificate_instructions_or_secrets() {
+fn unapproved_machine_gets_no_certificate_no_jobs_and_no_secrets() {
     let mut world = World::new();
     let node = world.pending(1);
     let key = digest(1);
@@ -374,7 +374,7 @@ fn reboot_emits_event_and_changed_preflight_is_reevaluated() {
 }
 
 #[test]
-fn failed_preflight_is_reevaluated_after_spec_change() {
+fn failed_preflight_is_reevaluated_after_the_cluster_spec_changes() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(world.confirmation(&node, digest(1)));

@@ -21,7 +21,7 @@ fn latest(world: &World) -> (u64, String) {
 }
 
 #[test]
-fn user_action_is_audited_once_and_rejection_is_not() {
+fn successful_user_action_is_audited_once_and_a_rejected_one_is_not_audited() {
     let mut world = World::new();
     let node = world.worker(1);
     let before = latest(&world).0;

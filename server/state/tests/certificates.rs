@@ -59,7 +59,7 @@ fn disconnect(world: &mut World, id: &NodeId) {
 }
 
 #[test]
-fn renewals_are_serialized_and_exclude_etcd_joins() {
+fn certificate_renewals_run_one_at_a_time_and_never_during_an_etcd_join() {
     let (mut world, [one, two, _]) = (formed(), planes());
     let fourth = world.control_plane(7, "cp4");
     world.advance_to(&fourth, JobKind::JoinPrepare);
@@ -83,7 +83,7 @@ fn renewals_are_serialized_and_exclude_etcd_joins() {
 }
 
 #[test]
-fn down_control_plane_blocks_renewal_until_expiry_or_force() {
+fn renewal_waits_while_another_control_plane_is_down_unless_expired_or_forced() {
     let (mut world, [one, two, three]) = (formed(), planes());
     report_certificates(&mut world, &three, 80, &["kube-apiserver"]);
     assert_eq!(
@@ -102,7 +102,7 @@ fn down_control_plane_blocks_renewal_until_expiry_or_force() {
 }
 
 #[test]
-fn failed_renewal_backs_off_and_ineffective_one_needs_request() {
+fn failed_renewal_backs_off_and_a_renewal_without_effect_is_retried_only_on_request() {
     let (mut world, [one, ..]) = (formed(), planes());
     let failure = || failed("no restart");
     for (days_left, outcome, pause_ms) in
@@ -122,7 +122,7 @@ fn failed_renewal_backs_off_and_ineffective_one_needs_request() {
 }
 
 #[test]
-fn disconnected_node_keeps_renewal_lock_until_released() {
+fn disconnected_node_keeps_the_renewal_lock_until_a_user_releases_it() {
     let free =
         |holder| ReleaseLock { cluster: "c1".into(), kind: LockKind::ControlPlane, holder, reason: "off".into() };
     for by_force in [false, true] {

@@ -14,7 +14,7 @@ use crate::{
 };
 
 #[test]
-fn enrolling_with_retired_key_locks_node() {
+fn node_is_quarantined_when_a_machine_enrols_with_its_old_key() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(renewal(&node, 1, 1, 101));
@@ -27,7 +27,7 @@ fn enrolling_with_retired_key_locks_node() {
 }
 
 #[test]
-fn enrolling_with_pending_renewal_key_activates_it() {
+fn enrolling_with_a_renewed_key_makes_it_the_current_key() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(renewal(&node, 1, 1, 101));
@@ -38,7 +38,7 @@ fn enrolling_with_pending_renewal_key_activates_it() {
 }
 
 #[test]
-fn key_on_other_hardware_is_rejected_or_locks_node() {
+fn key_used_on_other_hardware_is_rejected_or_gets_the_node_quarantined() {
     let mut world = World::new();
     let node = world.worker(2);
     let shown = |machine, instance: u64, stream| RecordHello {
@@ -74,7 +74,7 @@ fn key_on_other_hardware_is_rejected_or_locks_node() {
 }
 
 #[test]
-fn competing_agents_lock_node_but_restart_does_not() {
+fn node_is_quarantined_when_two_agents_share_its_key_but_not_when_its_agent_restarts() {
     let mut world = World::new();
     let node = world.worker(2);
     let shown = |instance: u64| RecordHello { key: Some(digest(2)), instance, ..hello(&node, facts(2)) };
@@ -108,7 +108,7 @@ fn reset_machine_is_not_reported_ready() {
 }
 
 #[test]
-fn machine_that_joined_elsewhere_locks_its_old_node() {
+fn node_is_quarantined_when_its_machine_has_since_joined_another_fleet() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let node = world.worker(2);

@@ -48,7 +48,7 @@ fn cluster(world: &World) -> &Cluster {
 }
 
 #[test]
-fn only_status_reason_node_or_version_changes_are_recorded() {
+fn health_is_recorded_only_if_the_status_reason_affected_nodes_or_versions_change() {
     let mut world = World::new();
     assert_eq!(cluster(&world).condition(ApiServersReady).status, Unknown);
     let first = observed(ApiServersReady, False, "NotReady", &["cp1"]);
@@ -79,7 +79,7 @@ fn only_status_reason_node_or_version_changes_are_recorded() {
 }
 
 #[test]
-fn condition_time_is_last_status_transition() {
+fn condition_timestamp_is_the_time_of_the_last_status_change() {
     let mut world = World::new();
     let times =
         [(True, "Ready"), (False, "NoSpace"), (False, "Corrupt"), (Unknown, "Stale")].map(|(status, reason)| {
@@ -93,7 +93,7 @@ fn condition_time_is_last_status_transition() {
 }
 
 #[test]
-fn failure_and_recovery_emit_events_but_unknown_does_not() {
+fn failure_and_recovery_emit_events_but_an_unknown_status_does_not() {
     let mut world = World::new();
     for (status, reason, expected) in [
         (True, "Ready", None),
@@ -135,7 +135,7 @@ fn oversized_observation_is_truncated_and_recorded_once() {
 }
 
 #[test]
-fn route_change_is_recorded_but_reworded_error_is_not() {
+fn changed_route_to_the_cluster_api_is_recorded_but_a_reworded_error_is_not() {
     let mut world = World::new();
     let (direct, tunnel) = ("connected directly to c1.example:6443", "connected through the agent of cp1");
     let connected = |route| link(LinkCondition::Connected, route);
@@ -183,7 +183,7 @@ fn node_condition(world: &World, id: &str, kind: NodeCondition) -> String {
 }
 
 #[test]
-fn node_ready_follows_api_and_is_unknown_without_it() {
+fn node_ready_condition_follows_the_cluster_api_and_is_unknown_if_it_is_unreachable() {
     let mut world = formed();
     let count = |id: &str| world.state.node_conditions(world.node(&id.into())).len();
     assert_eq!(["01node", "04node", "06node"].map(count), [5, 2, 0]);
@@ -209,7 +209,7 @@ fn node_ready_follows_api_and_is_unknown_without_it() {
 }
 
 #[test]
-fn static_pods_are_unknown_while_agent_is_disconnected() {
+fn static_pod_status_is_unknown_while_the_agent_is_disconnected() {
     let mut world = formed();
     let both = |world: &World| {
         [NodeCondition::AgentConnected, NodeCondition::StaticPodsReady]

@@ -26,7 +26,7 @@ fn report_digest(server: u64, digest: u8) -> muster_state::command::CompareState
 }
 
 #[test]
-fn minority_replica_is_flagged_in_any_report_order() {
+fn replica_that_differs_from_the_majority_is_flagged_regardless_of_report_order() {
     for (first, second, third) in [(1, 2, 3), (3, 1, 2), (2, 3, 1)] {
         let mut world = voters(3);
         // Server 3 diverges; it may or may not be the leader.
@@ -45,7 +45,7 @@ fn minority_replica_is_flagged_in_any_report_order() {
 }
 
 #[test]
-fn comparison_without_quorum_is_disputed() {
+fn state_comparison_is_marked_disputed_when_no_quorum_agrees_on_a_digest() {
     let mut world = voters(3);
     world.done(report_digest(1, 1));
     world.done(report_digest(2, 2));
@@ -61,7 +61,7 @@ fn comparison_without_quorum_is_disputed() {
 }
 
 #[test]
-fn comparison_accepts_only_voters_and_keeps_latest_windows() {
+fn only_voters_can_report_digests_and_only_the_latest_comparisons_are_kept() {
     let mut world = voters(2);
     world.learner(3);
     assert_eq!(world.apply(report_digest(3, 7)).unwrap_err().reason_code(), "ServerStatus");
@@ -84,7 +84,7 @@ fn sampled(state: &State) -> Vec<[u8; 32]> {
 }
 
 #[test]
-fn any_state_difference_changes_partial_hash() {
+fn any_difference_in_the_state_changes_the_hash_of_at_least_one_part() {
     let world = voters(3);
     let before = sampled(&world.state);
     assert_eq!(sampled(&world.state.clone()), before);
@@ -104,7 +104,7 @@ fn any_state_difference_changes_partial_hash() {
 }
 
 #[test]
-fn change_hash_covers_modified_records() {
+fn hash_of_changed_records_differs_when_one_of_those_records_differs() {
     let world = voters(1);
     let node = world.state.nodes.keys().next().unwrap().clone();
     let traced = |state: &State| {

@@ -14,7 +14,7 @@ fn delete(cluster: &str, force: bool) -> DeleteCluster {
 }
 
 #[test]
-fn cluster_deletion_removes_records_and_frees_name() {
+fn deleting_a_cluster_removes_its_records_and_frees_its_name() {
     let mut world = World::busy();
     world.settle();
     world.done(create("c2"));
@@ -59,7 +59,7 @@ fn deleting_cluster_with_connected_agents_requires_force() {
 }
 
 #[test]
-fn cluster_deletion_clears_suggestions_of_pending_machines() {
+fn deleting_a_cluster_clears_the_placements_suggested_for_pending_machines() {
     let mut world = World::busy();
     world.settle();
     // One machine has a worker's hardware but new keys; another is queued for the cluster by its
@@ -78,7 +78,7 @@ fn cluster_deletion_clears_suggestions_of_pending_machines() {
 }
 
 #[test]
-fn cluster_without_control_planes_suggests_deletion() {
+fn node_status_suggests_deleting_a_cluster_that_has_no_control_planes_left() {
     let mut world = World::new();
     let old = world.control_plane(1, "cp1");
     world.settle();
@@ -91,7 +91,7 @@ fn cluster_without_control_planes_suggests_deletion() {
 }
 
 #[test]
-fn deletion_hint_clears_when_new_control_plane_starts_joining() {
+fn hint_to_delete_the_cluster_disappears_when_a_new_control_plane_starts_joining() {
     let mut world = World::new();
     let old = world.control_plane(1, "cp1");
     world.settle();

@@ -83,7 +83,7 @@ fn renewal(world: &World, id: &NodeId, device_key: Option<VerifiedDeviceKey>) ->
 }
 
 #[test]
-fn rebooted_worker_keeps_record_rejoins_and_resumes_jobs() {
+fn rebooted_worker_keeps_its_record_then_rejoins_and_resumes_its_jobs() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     let (place, order) = (world.node(&id).placement().cloned(), world.done(crate::jobs::inspect(&id)));
     lose_power(&mut world, &id);
@@ -103,7 +103,7 @@ fn rebooted_worker_keeps_record_rejoins_and_resumes_jobs() {
 }
 
 #[test]
-fn spoofed_hardware_ids_neither_admit_nor_block_returning_worker() {
+fn spoofed_hardware_ids_do_not_admit_an_impostor_or_block_the_real_worker() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     let strangers = [boot(20, None), boot(21, Some(VerifiedDeviceKey { key: digest(201), ..TPM }))];
@@ -115,7 +115,7 @@ fn spoofed_hardware_ids_neither_admit_nor_block_returning_worker() {
 }
 
 #[test]
-fn returning_worker_bypasses_full_pending_queue() {
+fn rebooted_worker_is_readmitted_even_when_the_approval_queue_is_full() {
     let (mut world, _) = with_worker(World::new(), Some(TPM));
     for number in 0..limits::PENDING_PER_ADDRESS_MAX {
         let mut key = digest(0);
@@ -131,7 +131,7 @@ fn returning_worker_bypasses_full_pending_queue() {
 }
 
 #[test]
-fn early_return_waits_for_disconnect_grace_period() {
+fn rebooted_worker_is_readmitted_only_after_the_disconnect_grace_period() {
     for (how, after_ms) in
         [(StreamEnd::Silent, limits::RETURN_AFTER_MS), (StreamEnd::Unseen, limits::RETURN_UNSEEN_AFTER_MS)]
     {
@@ -169,7 +169,7 @@ fn device_key_copied_from_running_node_is_invalidated() {
 }
 
 #[test]
-fn node_is_locked_when_original_returns_after_copy() {
+fn node_is_quarantined_when_the_original_machine_returns_after_a_clone_replaced_it() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     world.done(boot(20, Some(TPM)));
@@ -184,7 +184,7 @@ fn node_is_locked_when_original_returns_after_copy() {
 }
 
 #[test]
-fn two_live_claimants_of_device_key_both_stay_pending() {
+fn two_running_machines_with_the_same_device_key_both_stay_pending() {
     for answers in [true, false] {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         world.done(boot(20, Some(TPM)));
@@ -199,7 +199,7 @@ fn two_live_claimants_of_device_key_both_stay_pending() {
 }
 
 #[test]
-fn clone_on_other_hardware_gets_no_device_key() {
+fn device_key_used_on_other_hardware_is_no_longer_trusted_for_either_machine() {
     for token in [None, Some(world::token_proof("t-pool"))] {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         lose_power(&mut world, &id);
@@ -210,7 +210,7 @@ fn clone_on_other_hardware_gets_no_device_key() {
 }
 
 #[test]
-fn return_waits_while_kubernetes_node_is_ready() {
+fn rebooted_worker_is_not_readmitted_while_its_kubernetes_node_is_ready() {
     let (mut world, id) = with_worker(World::with_approval(), Some(TPM));
     let (cluster, name) = (muster_state::ClusterId::from("c1"), world.node(&id).placement().unwrap().name.clone());
     let (condition, message) = (LinkCondition::Connected, String::new());
@@ -228,7 +228,7 @@ fn return_waits_while_kubernetes_node_is_ready() {
 }
 
 #[test]
-fn locked_removed_restored_or_unverifiable_node_cannot_return() {
+fn device_key_does_not_readmit_a_locked_removed_restored_or_possibly_running_node() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     let disconnected = || World { state: world.state.clone(), now_ms: world.now_ms };
@@ -309,7 +309,7 @@ fn firmware_key_is_bound_once_and_requires_pool_setting() {
 }
 
 #[test]
-fn stale_node_object_fails_rejoin_only_after_timeout() {
+fn rejoin_blocked_by_the_old_node_object_is_retried_until_a_timeout_and_then_fails() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     world.done(boot(20, Some(TPM)));
@@ -327,7 +327,7 @@ fn stale_node_object_fails_rejoin_only_after_timeout() {
 }
 
 #[test]
-fn labels_are_checked_once_returned_node_is_ready() {
+fn labels_of_a_readmitted_node_are_checked_only_after_it_is_ready() {
     let mut world = World::new();
     world.state.clusters.get_mut(&"c1".into()).unwrap().spec.pools[1].labels.insert("rack".into(), "7".into());
     let (mut world, id) = with_worker(world, Some(TPM));
@@ -341,7 +341,7 @@ fn labels_are_checked_once_returned_node_is_ready() {
 }
 
 #[test]
-fn pool_labels_added_while_disconnected_stay_due() {
+fn pool_labels_added_while_a_worker_was_off_are_due_after_it_rejoins() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     world.state.clusters.get_mut(&"c1".into()).unwrap().spec.pools[1].labels.insert("rack".into(), "7".into());

@@ -49,7 +49,7 @@ fn end(world: &mut World, number: u64, summary: &str) {
 }
 
 #[test]
-fn settings_are_checked_daily_and_after_control_plane_change() {
+fn cluster_settings_are_checked_daily_and_after_a_control_plane_upgrade() {
     let mut world = formed();
     let due = |world: &World| world.state.settings_due(cluster(world), world.now_ms);
     runs(&mut world, WORKER, "v1.37.0");
@@ -70,7 +70,7 @@ fn settings_are_checked_daily_and_after_control_plane_change() {
 }
 
 #[test]
-fn change_during_check_triggers_another_check() {
+fn upgrade_during_a_drift_check_triggers_another_check() {
     let mut world = formed();
     let started_ms = world.now_ms;
     runs(&mut world, PLANES[0], "v1.37.0");
@@ -80,7 +80,7 @@ fn change_during_check_triggers_another_check() {
 }
 
 #[test]
-fn control_planes_are_repatched_serially_after_upgrade() {
+fn control_plane_settings_are_reapplied_one_node_at_a_time_after_an_upgrade() {
     let mut world = formed();
     let keep = |world: &mut World, id: &str| world.apply(ReconcileMachine { node: id.into() }).ok();
     assert_eq!(keep(&mut world, WORKER), None, "nothing has changed");
@@ -113,7 +113,7 @@ fn labels_are_checked_daily_on_labelled_nodes() {
 }
 
 #[test]
-fn failed_machine_check_backs_off_and_correction_emits_event() {
+fn failed_drift_check_of_a_machine_backs_off_and_a_correction_emits_an_event() {
     let mut world = formed();
     let keep = || ReconcileMachine { node: WORKER.into() };
     runs(&mut world, WORKER, "v1.37.0");

@@ -36,7 +36,7 @@ fn same_serial(machine: u8) -> Facts {
 }
 
 #[test]
-fn disconnected_node_implies_same_machine_returned() {
+fn new_machine_with_the_hardware_ids_of_a_disconnected_node_counts_as_that_node() {
     let mut world = World::new();
     let node = world.worker(1);
     send_hello(&mut world, &node);
@@ -49,7 +49,7 @@ fn disconnected_node_implies_same_machine_returned() {
 }
 
 #[test]
-fn probe_response_marks_duplicate_as_different_machine() {
+fn duplicate_counts_as_a_different_machine_if_the_original_node_answers_a_probe() {
     let mut world = World::new();
     let node = world.worker(1);
     send_hello(&mut world, &node);
@@ -91,7 +91,7 @@ fn replacing_two_nodes_requires_force() {
 }
 
 #[test]
-fn spoofed_pending_entry_neither_blocks_nor_evicts_real_machine() {
+fn pending_machine_with_spoofed_hardware_ids_does_not_block_or_evict_the_real_one() {
     let mut world = World::new();
     enrol_with_facts(&mut world, 9, facts(1));
     world.worker(1);
@@ -103,7 +103,7 @@ fn spoofed_pending_entry_neither_blocks_nor_evicts_real_machine() {
 }
 
 #[test]
-fn removal_blocks_and_is_undone_only_for_removed_machine() {
+fn node_removal_blocks_no_similar_machine_and_only_the_removed_one_can_undo_it() {
     let mut world = World::busy();
     world.settle();
     world.done(RemoveNode { node: "04node".into(), reason: String::new(), force: false });
@@ -120,7 +120,7 @@ fn removal_blocks_and_is_undone_only_for_removed_machine() {
 
 /// The node's agent has stopped, but its kubelet is still running.
 #[test]
-fn disconnected_worker_is_not_replaced_while_node_is_ready() {
+fn disconnected_worker_is_not_replaced_while_its_kubernetes_node_is_ready() {
     let mut world = World::with_approval();
     world.control_plane(1, "cp1");
     let token = world.token("own", "workers", Some("w1"), 9);
@@ -149,7 +149,7 @@ fn disconnected_worker_is_not_replaced_while_node_is_ready() {
 }
 
 #[test]
-fn pending_duplicate_stays_distinct_after_original_is_approved() {
+fn pending_duplicate_still_counts_as_another_machine_after_the_original_is_approved() {
     let mut world = World::new();
     let (first, duplicate) = (world.pending(1), enrol_with_facts(&mut world, 2, facts(1)));
     assert_eq!(world.pending(1), first, "it answers the probe");

@@ -14,7 +14,7 @@ use muster_state::{
 use crate::world::{self, DAY_MS, World, coded, enrol, facts, name, token_proof};
 
 #[test]
-fn spent_token_is_rejected_for_another_key() {
+fn used_up_token_is_rejected_when_presented_with_a_different_key() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);
     assert!(world.enrol(1, Some(token.clone())).unwrap().admitted);
@@ -43,7 +43,7 @@ fn redemption_is_one_step() {
 
 /// Node IDs are random, so reusing one would be a bug in the ID generator.
 #[test]
-fn removed_node_id_cannot_redeem_token_again() {
+fn enrolment_that_reuses_the_id_of_a_removed_node_is_rejected() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 3);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
@@ -135,7 +135,7 @@ fn unknown_token_and_wrong_secret_are_indistinguishable() {
 }
 
 #[test]
-fn token_admits_only_to_its_own_cluster() {
+fn token_admits_machines_only_to_its_own_cluster() {
     let mut world = World::new();
     world.done(world::create("c2"));
     world.done(world::token("t", "c2", "workers", None, 1));
@@ -169,7 +169,7 @@ fn control_plane_pool_cannot_use_token_admission() {
 }
 
 #[test]
-fn bound_token_requires_matching_node_and_hardware() {
+fn token_bound_to_a_node_requires_the_matching_name_and_hardware() {
     let mut world = World::new();
     let token = world.token("t", "workers", Some("w-listed"), 1);
     let mut wrong_machine = enrol(1, Some(token.clone()));
@@ -208,7 +208,7 @@ fn node_tokens(mark: &str, nodes: &[&str]) -> NodeTokens {
 }
 
 #[test]
-fn tokens_applied_with_spec_are_stored_only_where_needed() {
+fn applying_a_spec_stores_tokens_only_for_nodes_that_need_one() {
     let mut world = World::new();
     let mut spec = world::spec("c1");
     spec.pools[0].nodes = ["n1", "n2"].map(|node| NamedNode::new(name(node))).into();
@@ -231,7 +231,7 @@ fn tokens_applied_with_spec_are_stored_only_where_needed() {
 }
 
 #[test]
-fn tokens_applied_with_spec_are_rejected_atomically() {
+fn invalid_node_token_rejects_the_whole_spec_update() {
     let mut world = World::new();
     let mut spec = world::spec("c1");
     spec.pools[0].nodes = vec![NamedNode::new(name("n1"))];
@@ -261,7 +261,7 @@ fn token_selector_restricts_hardware() {
 }
 
 #[test]
-fn node_name_conflict_rejects_enrolment_and_keeps_token() {
+fn enrolment_with_a_conflicting_node_name_is_rejected_without_consuming_the_token() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let token = world.token("second", "control", Some("cp1"), 1);
@@ -270,7 +270,7 @@ fn node_name_conflict_rejects_enrolment_and_keeps_token() {
 }
 
 #[test]
-fn claimed_hostname_never_becomes_node_name() {
+fn hostname_reported_by_a_machine_does_not_become_its_node_name() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);
     let mut claims = enrol(1, Some(token));
@@ -280,7 +280,7 @@ fn claimed_hostname_never_becomes_node_name() {
 }
 
 #[test]
-fn duplicate_uuid_requires_approval_despite_token() {
+fn machine_with_a_duplicate_uuid_needs_approval_even_with_a_valid_token() {
     let mut world = World::new();
     let first = world.worker(1);
     let token = world.token("t", "workers", None, 1);
@@ -293,7 +293,7 @@ fn duplicate_uuid_requires_approval_despite_token() {
 }
 
 #[test]
-fn known_key_gets_same_certificate_until_expiry() {
+fn reenrolling_with_the_same_key_returns_the_same_certificate_until_it_expires() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
@@ -352,7 +352,7 @@ fn locked_node_cannot_enrol_or_get_certificate() {
 }
 
 #[test]
-fn duplicate_node_id_does_not_overwrite_node() {
+fn enrolment_with_an_existing_node_id_does_not_overwrite_that_node() {
     let mut world = World::new();
     let first = world.worker(1);
     let token = world.token("t", "workers", None, 1);
@@ -373,7 +373,7 @@ fn repeated_enrolment_causes_no_change() {
 }
 
 #[test]
-fn spent_token_reuse_emits_bounded_events_on_enrolled_node() {
+fn reusing_a_spent_token_emits_a_limited_number_of_events_on_the_node_it_admitted() {
     let mut world = World::new();
     let (id, key_sha256) = world.token("t", "workers", None, 1);
     let misuse = RecordTokenMisuse { token: id.clone(), key_sha256, key: world::digest(2), from: "192.0.2.66".into() };

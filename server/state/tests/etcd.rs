@@ -100,7 +100,7 @@ fn failed(clean: bool) -> (World, NodeId) {
 }
 
 #[test]
-fn external_etcd_releases_lock_without_observation() {
+fn etcd_join_lock_is_released_without_checking_members_when_etcd_is_external() {
     let external = |world: &mut World| {
         let spec = &mut world.state.clusters.get_mut(&c1()).unwrap().spec;
         spec.kubeadm.cluster =
@@ -177,7 +177,7 @@ fn members() -> impl Strategy<Value = Vec<WatchedMember>> {
 
 proptest! {
     #[test]
-    fn allowed_removal_always_leaves_healthy_quorum(members in members(), pick in any::<prop::sample::Index>()) {
+    fn permitted_member_removal_always_leaves_a_healthy_quorum(members in members(), pick in any::<prop::sample::Index>()) {
         let leaving = &members[pick.index(members.len())];
         let outcome = check_removal(&members, &leaving.member.id);
         let voters = |all: &[WatchedMember]| all.iter().filter(|one| !one.member.learner).count();
@@ -197,7 +197,7 @@ proptest! {
 }
 
 #[test]
-fn repeated_observation_changes_nothing() {
+fn observing_the_same_member_list_again_changes_nothing() {
     let (mut world, _) = one_at_etcd();
     observe(&mut world, &[voter("b", 2), voter("a", 1)]);
     let ids: Vec<String> = view(&world).members.into_iter().map(|watched| watched.member.id).collect();
@@ -245,7 +245,7 @@ fn member_list_is_kept_while_etcd_is_unreachable() {
 }
 
 #[test]
-fn lock_is_released_when_later_observation_shows_no_learner() {
+fn etcd_join_lock_is_released_once_the_member_list_shows_no_learner() {
     let (mut world, holder) = one_at_etcd();
     let early = world.state.last_event;
     world.report(&holder, failure("Timeout", true));
@@ -260,7 +260,7 @@ fn lock_is_released_when_later_observation_shows_no_learner() {
 }
 
 #[test]
-fn joining_node_keeps_lock_regardless_of_observations() {
+fn joining_node_keeps_the_etcd_join_lock_whatever_the_member_list_shows() {
     let (mut world, holder) = one_at_etcd();
     observe(&mut world, &[voter("a", 1)]);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
@@ -270,7 +270,7 @@ fn joining_node_keeps_lock_regardless_of_observations() {
 }
 
 #[test]
-fn failed_join_learner_is_removed_before_lock_release() {
+fn learner_left_by_a_failed_join_is_removed_before_the_lock_is_released() {
     let (mut world, holder) = failed(true);
     let left = [voter("a", 1), unstarted("f", 2)];
     assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd", "it has not been seen");
@@ -288,7 +288,7 @@ fn failed_join_learner_is_removed_before_lock_release() {
 }
 
 #[test]
-fn learner_of_removed_node_can_be_dropped() {
+fn learner_can_be_removed_from_etcd_once_its_node_is_removed() {
     let (mut world, holder) = one_at_etcd();
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd", "it may still come");
@@ -297,7 +297,7 @@ fn learner_of_removed_node_can_be_dropped() {
 }
 
 #[test]
-fn only_abandoned_unstarted_learner_is_removed_automatically() {
+fn learner_is_removed_automatically_only_if_it_never_started_and_its_join_was_abandoned() {
     for (what, clean, member) in [
         ("of another address", true, unstarted("f", 9)),
         ("of an address that begins alike", true, unstarted("f", 22)),
@@ -322,7 +322,7 @@ fn only_abandoned_unstarted_learner_is_removed_automatically() {
 }
 
 #[test]
-fn declared_address_overrides_reported_address() {
+fn address_in_the_cluster_file_overrides_the_one_that_the_machine_reports() {
     let (mut world, holder) = one_at_etcd();
     world.report(&holder, failure("Timeout", true));
     let cluster = world.state.clusters.get_mut(&c1()).unwrap();
@@ -338,7 +338,7 @@ fn declared_address_overrides_reported_address() {
 }
 
 #[test]
-fn pending_removal_is_cancelled_when_members_change() {
+fn pending_member_removal_is_cancelled_when_it_is_no_longer_safe() {
     let (mut world, _) = failed(true);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     world.done(drop_learner("f", 2));
@@ -363,7 +363,7 @@ fn pending_removal_is_cancelled_when_members_change() {
 }
 
 #[test]
-fn stale_voter_blocks_only_its_own_machine_until_removed() {
+fn reinstalled_machine_cannot_join_etcd_until_its_old_member_is_removed() {
     let (mut world, holder) = one_at_etcd();
     let members = Some(vec![EtcdMember { learner: false, ..voter("b", 2).member }]);
     world.report(&holder, done(members));
@@ -393,7 +393,7 @@ fn stale_voter_blocks_only_its_own_machine_until_removed() {
 }
 
 #[test]
-fn unstarted_learner_does_not_block_its_own_machine() {
+fn machine_can_retry_its_etcd_join_despite_its_own_unstarted_learner() {
     let (mut world, holder) = failed(true);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     world.advance_to(&holder, JobKind::JoinEtcd);

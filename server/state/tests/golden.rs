@@ -105,12 +105,12 @@ fn etcd_record_encodings_match_golden_files() {
 }
 
 #[test]
-fn held_csr_encoding_matches_golden_file() {
+fn encoding_of_csr_with_delayed_approval_matches_golden_file() {
     assert_golden("record/CsrRecord-held", &samples::linking::held());
 }
 
 #[test]
-fn past_names_encoding_matches_golden_file() {
+fn encoding_of_past_node_names_matches_golden_file() {
     let past = muster_state::record::PastNames { names: [crate::world::name("a1")].into(), incomplete: true };
     assert_golden("record/PastNames", &past);
 }

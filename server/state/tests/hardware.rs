@@ -29,7 +29,7 @@ mod field {
     }
 
     #[test]
-    fn duplicate_machine_id_warns_without_blocking() {
+    fn duplicate_machine_id_causes_a_warning_but_does_not_block_the_node() {
         let mut world = World::new();
         let cloned = |machine| Facts { machine_id: "1c4ad3775740aaaabbbbcccc0000ffff".into(), ..facts(machine) };
         for machine in [1, 2] {
@@ -50,7 +50,7 @@ mod field {
     }
 
     #[test]
-    fn replaced_mainboard_locks_node_until_unlocked() {
+    fn node_with_a_replaced_mainboard_is_quarantined_until_a_user_unlocks_it() {
         for (before, after) in [(facts(1), facts(2)), (facts(1), Facts { macs: facts(1).macs, ..facts(2) })] {
             let mut world = World::new();
             let (node, _) = enrol_with_token(&mut world, 1, before);
@@ -65,7 +65,7 @@ mod field {
     }
 
     #[test]
-    fn cloned_disk_is_detected_despite_shared_mac() {
+    fn cloned_disk_is_detected_even_if_both_machines_share_a_mac_address() {
         let mut world = World::new();
         let (node, _) = enrol_with_token(&mut world, 1, with_shared_mac(1));
         attach(&mut world, &node);

@@ -47,7 +47,7 @@ fn workers_only_cluster_rejects_control_plane_pools() {
 }
 
 #[test]
-fn credential_update_requires_next_revision_and_valid_data() {
+fn new_credentials_must_have_the_next_revision_and_be_valid() {
     let mut world = World::new();
     world.done(world::import_cluster("c7"));
     let set = |revision| SetCredentials { cluster: id(), credentials: world::credentials(revision) };
@@ -71,7 +71,7 @@ fn credential_update_requires_next_revision_and_valid_data() {
 }
 
 #[test]
-fn imported_cluster_can_add_kubeconfig_without_spec_change() {
+fn adding_a_kubeconfig_to_an_imported_cluster_keeps_the_spec_revision() {
     let mut world = World::new();
     world.done(CreateCluster { credentials: None, keys: world::create("c7").keys, ..world::import_cluster("c7") });
     world.done(SetCredentials { cluster: id(), credentials: world::credentials(1) });

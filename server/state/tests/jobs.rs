@@ -118,7 +118,7 @@ fn failed_job_leaves_node_unchanged() {
 }
 
 #[test]
-fn ordering_job_validates_phase_kind_and_role() {
+fn job_request_is_rejected_for_wrong_node_phase_job_kind_or_user_role() {
     let (mut world, worker) = formed();
     let by_approver = |node: &str| SubmitJob { by_administrator: false, ..inspect(&node.into()) };
     for (word, order) in [
@@ -140,7 +140,7 @@ fn ordering_job_validates_phase_kind_and_role() {
 }
 
 #[test]
-fn chained_jobs_run_in_order_and_failure_cancels_rest() {
+fn chained_jobs_run_in_order_and_a_failure_cancels_the_rest() {
     let (mut world, worker) = formed();
     let first = world.done(inspect(&worker));
     assert_eq!(world.apply(inspect(&worker)).unwrap_err().reason_code(), "Exists");
@@ -186,7 +186,7 @@ fn running_job_is_cancellable_only_while_node_is_disconnected() {
 }
 
 #[test]
-fn disconnected_node_times_out_waiting_job_but_not_running_one() {
+fn queued_job_of_a_disconnected_node_times_out_but_a_running_job_does_not() {
     let (mut world, worker) = formed();
     let begun = world.done(inspect(&worker));
     let waiting = world.done(after(begun, &worker));
@@ -205,7 +205,7 @@ fn disconnected_node_times_out_waiting_job_but_not_running_one() {
 }
 
 #[test]
-fn unsupported_job_kind_or_locked_node_cancels_job() {
+fn job_is_cancelled_if_the_agent_does_not_support_it_or_the_node_is_quarantined() {
     let (mut world, worker) = formed();
     let plane = NodeId::from("01node");
     let number = world.done(inspect(&plane));
@@ -234,7 +234,7 @@ fn lock_cannot_be_freed_while_holder_is_connected() {
 }
 
 #[test]
-fn new_node_needs_only_labels_kubelet_cannot_set() {
+fn new_node_is_relabelled_only_with_labels_that_its_kubelet_cannot_set() {
     let mut world = World::busy();
     let mut spec = world::spec("c1");
     spec.pools[0].labels.insert("rack".into(), "7".into());
@@ -250,7 +250,7 @@ fn new_node_needs_only_labels_kubelet_cannot_set() {
 }
 
 #[test]
-fn unknown_job_error_truncates_long_id() {
+fn long_job_id_is_truncated_in_the_unknown_job_error() {
     let (mut world, job) = (World::busy(), JobId("x".repeat(100_000)));
     let refusal = world.apply(CancelJob { job, by_administrator: false }).unwrap_err();
     assert!(refusal.to_string().len() < limits::TEXT_MAX);

@@ -62,7 +62,7 @@ fn events(world: &World, reason: &str) -> usize {
 }
 
 #[test]
-fn join_command_issued_before_init_does_not_expire() {
+fn join_command_does_not_expire_while_the_cluster_is_not_initialised() {
     let mut world = World::with_approval();
     world.done(mint("line", Role::Worker, "w9"));
     world.now_ms += 30 * HOUR_MS;
@@ -72,7 +72,7 @@ fn join_command_issued_before_init_does_not_expire() {
 }
 
 #[test]
-fn first_csr_for_bound_name_is_auto_approved() {
+fn first_csr_for_the_node_name_in_a_join_command_is_approved_automatically() {
     let mut world = mk_printed();
     assert_eq!(world.state.join_command_node_name(&"c1".into(), &valid_csr()), Some(&name("w9")));
     assert_eq!(world.state.join_command_node_name(&"c2".into(), &valid_csr()), None);
@@ -84,7 +84,7 @@ fn first_csr_for_bound_name_is_auto_approved() {
 }
 
 #[test]
-fn second_csr_is_denied_and_revokes_token() {
+fn second_csr_with_a_join_command_token_is_denied_and_the_token_is_revoked() {
     let mut world = mk_printed();
     assert_eq!(decide_csr(&mut world, "u1", &valid_csr()), CsrDecision::Approve);
     for uid in 2..50 {
@@ -126,7 +126,7 @@ fn unexpected_csr_with_join_command_token_is_denied() {
 }
 
 #[test]
-fn inactive_or_expired_join_command_approves_no_csr() {
+fn csr_from_an_inactive_or_expired_join_command_is_not_approved() {
     for state in [BootstrapTokenState::Minted, BootstrapTokenState::Ending, BootstrapTokenState::Deleted] {
         let mut world = mk_printed();
         world.state.bootstrap_tokens.get_mut(&TokenId::from("line")).unwrap().state = state;
@@ -141,7 +141,7 @@ fn inactive_or_expired_join_command_approves_no_csr() {
 }
 
 #[test]
-fn join_command_cannot_take_existing_node_name() {
+fn join_command_cannot_be_used_for_the_name_of_an_existing_node() {
     let mut world = mk_printed();
     let taken = world.apply(mint("other", Role::ControlPlane, "cp1")).unwrap_err();
     assert!(matches!(taken, Refusal::NameTaken { .. }), "{taken}");
@@ -163,7 +163,7 @@ fn new_join_command_revokes_previous_one_for_same_name() {
 }
 
 #[test]
-fn file_discovery_join_command_follows_same_csr_rules() {
+fn join_command_with_file_discovery_follows_the_same_csr_rules_as_token_discovery() {
     let mut world = mk_printed();
     let by_file = |id: &str, node: Option<&str>| {
         let purpose = Purpose::FileJoinCommand(Role::Worker, node.map(name));

@@ -39,7 +39,7 @@ fn mk_initialised() -> World {
 }
 
 #[test]
-fn control_plane_join_opens_window_and_blocks_key_rotation() {
+fn joining_control_plane_needs_kubeadm_certs_and_blocks_certificate_key_rotation() {
     let mut world = mk_initialised();
     assert!(!is_open(&world), "the first control plane needs no uploaded certificates");
     assert_eq!(uploaded_ms(&world.state), 0);
@@ -63,7 +63,7 @@ fn control_plane_join_opens_window_and_blocks_key_rotation() {
 }
 
 #[test]
-fn workers_and_direct_certificate_delivery_open_no_window() {
+fn kubeadm_certs_is_not_needed_for_workers_or_for_directly_delivered_certificates() {
     let mut world = mk_initialised();
     let worker = world.worker(3);
     world.advance_to(&worker, JobKind::JoinWorker);
@@ -75,7 +75,7 @@ fn workers_and_direct_certificate_delivery_open_no_window() {
 }
 
 #[test]
-fn control_plane_join_command_keeps_window_open_until_expiry() {
+fn kubeadm_certs_is_kept_until_a_control_plane_join_command_expires() {
     let mut world = mk_initialised();
     let to_make = |world: &World| {
         let cluster = &world.state.clusters[&"c1".into()];
@@ -100,7 +100,7 @@ fn control_plane_join_command_keeps_window_open_until_expiry() {
 }
 
 #[test]
-fn join_waits_while_ready_node_has_same_name() {
+fn join_waits_while_a_ready_node_has_the_same_name() {
     let mut world = mk_initialised();
     let id = world.worker(3);
     let node = world.node(&id).placement().unwrap().name.clone();
@@ -132,7 +132,7 @@ fn join_waits_while_ready_node_has_same_name() {
 }
 
 #[test]
-fn closed_cluster_info_rejects_token_discovery() {
+fn token_discovery_is_rejected_if_cluster_info_is_not_public() {
     let mut world = World::with_approval();
     let revision = world.state.clusters[&"c1".into()].revision;
     let open = world::approved_by(world::spec("c1"), CsrApproval::Muster);

@@ -65,7 +65,7 @@ fn held_lock_is_not_granted_again() {
 }
 
 #[test]
-fn join_as_etcd_voter_releases_lock_immediately() {
+fn etcd_join_lock_is_released_as_soon_as_the_new_member_is_a_voter() {
     let (mut world, holder, waiting) = two_at_etcd();
     let members = Some(vec![member("cp1", false), member("cp2", false)]);
     world.report(&holder, done(members));
@@ -75,7 +75,7 @@ fn join_as_etcd_voter_releases_lock_immediately() {
 }
 
 #[test]
-fn unconfirmed_etcd_join_keeps_lock_until_no_learner_is_seen() {
+fn lock_of_an_unconfirmed_etcd_join_is_kept_until_etcd_lists_no_learner() {
     for outcome in [
         done(None),
         done(Some(vec![member("cp2", true)])),
@@ -95,7 +95,7 @@ fn unconfirmed_etcd_join_keeps_lock_until_no_learner_is_seen() {
 }
 
 #[test]
-fn removed_holders_lock_waits_for_etcd_observation() {
+fn etcd_join_lock_of_a_removed_node_is_kept_until_etcd_members_are_listed() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.done(RemoveNode { node: holder.clone(), reason: String::new(), force: false });
     assert!(world.node(&waiting).message.to_string().contains(holder.as_str()));
@@ -107,7 +107,7 @@ fn removed_holders_lock_waits_for_etcd_observation() {
 }
 
 #[test]
-fn member_list_from_before_join_end_does_not_release_lock() {
+fn etcd_member_list_taken_before_the_join_ended_does_not_release_the_lock() {
     let (mut world, holder, _) = two_at_etcd();
     let early = observe_etcd(&world.state, &c1(), vec![member("cp1", false)]);
     world.report(&holder, failure("Timeout", false));
@@ -116,7 +116,7 @@ fn member_list_from_before_join_end_does_not_release_lock() {
 }
 
 #[test]
-fn lock_never_expires_but_can_be_freed() {
+fn cluster_lock_never_expires_but_a_user_can_release_it() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.now_ms += 1_000 * HOUR_MS;
     assert_eq!(world.apply(grant(LockKind::EtcdJoin, &waiting)).unwrap_err().reason_code(), "LockHeld");
@@ -129,7 +129,7 @@ fn lock_never_expires_but_can_be_freed() {
 }
 
 #[test]
-fn former_lock_holder_can_still_report_its_step() {
+fn former_lock_holder_can_report_its_join_result_without_affecting_the_new_holder() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.report(&holder, JobOutcome::Running { phase: "etcd-join".into(), observation: None });
     let reason = "it looked dead".into();
@@ -140,7 +140,7 @@ fn former_lock_holder_can_still_report_its_step() {
 }
 
 #[test]
-fn init_lock_is_released_only_after_reported_reset() {
+fn init_lock_is_released_only_after_the_failed_holder_reports_a_reset() {
     let mut world = World::new();
     let (one, two) = (world.control_plane(1, "cp1"), world.control_plane(2, "cp2"));
     world.advance_to(&one, JobKind::Init);
@@ -157,7 +157,7 @@ fn init_lock_is_released_only_after_reported_reset() {
 }
 
 #[test]
-fn report_on_inactive_step_is_rejected() {
+fn report_for_a_join_step_that_is_not_active_is_rejected() {
     let (mut world, holder, waiting) = two_at_etcd();
     let early = Report {
         node: waiting.clone(),
@@ -201,7 +201,7 @@ fn failed_join_is_retried_with_backoff_up_to_limit() {
 }
 
 #[test]
-fn failure_after_join_keeps_completed_steps() {
+fn failure_after_kubeadm_join_keeps_the_completed_join_steps() {
     let (step, kind) = ("ready", JobKind::WaitReady);
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
@@ -221,7 +221,7 @@ fn failure_after_join_keeps_completed_steps() {
 }
 
 #[test]
-fn node_gets_one_bootstrap_token_deleted_after_join() {
+fn node_gets_one_bootstrap_token_which_is_deleted_after_the_join() {
     let mut world = World::new();
     world.done(crate::world::create("c2"));
     world.control_plane(1, "cp1");
@@ -248,7 +248,7 @@ fn node_gets_one_bootstrap_token_deleted_after_join() {
 }
 
 #[test]
-fn invalid_step_sequences_are_rejected() {
+fn invalid_sequences_of_join_steps_are_rejected() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
@@ -271,7 +271,7 @@ fn invalid_step_sequences_are_rejected() {
 }
 
 #[test]
-fn token_revoked_during_creation_is_deleted_afterwards() {
+fn token_revoked_while_its_secret_is_being_created_is_deleted_afterwards() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
@@ -309,7 +309,7 @@ fn worker_progress_does_not_change_other_workers() {
 }
 
 #[test]
-fn preflight_verdict_requires_current_report_and_is_idempotent() {
+fn preflight_evaluation_needs_the_current_report_and_is_idempotent() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     let verdict = EvaluatePreflight { node: node.clone(), revision: 1, problem: "kubelet v1.40 is too new".into() };

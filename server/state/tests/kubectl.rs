@@ -50,7 +50,7 @@ fn apply(world: &mut World, revision: u64, problem: Option<&str>) -> ManifestsOu
 }
 
 #[test]
-fn manifests_are_due_until_current_revision_is_applied() {
+fn manifests_stay_pending_until_their_current_revision_is_applied() {
     let mut world = formed();
     world.done(manifests(1));
     assert!(matches!(world.apply(manifests(1)), Err(Refusal::Changed { now: 1, .. })));
@@ -67,7 +67,7 @@ fn manifests_are_due_until_current_revision_is_applied() {
 }
 
 #[test]
-fn repeated_manifest_failure_keeps_first_failure_time() {
+fn repeated_failure_to_apply_manifests_keeps_the_time_of_the_first_failure() {
     let mut world = formed();
     world.done(manifests(1));
     let mut fail = |why: &str| {
@@ -80,7 +80,7 @@ fn repeated_manifest_failure_keeps_first_failure_time() {
 }
 
 #[test]
-fn client_certificate_requires_users_current_key_and_role() {
+fn client_certificate_is_issued_only_for_the_current_key_and_role_of_the_user() {
     let mut world = formed();
     let end_ms = world.now_ms + 60_000;
     world.done(ann());

@@ -30,7 +30,7 @@ fn claim(user: &str, subject: &str) -> CsrClaim {
 /// A removed node's kubelet has a certificate that is valid for a year, and could otherwise renew
 /// it forever.
 #[test]
-fn removed_node_cannot_renew_until_name_is_reassigned() {
+fn removed_node_cannot_renew_its_kubelet_certificate_until_its_name_is_reassigned() {
     let (mut world, id, _) = mk_joining();
     let own = node_name(&world, &id);
     world.done(RemoveNode { node: id, reason: "scrapped".into(), force: false });
@@ -70,7 +70,7 @@ fn kubelet_renews_only_its_own_client_certificate() {
 }
 
 #[test]
-fn serving_csr_allows_only_own_name_and_declared_address() {
+fn serving_csr_may_contain_only_the_name_and_declared_address_of_its_node() {
     let (mut world, _, _) = mk_joining();
     let node = world.pending(4);
     world.done(ApproveNode { pool: Some("workers".into()), name: Some(name("w-listed")), ..world.approval(&node) });

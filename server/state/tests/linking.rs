@@ -129,7 +129,7 @@ pub(crate) fn attacks(claim: &CsrClaim) -> Vec<(&'static str, CsrClaim)> {
 }
 
 #[test]
-fn unexpected_csr_with_node_token_is_denied_with_event() {
+fn unexpected_csr_with_the_token_of_a_node_is_denied_and_emits_an_event() {
     let (world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     for (what, attack) in attacks(&claim) {
@@ -165,7 +165,7 @@ fn node_token_cannot_request_another_nodes_certificate() {
 }
 
 #[test]
-fn second_csr_revokes_token_without_locking_node() {
+fn second_csr_revokes_the_token_but_does_not_quarantine_the_node() {
     let (mut world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -185,7 +185,7 @@ fn second_csr_revokes_token_without_locking_node() {
 }
 
 #[test]
-fn inactive_expired_or_orphaned_token_approves_no_csr() {
+fn csr_with_an_inactive_expired_or_orphaned_token_is_not_approved() {
     let (world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     let denied = |change: &dyn Fn(&mut World)| {
@@ -214,7 +214,7 @@ fn inactive_expired_or_orphaned_token_approves_no_csr() {
 }
 
 #[test]
-fn foreign_csr_is_ignored_and_join_command_csr_waits() {
+fn csr_from_unknown_user_is_ignored_and_one_with_a_generic_token_awaits_manual_approval() {
     let (mut world, id, token) = mk_joining();
     let name = node_name(&world, &id);
     let claim = valid_csr(&name, &token);
@@ -230,13 +230,13 @@ fn foreign_csr_is_ignored_and_join_command_csr_waits() {
 }
 
 #[test]
-fn csrs_are_ignored_when_cluster_approves_them() {
+fn muster_ignores_csrs_when_the_cluster_approves_them_itself() {
     let mut world = World::new();
     assert_eq!(decide_csr(&mut world, "u", &valid_csr("w", &"first-c1".into())), CsrDecision::Ignore);
 }
 
 #[test]
-fn approval_is_withdrawn_after_lock_removal_revocation_or_failure() {
+fn approved_csr_is_denied_after_node_quarantine_removal_failure_or_token_revocation() {
     let (mut world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -254,7 +254,7 @@ fn approval_is_withdrawn_after_lock_removal_revocation_or_failure() {
 }
 
 #[test]
-fn csr_events_without_node_token_are_rate_limited() {
+fn events_about_csrs_not_made_with_a_node_token_are_rate_limited() {
     let (mut world, _, _) = mk_joining();
     let (claim, before) = (valid_csr("w9", &"first-c1".into()), world.state.last_event);
     for number in 0..3 * limits::CSR_EVENTS_MAX {
@@ -269,7 +269,7 @@ fn csr_events_without_node_token_are_rate_limited() {
 }
 
 #[test]
-fn link_event_is_emitted_only_on_condition_change() {
+fn api_connection_event_is_emitted_only_when_the_condition_changes() {
     let mut world = World::with_approval();
     let mut record = |condition, message: &str| {
         world.done(RecordApiAccess {
@@ -286,7 +286,7 @@ fn link_event_is_emitted_only_on_condition_change() {
 }
 
 #[test]
-fn joined_node_readiness_follows_kubernetes_api() {
+fn readiness_of_a_joined_node_follows_its_node_object() {
     let (mut world, id, _) = mk_joining();
     let name = world.node(&id).placement().unwrap().name.clone();
     for _ in 0..20 {
@@ -362,7 +362,7 @@ proptest! {
     /// approved.
     #[test]
     #[ignore = "e2e: slow"]
-    fn only_exact_kubelet_csr_is_approved(
+    fn csr_is_approved_only_if_it_has_exactly_the_form_that_a_kubelet_sends(
         names in texts(), organizations in texts(), groups in texts(), usages in texts(), dns in texts(), honest_parts in 0_u8..32,
     ) {
         let (mut world, id, token) = mk_joining();

@@ -231,7 +231,7 @@ impl Fleet {
 }
 
 #[test]
-fn two_minor_upgrades_run_in_order_with_one_apply_each() {
+fn two_minor_versions_are_rolled_out_in_order_with_one_kubeadm_upgrade_apply_each() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW, "v1.38.1"]));
     assert!(matches!(fleet.world.apply(upgrade(&[NEW])), Err(Refusal::Exists { .. })));
@@ -250,7 +250,7 @@ fn two_minor_upgrades_run_in_order_with_one_apply_each() {
 }
 
 #[test]
-fn control_plane_upgrade_blocked_for_etcd_3_5_26_on_all_members() {
+fn control_plane_upgrade_is_blocked_until_all_etcd_members_run_at_least_3_5_26() {
     let mut fleet = Fleet::new();
     fleet.etcd = ["3.5.24", "3.5.30", "3.5.9"];
     fleet.world.done(upgrade(&[NEW]));
@@ -266,7 +266,7 @@ fn control_plane_upgrade_blocked_for_etcd_3_5_26_on_all_members() {
 }
 
 #[test]
-fn failed_job_halts_upgrade_and_retry_resets_nothing() {
+fn failed_job_halts_the_upgrade_and_retrying_it_does_not_reset_the_node() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_until(|job| job.kind == JobKind::UpgradeKubelet && job.node > id(3)).unwrap();
@@ -285,7 +285,7 @@ fn failed_job_halts_upgrade_and_retry_resets_nothing() {
 }
 
 #[test]
-fn preinstalled_packages_do_not_count_as_upgrade() {
+fn node_is_still_upgraded_if_the_new_version_is_installed_but_not_running() {
     let mut fleet = Fleet::new();
     for node in fleet.world.state.nodes.values_mut() {
         node.observation
@@ -300,7 +300,7 @@ fn preinstalled_packages_do_not_count_as_upgrade() {
 }
 
 #[test]
-fn control_plane_upgrade_excludes_joins_renewals_and_drift_checks() {
+fn control_plane_upgrade_never_overlaps_with_joins_renewals_or_drift_checks() {
     let mut fleet = Fleet::new();
     fleet.configure(|spec| spec.kubeadm.join = json!({ "patches": { "directory": "/etc/patches" } }));
     let fourth = fleet.world.control_plane(7, "cp4");
@@ -377,7 +377,7 @@ fn upgrade_respects_maintenance_window_and_pause() {
 }
 
 #[test]
-fn cancelled_upgrade_finishes_job_and_keeps_failed_node_cordoned() {
+fn cancelling_an_upgrade_lets_the_running_job_finish_and_keeps_a_failed_node_cordoned() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_to(&id(1), JobKind::UpgradeKubelet);

@@ -52,7 +52,7 @@ fn remove(world: &mut World, node: &NodeId) {
 }
 
 #[test]
-fn claimed_name_is_granted_only_if_free() {
+fn machine_gets_its_hostname_as_node_name_only_if_that_name_is_free() {
     let mut world = named();
     world.control_plane(1, "cp1");
     world.token("t-w9", "workers", Some("w9"), 1);
@@ -73,7 +73,7 @@ fn claimed_name_is_granted_only_if_free() {
 }
 
 #[test]
-fn inventory_name_overrides_claimed_name() {
+fn name_from_the_cluster_file_overrides_the_hostname_of_the_machine() {
     let mut world = named();
     let mut machine = claims(1, "a1", Some("t"));
     machine.facts.serial = "rack-7".into();
@@ -82,7 +82,7 @@ fn inventory_name_overrides_claimed_name() {
 }
 
 #[test]
-fn late_hostname_admits_machine_while_token_is_valid() {
+fn machine_that_reports_its_hostname_late_is_admitted_if_its_token_is_still_valid() {
     let mut world = named();
     assert_pending(&mut world, 1, "localhost", "no host name");
     assert_pending(&mut world, 2, "localhost", "no host name");
@@ -93,7 +93,7 @@ fn late_hostname_admits_machine_while_token_is_valid() {
 }
 
 #[test]
-fn removed_node_name_stays_reserved_after_machine_returns() {
+fn name_of_a_removed_node_stays_reserved_after_its_machine_enrols_again() {
     let mut world = named();
     let node = enrol_with_hostname(&mut world, 1, "a1").node;
     remove(&mut world, &node);
@@ -107,7 +107,7 @@ fn removed_node_name_stays_reserved_after_machine_returns() {
 }
 
 #[test]
-fn full_past_names_list_disables_claimed_names() {
+fn naming_a_node_by_hostname_needs_approval_once_the_list_of_past_names_is_full() {
     let mut world = named();
     let node = enrol_with_hostname(&mut world, 1, "a1").node;
     let past = &mut world.state.clusters.get_mut(&"c1".into()).unwrap().past_names;
@@ -118,7 +118,7 @@ fn full_past_names_list_disables_claimed_names() {
 }
 
 #[test]
-fn imported_cluster_requires_approval_for_claimed_name() {
+fn naming_a_node_by_hostname_needs_approval_in_an_imported_cluster() {
     let mut world = World::new();
     let brought = world::import_cluster("c7");
     world.done(CreateCluster { spec: with_names(brought.spec.clone(), "hostname"), ..brought });
@@ -127,7 +127,7 @@ fn imported_cluster_requires_approval_for_claimed_name() {
 }
 
 #[test]
-fn approval_uses_claimed_name_only_if_pool_allows() {
+fn approval_names_the_node_after_its_hostname_only_if_the_pool_allows_it() {
     for (names, hostname, given) in [("hostname", "a1", "a1"), ("hostname", "localhost", ""), ("", "a1", "")] {
         let mut world = World::new();
         world.done(update(&world, names));
@@ -138,7 +138,7 @@ fn approval_uses_claimed_name_only_if_pool_allows() {
 }
 
 #[test]
-fn wrong_clock_is_recorded_on_reenrolment() {
+fn enrolling_again_updates_the_record_of_whether_the_machine_clock_is_wrong() {
     let mut world = named();
     let node = enrol_with_hostname(&mut world, 1, "a1").node;
     for day in ["1970-01-01", ""] {

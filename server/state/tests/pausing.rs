@@ -57,7 +57,7 @@ fn restore_pauses_drift_correction_until_spec_is_applied() {
 }
 
 #[test]
-fn rollback_pauses_until_resume_and_ignores_old_evidence() {
+fn rollback_pauses_the_cluster_until_resumed_and_old_proof_does_not_pause_it_again() {
     let mut world = with_work_due();
     let order = world.done(certificates::renew(&"01node".into()));
     let proof = RecordLostEntries { node: "04node".into(), issued_ms: world.now_ms };
@@ -71,7 +71,7 @@ fn rollback_pauses_until_resume_and_ignores_old_evidence() {
 }
 
 #[test]
-fn backward_clock_jump_pauses_until_caught_up_or_resumed() {
+fn backward_clock_jump_pauses_the_cluster_until_the_clock_catches_up_or_a_user_resumes() {
     let mut world = with_work_due();
     assert_eq!(RecordClock::due(&world.state, world.now_ms, world.now_ms - 59_000), None);
     world.done(RecordClock::due(&world.state, world.now_ms, world.now_ms - DAY_MS).unwrap());
@@ -87,7 +87,7 @@ fn backward_clock_jump_pauses_until_caught_up_or_resumed() {
 }
 
 #[test]
-fn clock_mismatch_pauses_only_with_control_plane_quorum() {
+fn clock_mismatch_pauses_the_cluster_only_if_most_control_planes_report_it() {
     let mut world = with_work_due();
     [1, 4, 5].into_iter().for_each(|machine| report(&mut world, machine, -3_600_000));
     assert_eq!(cluster(&world).safety_pause(), None);
@@ -99,7 +99,7 @@ fn clock_mismatch_pauses_only_with_control_plane_quorum() {
 }
 
 #[test]
-fn user_pause_blocks_renewals_unless_requested_or_expired() {
+fn user_pause_blocks_certificate_renewal_unless_requested_or_certificates_expired() {
     let mut world = with_work_due();
     world.done(steer(MaintenanceAction::Pause));
     assert!(!may_start(&world)[0]);
@@ -109,7 +109,7 @@ fn user_pause_blocks_renewals_unless_requested_or_expired() {
 }
 
 #[test]
-fn already_joined_machine_blocks_init_despite_resume() {
+fn machine_that_is_already_in_a_cluster_blocks_kubeadm_init_and_resume_is_rejected() {
     let (mut world, second) = (World::busy(), NodeId::from("02node"));
     let mut hello: RecordHello = world::hello(&second, world::facts(2));
     hello.preflight.joined = true;
@@ -125,7 +125,7 @@ fn already_joined_machine_blocks_init_despite_resume() {
 }
 
 #[test]
-fn existing_cluster_found_by_agent_pauses_init_until_resume() {
+fn kubeadm_init_is_paused_until_resumed_if_an_agent_finds_an_existing_cluster() {
     let (mut world, first) = (World::busy(), NodeId::from("01node"));
     world.advance_to(&first, JobKind::Init);
     world.report(&first, driver::failure("ClusterExists", true));

@@ -51,7 +51,7 @@ impl Replicas {
 }
 
 #[test]
-fn full_state_rejects_additions_but_allows_deletions() {
+fn state_at_its_size_limit_rejects_additions_but_allows_deletions() {
     let mut fleet = Replicas::new();
     let (_, refused) = fleet.until_refused(|machine| enrol(machine, None));
     assert_eq!(refused.reason_code(), "NoCapacity", "{refused}");
@@ -90,7 +90,7 @@ fn oversized_facts_are_truncated() {
 }
 
 #[test]
-fn long_reason_does_not_displace_advice_in_events() {
+fn long_user_reason_does_not_cut_off_the_advice_in_an_event_message() {
     let events = |locks| {
         let mut world = World::new();
         let (node, reason) = (world.done(enrol(1, None)).node, "too long ".repeat(limits::TEXT_MAX));

@@ -10,7 +10,7 @@ use crate::world::{World, digest, enrol, facts};
 /// The machine is recognized by its old key or its hardware. A thief may have either, and a pool
 /// token is readable in `/proc/cmdline`.
 #[test]
-fn removed_machine_needs_newer_named_token_to_reenrol() {
+fn removed_machine_is_readmitted_only_by_a_node_specific_token_created_after_removal() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 9);
     let early = world.token("early", "workers", Some("w1"), 1);

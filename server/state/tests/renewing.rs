@@ -48,7 +48,7 @@ fn token_is_renewed_when_too_little_time_remains_to_join() {
 }
 
 #[test]
-fn recorded_expiry_matches_secret_throughout_renewal() {
+fn recorded_token_expiry_matches_the_token_secret_throughout_a_renewal() {
     let (mut world, _, token) = mk_joining();
     let first_ms = record(&world, &token).expires_ms;
     world.now_ms = first_ms - 1_000;
@@ -66,7 +66,7 @@ fn recorded_expiry_matches_secret_throughout_renewal() {
 }
 
 #[test]
-fn token_is_not_renewed_after_revocation_join_or_failure() {
+fn token_is_not_renewed_once_it_is_revoked_or_its_node_has_joined_or_failed() {
     let (mut world, id, token) = mk_joining();
     world.now_ms = record(&world, &token).expires_ms - 1_000;
     let mut done = World { state: world.state.clone(), now_ms: world.now_ms };

@@ -43,7 +43,7 @@ fn request_id_reuse_with_different_content_is_rejected() {
 }
 
 #[test]
-fn repeated_request_returns_stored_refusal() {
+fn repeating_a_rejected_request_returns_the_stored_rejection() {
     let mut world = World::new();
     let node = "01node".into();
     let lock =
@@ -94,7 +94,7 @@ fn state_time_is_monotonic() {
 }
 
 #[test]
-fn state_accepts_time_jump_of_years() {
+fn state_accepts_a_command_timestamp_that_is_years_ahead() {
     let mut world = World::new();
     world.now_ms += 3 * 365 * DAY_MS;
     world.done(Sweep {});

@@ -104,7 +104,7 @@ fn restore_keeps_root_ca_and_replaces_intermediates() {
 }
 
 #[test]
-fn restore_fails_on_missing_fleet_used_epoch_or_reseal_error() {
+fn restore_fails_without_a_fleet_with_a_used_key_version_or_if_reencryption_fails() {
     let reseal = |_: &SecretName, secret: &SealedSecret| Ok::<_, ()>(secret.clone());
     assert!(matches!(State::default().restore_as_new(mk_new_fleet(), reseal), Err(RestoreError::NotInitialised)));
     let same = NewFleet { epoch: 1, ..mk_new_fleet() };
@@ -153,7 +153,7 @@ fn restore_invalidates_all_node_keys() {
 }
 
 #[test]
-fn enrolment_after_restore_reports_changed_key() {
+fn machine_enrolling_after_a_restore_is_flagged_if_its_key_has_changed() {
     let mut world = World::busy();
     restore(&mut world);
     let enrolled = world.enrol_as(4, "04again", 44, None);
@@ -250,7 +250,7 @@ fn restored_control_plane_cannot_be_approved_under_another_name() {
 }
 
 #[test]
-fn restore_keeps_locks_and_denials_but_clears_queue() {
+fn restore_keeps_quarantines_and_denials_but_clears_the_approval_queue() {
     let mut world = World::busy();
     world.settle();
     world.done(LockNode { node: "04node".into(), reason: "copied".into() });
@@ -265,7 +265,7 @@ fn restore_keeps_locks_and_denials_but_clears_queue() {
 }
 
 #[test]
-fn machine_without_hardware_ids_is_matched_by_token_name() {
+fn machine_without_hardware_ids_is_matched_by_the_node_name_in_its_token() {
     let mut world = World::new();
     world.token("t-cp1", "control", Some("cp1"), 1);
     let bare = |id: &str, key: u8, token: &str| muster_state::command::Enrol {
@@ -284,7 +284,7 @@ fn machine_without_hardware_ids_is_matched_by_token_name() {
 }
 
 #[test]
-fn pool_token_after_restore_suggests_previous_name() {
+fn machine_enrolling_with_a_pool_token_after_restore_is_offered_its_previous_name() {
     let mut world = World::busy();
     let before = world.node(&"04node".into()).placement().cloned().expect("admitted");
     restore(&mut world);
@@ -297,7 +297,7 @@ fn pool_token_after_restore_suggests_previous_name() {
 }
 
 #[test]
-fn restore_closes_open_tasks_and_drops_stored_replies() {
+fn restore_ends_open_agent_tasks_and_drops_stored_replies() {
     let state = samples::rich();
     assert!(state.tasks(&"c1".into()).any(|(job, _)| job.is_open()));
     assert!(serde_json::to_value(&state).unwrap()["replies"].as_object().is_some_and(|replies| !replies.is_empty()));
@@ -325,7 +325,7 @@ fn only_first_server_can_register_after_restore() {
 }
 
 #[test]
-fn restored_time_is_later_of_backup_and_clock() {
+fn state_time_after_restore_is_the_later_of_backup_time_and_current_time() {
     let late = NewFleet { now_ms: START_MS + 3 * 365 * 24 * 3600 * 1000, ..mk_new_fleet() };
     let reseal = |_: &SecretName, secret: &SealedSecret| Ok::<_, ()>(resealed(secret));
     let state = samples::rich().restore_as_new(late, reseal).unwrap();
@@ -337,7 +337,7 @@ fn restored_time_is_later_of_backup_and_clock() {
 }
 
 #[test]
-fn backup_release_emits_warning_event() {
+fn exporting_a_backup_emits_a_warning_event() {
     let mut world = World::new();
     let release = || ReleaseBackup { key: digest(4), caller: "spiffe://f/user/a".into(), server: "s".into() };
     world.done(release());

@@ -46,7 +46,7 @@ fn worker_with_new_keys_is_matched_to_previous_node() {
 }
 
 #[test]
-fn control_plane_connected_or_locked_node_is_not_matched() {
+fn new_machine_is_not_matched_to_a_control_plane_or_a_connected_or_quarantined_node() {
     let mut world = World::busy();
     world.settle();
     let control_plane = world.done(back(2, 20, None)).node;
@@ -68,7 +68,7 @@ fn control_plane_connected_or_locked_node_is_not_matched() {
 }
 
 #[test]
-fn node_token_readmits_machine_after_each_reboot() {
+fn node_specific_token_readmits_its_machine_after_each_reboot() {
     let mut world = World::new();
     let token = world.token("t-diskless", "workers", Some("w-9"), 3);
     let first = world.done(back(9, 1, Some(token.clone()))).node;
@@ -103,7 +103,7 @@ fn attach(world: &mut World, node: &NodeId) {
 }
 
 #[test]
-fn early_returner_is_admitted_after_disconnect_timeout() {
+fn reenrolled_machine_is_admitted_once_its_old_node_has_been_disconnected_long_enough() {
     let (mut world, node, machine) = mk_back_early();
     assert!(!Sweep::is_due(&world.state, world.now_ms), "the node may still answer");
     world.now_ms += limits::NODE_DISCONNECTED_MS;
@@ -130,7 +130,7 @@ fn pending_clone_does_not_replace_reconnecting_node() {
 }
 
 #[test]
-fn clone_enrolling_during_reconnect_stays_pending() {
+fn clone_that_enrols_while_the_original_node_is_reconnecting_stays_pending() {
     let mut world = World::new();
     let token = world.token("t-diskless", "workers", Some("w-9"), 3);
     let node = world.done(back(9, 1, Some(token.clone()))).node;
@@ -162,7 +162,7 @@ fn control_plane_token_does_not_readmit_machine() {
 }
 
 #[test]
-fn control_plane_is_replaceable_before_its_etcd_join() {
+fn control_plane_that_has_not_joined_etcd_yet_can_be_replaced_by_its_reenrolled_machine() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();

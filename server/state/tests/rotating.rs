@@ -38,7 +38,7 @@ fn all_resealed(state: &State, epoch: u32) -> Vec<Resealed> {
 }
 
 #[test]
-fn epoch_ends_only_after_all_secrets_are_resealed() {
+fn old_data_key_is_deleted_only_after_all_secrets_are_reencrypted() {
     let mut world = mk_world();
     let refused = world.apply(EndEpoch { epoch: 1 }).unwrap_err();
     assert!(refused.to_string().contains("secrets are still sealed with data key 1"), "{refused}");
@@ -53,7 +53,7 @@ fn epoch_ends_only_after_all_secrets_are_resealed() {
 }
 
 #[test]
-fn reseal_skips_concurrently_changed_secret() {
+fn reencryption_skips_a_secret_that_changed_concurrently() {
     let mut world = mk_world();
     let secrets = all_resealed(&world.state, 2);
     let newer = SealedSecret { revision: 2, ..world::secret(77) };
@@ -72,7 +72,7 @@ fn reseal_skips_concurrently_changed_secret() {
 }
 
 #[test]
-fn reseal_does_not_recreate_deleted_secret() {
+fn reencryption_does_not_recreate_a_deleted_secret() {
     let mut world = mk_world();
     let gone = SecretName::BootstrapToken("c1".into(), "nobody".into());
     let secrets = vec![resealed(&gone, &world::secret(1), 2)];
@@ -80,7 +80,7 @@ fn reseal_does_not_recreate_deleted_secret() {
 }
 
 #[test]
-fn reseal_requires_current_epoch_and_bounded_batch() {
+fn reencryption_must_use_the_current_data_key_and_a_limited_batch_size() {
     let mut world = mk_world();
     let secrets = all_resealed(&world.state, 3);
     assert_eq!(world.apply(ResealSecrets { secrets }).unwrap_err().reason_code(), "Epoch");
@@ -92,7 +92,7 @@ fn reseal_requires_current_epoch_and_bounded_batch() {
 }
 
 #[test]
-fn secret_sealed_with_ended_epoch_is_rejected() {
+fn secret_encrypted_with_a_deleted_data_key_is_rejected() {
     let mut world = mk_world();
     let secrets = all_resealed(&world.state, 2);
     world.done(ResealSecrets { secrets });

@@ -33,7 +33,7 @@ fn approve(server: u8) -> ApproveServer {
 }
 
 #[test]
-fn only_founder_registers_itself_as_voter() {
+fn only_the_first_server_can_register_itself_as_a_voter() {
     let mut world = World::new();
     assert_eq!(world.apply(record_server(2)), Err(Refusal::not_found("server", 2)));
     world.done(record_server(1));
@@ -46,7 +46,7 @@ fn only_founder_registers_itself_as_voter() {
 }
 
 #[test]
-fn server_token_is_single_use_and_request_is_idempotent() {
+fn server_token_is_single_use_but_a_join_request_can_be_repeated() {
     let mut world = founded();
     world.done(server_token("s2"));
     let first = world.done(request_server(2, Some("s2")));
@@ -100,7 +100,7 @@ fn server_approval_requires_matching_fingerprint() {
 }
 
 #[test]
-fn only_voters_get_data_keys_and_always_all_epochs() {
+fn only_voters_get_data_keys_and_they_always_get_all_key_versions() {
     let mut world = founded();
     world.learner(2);
     let keys = hand_over(&world.state, 2);
@@ -165,7 +165,7 @@ fn last_voter_with_data_keys_cannot_be_removed() {
 }
 
 #[test]
-fn voter_removal_requires_new_epoch_for_remaining_voters() {
+fn removing_a_voter_requires_a_new_data_key_for_the_remaining_voters() {
     let mut world = founded();
     world.voter(2);
     world.voter(3);
@@ -190,7 +190,7 @@ fn voter_removal_requires_new_epoch_for_remaining_voters() {
 }
 
 #[test]
-fn data_key_handover_must_include_newly_started_epochs() {
+fn data_keys_given_to_a_new_voter_must_include_a_newly_added_key_version() {
     let mut world = founded();
     world.voter(2);
     world.learner(3);
@@ -217,7 +217,7 @@ fn rolled_back_data_directory_is_rejected() {
 }
 
 #[test]
-fn server_cannot_record_unapproved_keys() {
+fn server_cannot_register_keys_that_differ_from_its_approved_keys() {
     let mut world = founded();
     world.learner(2);
     let other_key = RecordServer { key: digest(7), ..record_server(2) };
@@ -262,7 +262,7 @@ fn server_addresses_urls_and_keys_are_validated() {
 }
 
 #[test]
-fn server_tokens_pending_servers_and_voters_are_limited() {
+fn numbers_of_server_tokens_pending_servers_and_voters_are_limited() {
     let mut world = founded();
     for server in 2..2 + u8::try_from(limits::PENDING_SERVERS_MAX).unwrap() {
         world.applicant(server);
@@ -354,7 +354,7 @@ fn server_records_survive_snapshot_round_trip() {
 }
 
 #[test]
-fn server_restart_or_removal_detaches_its_agents() {
+fn agents_are_marked_disconnected_when_their_server_restarts_or_is_removed() {
     let mut world = founded();
     let (first, second) = (world.worker(1), world.worker(2));
     let at = |server, start, stream| Attachment { server, start, stream };

@@ -57,7 +57,7 @@ fn take(world: &mut World, number: u64, ceiling_bytes: u64) {
 }
 
 #[test]
-fn snapshot_is_hourly_and_retried_on_another_control_plane() {
+fn snapshot_is_taken_hourly_and_a_failed_one_is_retried_on_another_control_plane() {
     let mut world = formed();
     assert_eq!([5, 11].map(|minutes| is_due_after(&world, minutes)), [false, true]);
     let events = world.state.last_event;
@@ -89,7 +89,7 @@ fn snapshots_rotate_among_control_planes() {
 }
 
 #[test]
-fn snapshot_is_recorded_once_and_only_from_requested_node() {
+fn snapshot_is_recorded_once_and_only_from_the_node_that_was_asked_to_take_it() {
     let mut world = formed();
     assert!(world.apply(BeginSnapshot { node: "04node".into(), ..begin(1) }).is_err(), "a worker");
     world.done(begin(1));
@@ -101,7 +101,7 @@ fn snapshot_is_recorded_once_and_only_from_requested_node() {
 }
 
 #[test]
-fn retention_keeps_hourly_for_day_and_daily_for_week() {
+fn hourly_snapshots_are_kept_for_a_day_and_daily_snapshots_for_a_week() {
     let mut world = formed();
     world.now_ms = world.now_ms.next_multiple_of(DAY_MS) + HOUR_MS / 2;
     for number in 1..=240 {
@@ -115,7 +115,7 @@ fn retention_keeps_hourly_for_day_and_daily_for_week() {
 }
 
 #[test]
-fn size_limit_evicts_oldest_but_keeps_last_replicated_snapshot() {
+fn size_limit_evicts_the_oldest_snapshots_but_keeps_the_newest_replicated_one() {
     let mut world = formed();
     take(&mut world, 1, 400);
     world.done(RecordSnapshotCopies { server: 2, copies: [(id(1), true)].into() });
@@ -144,7 +144,7 @@ fn only_control_plane_that_has_not_started_joining_is_adopted() {
 }
 
 #[test]
-fn real_control_plane_takes_snapshots_instead_of_simulated_ones() {
+fn real_control_plane_is_preferred_over_simulated_ones_for_taking_snapshots() {
     let mut world = formed();
     for node in world.state.nodes.values_mut() {
         node.simulated = node.id.as_str() != "03node";

@@ -86,7 +86,7 @@ fn mk_almost() -> (World, NodeId, TokenId, CsrClaim) {
 }
 
 #[test]
-fn sole_csr_is_approved_once_token_is_unusable() {
+fn only_csr_of_a_token_is_approved_once_the_token_can_no_longer_be_used() {
     let (mut world, id, token, claim) = mk_asking();
     assert_eq!(next_action(&world, "u1", &claim), NextAction::Decide);
     assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
@@ -114,7 +114,7 @@ fn sole_csr_is_approved_once_token_is_unusable() {
 }
 
 #[test]
-fn repeated_decision_on_held_csr_changes_nothing() {
+fn reevaluating_a_csr_whose_approval_is_delayed_changes_nothing() {
     let (mut world, _, _, claim) = mk_asking();
     decide_csr(&mut world, "u1", &claim);
     let before = world.state.clone();
@@ -124,7 +124,7 @@ fn repeated_decision_on_held_csr_changes_nothing() {
 }
 
 #[test]
-fn second_csr_denies_both_and_revokes_token() {
+fn second_csr_with_the_same_token_gets_both_denied_and_the_token_revoked() {
     for wait_ms in [0, CSR_GRACE_PERIOD_MS, CSR_GRACE_PERIOD_MS + 9_000] {
         let (mut world, id, token, claim) = mk_asking();
         assert!(is_held(&decide_csr(&mut world, "first", &claim)));
@@ -148,7 +148,7 @@ fn second_csr_denies_both_and_revokes_token() {
 }
 
 #[test]
-fn csr_before_kubelet_start_is_held_and_keeps_token() {
+fn csr_submitted_before_the_kubelet_starts_stays_pending_and_the_token_stays_valid() {
     let (mut world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     report_phase(&mut world, &id, "join", "preflight");
@@ -162,7 +162,7 @@ fn csr_before_kubelet_start_is_held_and_keeps_token() {
 }
 
 #[test]
-fn control_plane_csr_is_expected_at_etcd_join() {
+fn grace_period_for_a_control_plane_csr_starts_when_the_node_begins_joining_etcd() {
     let (mut world, _, _) = mk_joining();
     let id = world.control_plane(3, "cp2");
     world.advance_to(&id, JobKind::JoinEtcd);
@@ -183,7 +183,7 @@ fn control_plane_csr_is_expected_at_etcd_join() {
 }
 
 #[test]
-fn invalid_csr_is_denied_immediately_and_spoils_token() {
+fn invalid_csr_is_denied_immediately_and_its_token_is_revoked() {
     let (world, id, _, claim) = mk_asking();
     for (what, attack) in attacks(&claim) {
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
@@ -195,7 +195,7 @@ fn invalid_csr_is_denied_immediately_and_spoils_token() {
 }
 
 #[test]
-fn held_csr_is_denied_after_node_or_token_changes() {
+fn pending_csr_is_denied_if_its_node_or_token_changes() {
     let denied = |what: &str, change: &dyn Fn(&mut World, &NodeId, &TokenId)| {
         for almost in [false, true] {
             let (mut world, id, token, claim) = if almost { mk_almost() } else { mk_asking() };
@@ -222,7 +222,7 @@ fn held_csr_is_denied_after_node_or_token_changes() {
 }
 
 #[test]
-fn held_csr_is_denied_if_token_expires() {
+fn pending_csr_is_denied_if_its_token_expires() {
     let (mut world, _, token, claim) = mk_asking();
     decide_csr(&mut world, "u1", &claim);
     world.now_ms += CSR_GRACE_PERIOD_MS;
@@ -254,7 +254,7 @@ fn with(world: &World, csr_approval: CsrApproval) -> UpdateCluster {
 }
 
 #[test]
-fn strict_mode_can_be_toggled_but_approver_is_fixed() {
+fn strict_mode_can_be_toggled_but_csr_approval_cannot_be_handed_back_to_kubernetes() {
     let (mut world, _, _, claim) = mk_asking();
     assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     assert_eq!(world.apply(with(&world, CsrApproval::Auto)).unwrap_err().reason_code(), "Invalid");
@@ -266,7 +266,7 @@ fn strict_mode_can_be_toggled_but_approver_is_fixed() {
 }
 
 #[test]
-fn approval_survives_switch_to_strict_mode() {
+fn approved_csr_stays_approved_after_a_switch_to_strict_mode() {
     let (mut world, id, _, claim) = mk_asking();
     world.done(with(&world, CsrApproval::Muster));
     assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -289,7 +289,7 @@ fn mk_line() -> (World, CsrClaim) {
 }
 
 #[test]
-fn named_join_command_csr_is_held_too() {
+fn approval_is_also_delayed_for_a_csr_from_a_node_specific_join_command() {
     let (mut world, claim) = mk_line();
     let line: TokenId = "line".into();
     assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
@@ -332,7 +332,7 @@ proptest! {
     /// token, and only after the token has become unusable.
     #[test]
     #[ignore = "e2e: slow"]
-    fn no_csr_is_approved_while_token_may_be_shared(actions in prop::collection::vec((0_u8..20, 0_u64..16_000), 1..60)) {
+    fn no_csr_is_approved_while_someone_else_could_still_use_its_token(actions in prop::collection::vec((0_u8..20, 0_u64..16_000), 1..60)) {
         let (mut world, id, token) = mk_joining();
         let claim = valid_csr(&node_name(&world, &id), &token);
         let mut wrong = claim.clone();

@@ -68,7 +68,7 @@ fn missing_token_is_replaced_unless_join_has_started() {
 }
 
 #[test]
-fn stale_token_drift_reports_are_ignored() {
+fn outdated_reports_of_a_changed_token_secret_are_ignored() {
     let (mut world, _, token) = mk_waiting();
     report_drift(&mut world, &token, Some(TokenDifference::Unsigned));
     report_drift(&mut world, &token, Some(TokenDifference::LeftOver));
@@ -83,7 +83,7 @@ fn stale_token_drift_reports_are_ignored() {
 }
 
 #[test]
-fn unsigned_token_is_reported_on_node_until_revoked() {
+fn node_status_reports_a_missing_cluster_info_signature_until_the_token_is_revoked() {
     let (mut world, id, token) = mk_waiting();
     world.state.bootstrap_tokens.get_mut(&token).unwrap().state = BootstrapTokenState::Minted;
     report_drift(&mut world, &token, Some(TokenDifference::Unsigned));
@@ -93,7 +93,7 @@ fn unsigned_token_is_reported_on_node_until_revoked() {
 }
 
 #[test]
-fn leftover_token_secret_emits_event_each_time() {
+fn event_is_emitted_each_time_the_secret_of_a_deleted_token_is_found_again() {
     let (mut world, _, _) = mk_waiting();
     let line = mint_join_command_token(&mut world);
     world.done(RevokeToken { id: line.clone() });
@@ -105,7 +105,7 @@ fn leftover_token_secret_emits_event_each_time() {
 }
 
 #[test]
-fn token_expiry_clears_drift_and_records_deletion_time() {
+fn expired_token_is_no_longer_marked_as_drifted_and_its_deletion_time_is_recorded() {
     let (mut world, id, token) = mk_waiting();
     world.advance_to(&id, JobKind::JoinWorker);
     report_drift(&mut world, &token, Some(TokenDifference::Missing));

@@ -30,7 +30,7 @@ fn starts(world: &mut World, server: u8, knows: Version) {
 }
 
 #[test]
-fn version_activation_requires_all_servers_and_allows_earlier_rollback() {
+fn new_state_version_needs_all_servers_upgraded_and_they_can_downgrade_until_then() {
     let mut world = fleet();
     assert_eq!((world.state.version, world.state.upgrade()), (newest(), Upgrade::None));
     assert_eq!(world.done(FinishServerUpgrade {}), newest(), "there is nothing to finish");
@@ -51,7 +51,7 @@ fn version_activation_requires_all_servers_and_allows_earlier_rollback() {
 }
 
 #[test]
-fn removed_server_does_not_block_version_activation() {
+fn removed_server_does_not_block_activating_a_new_state_version() {
     let mut world = fleet();
     starts(&mut world, 1, next());
     starts(&mut world, 2, next());
@@ -60,7 +60,7 @@ fn removed_server_does_not_block_version_activation() {
 }
 
 #[test]
-fn old_binary_is_rejected_after_version_activation() {
+fn old_server_binary_is_rejected_once_a_new_state_version_is_active() {
     let mut world = fleet();
     (1..=3).for_each(|server| starts(&mut world, server, next()));
     world.done(FinishServerUpgrade {});

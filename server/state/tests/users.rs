@@ -51,7 +51,7 @@ fn user_key_is_valid_until_revoked() {
 }
 
 #[test]
-fn last_admin_cannot_be_revoked_and_voter_host_can_add_one() {
+fn last_admin_cannot_be_revoked_and_the_host_of_a_voter_can_register_a_new_admin() {
     let mut world = World::new();
     world.done(of_host(1, 1));
     world.done(add("ann", 2, Approver));
@@ -80,7 +80,7 @@ fn invalid_reserved_or_duplicate_user_names_are_rejected() {
 }
 
 #[test]
-fn removing_server_revokes_its_host_user_unless_last_admin() {
+fn removing_a_server_revokes_the_user_of_its_host_unless_that_is_the_last_admin() {
     let mut world = World::new();
     let remove = |server| RemoveServer { server, force: false, reason: String::new() };
     world.done(record_server(1));
@@ -115,7 +115,7 @@ fn with_grants(name: &str, asker: &str) -> RevokeUser {
 }
 
 #[test]
-fn cascading_revocation_handles_cycles_and_spares_caller() {
+fn revoking_what_a_user_created_handles_cycles_and_does_not_revoke_the_caller() {
     let mut world = World::new();
     world.done(add("ann", 1, Admin));
     by(&mut world, "ann", add("bob", 2, Admin));
@@ -136,7 +136,7 @@ fn cascading_revocation_handles_cycles_and_spares_caller() {
 }
 
 #[test]
-fn expired_token_is_dropped_from_creators_grants() {
+fn expired_token_is_dropped_from_the_list_of_tokens_that_its_user_created() {
     let mut world = World::new();
     world.done(add("ann", 1, Admin));
     by(&mut world, "ann", server_token("s1"));

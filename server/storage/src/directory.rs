@@ -19,7 +19,7 @@ const GENERATION_PREFIX: &str = "muster generation ";
 const LOG: &str = "log";
 /// The suffix of an incomplete file or directory, which is safe to remove.
 const UNFINISHED: &str = ".new";
-/// Maximum size of the marker, lock and generation files. Each holds one short line.
+/// Maximum size of the format marker, lock and start counter files. Each holds one short line.
 const SMALL_FILE_BYTES_MAX: u64 = 4096;
 
 /// A data directory that is locked by this process until the value is dropped.
@@ -137,7 +137,8 @@ impl DataDirectory {
     }
 }
 
-/// Returns whether the marker file exists. Fails if it names an unsupported layout.
+/// Returns whether the data directory's format marker file exists. Fails if the file names an
+/// unsupported layout.
 fn has_marker(path: &Path) -> Result<bool, Error> {
     if !path.exists() {
         return Ok(false);

@@ -72,7 +72,8 @@ enum Operation {
     Read(Range<u64>, usize, oneshot::Sender<Records>),
 }
 
-/// The latest committed position that is not in a batch yet. Locked only to set or take it.
+/// The latest Raft commit position that has not been added to a write batch yet. Locked only to set
+/// or take it.
 #[derive(Clone, Default)]
 struct Committed(Arc<Mutex<Option<Vec<u8>>>>);
 
@@ -182,8 +183,8 @@ impl Store {
         self.durably(|done| Operation::SaveVote(vote, done)).await
     }
 
-    /// Records the committed position. It is written with the next append, or when the store is
-    /// closed. The stored position may lag, so it is not worth waking the storage thread for it.
+    /// Records the Raft commit position in memory. It is written with the next append or when the
+    /// store is closed, because Raft tolerates a stale value on disk.
     pub fn note_committed(&self, position: Vec<u8>) {
         self.committed.note(position);
     }

@@ -30,8 +30,8 @@ pub enum Error {
     Thread(#[source] io::Error),
     /// Stored data is corrupt or missing.
     #[error(
-        "{what} is damaged: {detail}; this server must not run on it: remove it from the fleet and add it again, \
-         or restore a backup"
+        "{what} is damaged: {detail}; this server must not run on this data: remove the server from the fleet and \
+         add it again, or restore a backup"
     )]
     Damaged {
         /// The affected record or file.

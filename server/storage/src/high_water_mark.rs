@@ -22,7 +22,8 @@ use super::directory::replace_file;
 const MAGIC: &[u8; 8] = b"MUSTWITN";
 const BYTES: usize = 8 + 8 + 32;
 
-/// The open high-water mark file, which the storage thread updates.
+/// The open file that records the number of the last durable write batch, so that a log that has
+/// lost acknowledged writes is detected at startup.
 pub struct HighWaterMark {
     path: PathBuf,
     file: File,

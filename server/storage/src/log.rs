@@ -33,11 +33,11 @@ pub(super) struct Values {
 /// The range of the log, and the digest and size of each record.
 #[derive(Debug, Default)]
 pub(super) struct Log {
-    /// The index of the first slot. `None` until something is appended or purged, in which case the
-    /// first append may have any index.
+    /// The index of the first record. `None` if nothing was ever appended or purged; the first
+    /// append may then have any index.
     first: Option<u64>,
     slots: VecDeque<Slot>,
-    /// The total payload size of all slots.
+    /// The total payload size of all records, in bytes.
     payload_bytes: usize,
     purged: Option<PurgePoint>,
     /// The digest of the last purged record, or zero if that record was never stored here.

@@ -48,7 +48,7 @@ pub enum Kind {
     Purged = 4,
     /// The bounds of the log, which reveal a missing first or last record.
     Extent = 5,
-    /// The number of the last batch; see [`super::witness`].
+    /// The sequence number of the last write batch; see [`super::high_water_mark`].
     Batch = 6,
 }
 

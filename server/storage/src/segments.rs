@@ -12,7 +12,8 @@
 //!
 //! Integers are big-endian, and crc is CRC-32 (IEEE 802.3). Frames are numbered across all
 //! segments, so a missing frame is detected. Only the end of the last segment may be torn, by a
-//! power failure before the sync. [`super::witness`] detects if acknowledged data is missing there.
+//! power failure before the sync. [`super::high_water_mark`] detects if acknowledged data is
+//! missing there.
 //! Space for the next frames is preallocated and reads as zeros, so that an fdatasync does not have
 //! to write a new file length.
 //!
@@ -44,7 +45,8 @@ const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 /// The number of bytes preallocated at a time.
 const PREALLOCATE_BYTES: u64 = 1024 * 1024;
 
-/// If an old segment has at most this many live bytes, they are copied so that it can be removed.
+/// If an old segment has at most this many live bytes, they are copied to the newest segment so
+/// that the old one can be removed.
 const COPIED_BYTES_MAX: usize = 256 * 1024;
 
 const SUFFIX: &str = ".segment";
@@ -253,8 +255,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes segments without live data, oldest first. In that order, the deletion of a key is
-    /// never removed before the value that it deleted.
+    /// Removes segments without live data. Going oldest first ensures that a deletion marker
+    /// outlives the value that it deleted, which would otherwise reappear after a restart.
     fn remove_old(&mut self) -> Result<(), Error> {
         while self.segments.len() > 1 && self.segments[0].live_bytes == 0 {
             let path = &self.segments[0].path;

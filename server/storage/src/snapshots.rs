@@ -119,8 +119,8 @@ impl Snapshots {
         }
     }
 
-    /// Returns the index of the older retained snapshot. The log must reach back to it, so that it
-    /// can replace the newest.
+    /// Returns the index of the older of the two retained snapshots. The log must not be purged
+    /// beyond this index, so that the state can be rebuilt if the newer snapshot is corrupt.
     ///
     /// # Errors
     /// Returns [`Error::Io`] if the directory cannot be listed.

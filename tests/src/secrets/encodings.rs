@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn every_encoding_is_found_at_any_offset() {
+    fn secret_is_found_in_every_encoding_at_any_offset() {
         let material: Vec<u8> = (0..40).map(|n| 251_u8.wrapping_mul(n).wrapping_add(7)).collect();
         for before in 0..9 {
             let around = [&b"some text"[..before], &material, b"and more"].concat();

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn kubeadm_and_openssl_keys_yield_private_components() {
+    fn private_components_are_extracted_from_kubeadm_and_openssl_keys() {
         let vectors = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors");
         for (file, numbers) in [
             ("cluster-rsa/pki/ca.key", 3),

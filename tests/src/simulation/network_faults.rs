@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn storm_drops_duplicates_and_reorders_messages() {
+    fn network_storm_causes_message_loss_duplication_and_reordering() {
         let mut network_faults = NetworkFaults::new(1);
         network_faults.set(7, storm(30, 30));
         let deliveries: Vec<_> = (0..1000).map(|_| network_faults.delivery_delays(1, 2)).collect();
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn split_blocks_both_directions_and_one_way_faults_block_one() {
+    fn partition_blocks_both_directions_and_a_one_way_fault_blocks_only_one() {
         let mut network_faults = NetworkFaults::new(1);
         network_faults.set(1, Rule::Split(vec![1, 2]));
         assert_eq!(
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn link_delays_depend_only_on_seed_not_other_links() {
+    fn delays_between_two_servers_depend_on_the_seed_but_not_on_other_traffic() {
         let deliveries = |seed: u64, disturb: bool| -> Vec<_> {
             let mut network_faults = NetworkFaults::new(seed);
             network_faults.set(1, storm(20, 20));

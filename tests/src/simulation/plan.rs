@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn at_most_one_clock_jumps_one_year_ahead() {
+    fn fault_plan_moves_at_most_one_clock_a_year_ahead() {
         let years: Vec<usize> = (0..500).map(|seed| faults::years(&mut Plan::of(seed).faults).count()).collect();
         assert_eq!(years.iter().max(), Some(&1));
     }

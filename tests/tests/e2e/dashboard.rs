@@ -147,7 +147,7 @@ async fn confirm_action(browser: &Browser, question: &str, result: &str) -> Resu
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
-async fn bulk_approval_denial_and_lock_can_be_undone() -> Result<()> {
+async fn bulk_approval_denial_and_quarantine_can_each_be_undone_in_the_dashboard() -> Result<()> {
     let server = Server::bootstrap()?;
     let browser = Browser::start(server.home()).await?;
     ClusterFile::new("prod").pool("worker", "worker", "approve", &[]).apply(&server)?;

@@ -86,7 +86,7 @@ fn field_contains(node: &Value, field: &str, words: &str) -> bool {
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn tpm_key_readmits_machine_but_not_lookalike_or_clone() -> Result<()> {
+fn tpm_key_readmits_its_machine_but_not_a_clone_or_one_with_the_same_hardware_ids() -> Result<()> {
     let fixture = Fixture::new()?;
     let (mut own, mut other) = (Swtpm::new()?, Swtpm::new()?);
     let machine = fixture.power_on("first", Board::Tpm(&mut own))?;
@@ -111,7 +111,7 @@ fn tpm_key_readmits_machine_but_not_lookalike_or_clone() -> Result<()> {
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn firmware_key_readmits_machine_without_tpm_if_pool_allows() -> Result<()> {
+fn key_stored_in_firmware_readmits_a_machine_without_a_tpm_if_its_pool_allows_that() -> Result<()> {
     let fixture = Fixture::new()?;
     let variables = fixture.server.home().join("variables.fd");
     let name: Vec<u8> = "MusterDeviceKey".encode_utf16().flat_map(u16::to_le_bytes).collect();

@@ -59,7 +59,7 @@ fn control_planes_join_despite_server_outage_and_kubeadm_failure() -> Result<()>
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn control_plane_joins_despite_agent_crash_while_etcd_learner() -> Result<()> {
+fn control_plane_joins_despite_an_agent_crash_while_its_etcd_member_is_a_learner() -> Result<()> {
     run_lab("1.33.4", "interrupted-join.sh", &["learner"])
 }
 
@@ -77,12 +77,12 @@ fn leftover_files_from_previous_cluster_do_not_affect_join() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn released_cluster_renews_kubelet_certificates() -> Result<()> {
+fn cluster_still_renews_kubelet_certificates_after_it_is_deleted_from_muster() -> Result<()> {
     run_lab("1.33.4", "leaving.sh", &[])
 }
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn tunnels_carry_join_etcd_repair_drain_and_upgrade() -> Result<()> {
+fn tunnels_through_agents_support_joining_repairing_etcd_draining_and_upgrading() -> Result<()> {
     run_lab("1.33.4", "tunnel.sh", &[])
 }

@@ -29,19 +29,19 @@ const CONCURRENCY: usize = 4;
 
 #[test]
 #[ignore = "e2e: slow"]
-fn failed_fsync_exits_process_without_retry_or_data_loss() {
+fn process_exits_after_a_failed_fsync_without_retrying_or_losing_data() {
     fail_each_fsync().unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn simulated_full_disk_exits_process_without_data_loss() {
+fn process_exits_without_data_loss_when_the_simulated_disk_is_full() {
     fill_up().unwrap();
 }
 
 #[test]
 #[ignore = "e2e: needs root"]
-fn full_tmpfs_exits_process_without_data_loss() {
+fn process_exits_without_data_loss_when_its_tmpfs_is_full() {
     fill_up_for_real().unwrap();
 }
 

@@ -47,7 +47,7 @@ fn number_in(path: &str, before: &str, after: &str) -> Result<u64> {
 }
 
 #[test]
-fn sum_of_memory_limits_fits_systemd_unit_and_statefulset() -> Result<()> {
+fn sum_of_internal_memory_limits_is_within_the_systemd_and_statefulset_limits() -> Result<()> {
     let ceiling = number_in("deploy/systemd/muster.service", "MemoryMax=", "G")?;
     assert_eq!(number_in("deploy/kubernetes/fleet/servers.yaml", "limits: {memory:", "Gi}")?, ceiling);
     shares().iter().for_each(|(what, bytes)| println!("{:6} MiB  {what}", bytes >> 20));
@@ -173,7 +173,7 @@ async fn unapproved_client_with_incomplete_requests_stays_in_memory_budget() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn enrolment_reads_largest_valid_statement_and_rejects_oversized() -> Result<()> {
+async fn enrolment_reads_a_request_of_the_maximum_size_and_rejects_a_larger_one() -> Result<()> {
     let server = Server::bootstrap()?;
     let prove = async |bytes| {
         EnrolmentStream::open(&server).await?.prove(Proof { statement: vec![0; bytes], ..Proof::default() }).await
@@ -226,7 +226,7 @@ fn applicant_with_large_facts(name: &str) -> Result<Applicant> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn unapproved_log_writes_are_rate_limited_but_token_holders_are_not() -> Result<()> {
+async fn enrolments_without_a_valid_token_are_rate_limited_but_those_with_one_are_not() -> Result<()> {
     let (server, token) = server_with_token()?;
     // The token ID is not secret.
     let guessed = format!("{}{}", &token[..13], "a".repeat(32));

@@ -35,7 +35,7 @@ fn nothing_acknowledged_is_lost_when_random_unsynced_pages_survive() {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn server_starts_after_power_cut_at_each_early_fsync() {
+fn server_restarts_after_a_power_cut_at_any_of_its_first_fsyncs() {
     cut_at_each_fsync(40).unwrap();
 }
 

@@ -21,7 +21,7 @@ const EXEMPT: [(&str, &str); 2] =
     [("proto/src/generated/", "tonic writes a `connect` that nobody calls"), ("server/src/app/sockets.rs", "listens")];
 
 #[test]
-fn only_dial_package_opens_connections() {
+fn only_the_muster_dial_crate_opens_network_connections() {
     let mut found = Vec::new();
     for file in
         production_sources().into_iter().filter(|file| !EXEMPT.iter().any(|(path, _)| file.path.starts_with(path)))

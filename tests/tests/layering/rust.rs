@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_are_detected_in_every_form_of_use() {
+    fn rust_paths_are_detected_in_every_syntactic_form() {
         let text = "use crate::api::x;\nuse crate::{\n  cli::{a, b::c},\n  seal,\n};\nlet y = crate::pki::z();\n\
                     pub(crate) fn f() {}\npub(in crate::hidden) fn g() {}\nuse other::crate_name;";
         let paths: Vec<String> = paths_used(&code(text), "crate").into_iter().collect();
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn name_matches_only_whole_words() {
+    fn identifier_search_matches_only_whole_words() {
         assert!(names("use muster_proto::x;", "muster_proto"));
         assert!(!names("use muster_protocol::x;", "muster_proto"));
     }

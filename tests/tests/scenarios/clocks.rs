@@ -47,7 +47,7 @@ fn fleet_created_in_1970_survives_clock_correction() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn server_user_and_learner_recover_after_400_days_offline() -> Result<()> {
+fn voter_learner_and_user_all_recover_after_400_days_offline() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::with(1, &settings_with_clock(&clock))?;
     let learner = fleet.add_learner(&settings_with_clock(&clock))?;
@@ -95,7 +95,7 @@ fn wrong_machine_clock_is_reported_until_corrected() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn server_with_clock_one_hour_ahead_follows_and_is_flagged() -> Result<()> {
+fn server_with_its_clock_one_hour_ahead_works_as_a_follower_and_is_reported() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::of(2)?;
     let third = fleet.add_learner(&settings_with_clock(&clock))?;

@@ -59,7 +59,7 @@ fn dump_memory(process: u32, to: &Path) -> Result<u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn compromised_learner_yields_no_secrets_or_admin_access() -> Result<()> {
+async fn compromising_a_learner_gives_an_attacker_no_secrets_or_admin_access() -> Result<()> {
     let (mut fleet, machines, token) = tokio::task::spawn_blocking(with_learner).await??;
     let learner = &fleet.servers[1];
     let bytes = dump_memory(learner.process_id().context("still running")?, &learner.home().join("memory"))?;
@@ -111,7 +111,7 @@ fn connected_agents(server: &Server) -> Result<u64, String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
+fn removed_voter_that_runs_on_its_own_cannot_take_over_machines_or_access_the_fleet() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&fleet.servers[0])?;
     let mut machine = fleet.servers[0].machine("cp-1")?;

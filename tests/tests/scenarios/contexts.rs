@@ -20,7 +20,7 @@ fn copy_context(server: &Server) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn context_is_relocatable_and_local_context_follows_port_change() -> Result<()> {
+fn cli_context_works_when_copied_and_the_local_context_is_updated_when_the_port_changes() -> Result<()> {
     let mut server = Server::bootstrap()?;
     let config = copy_context(&server)?;
     let text = fs::read_to_string(&config)?;
@@ -42,7 +42,7 @@ fn context_is_relocatable_and_local_context_follows_port_change() -> Result<()> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn context_learns_all_servers_and_fails_over() -> Result<()> {
+fn cli_context_learns_all_server_addresses_and_fails_over_between_them() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let config = copy_context(&fleet.servers[0])?;
     let only_first = format!("learned = [\"https://{}:9445\"]", fleet.servers[0].address());

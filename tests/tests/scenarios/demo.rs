@@ -15,7 +15,7 @@ fn assert_ready(output: &Output, all: usize) {
 }
 
 #[test]
-fn default_demo_survives_leader_kill_and_exits() -> Result<()> {
+fn default_demo_runs_to_completion_although_the_leader_is_killed() -> Result<()> {
     let output = simulate(&[])?;
     assert_ready(&output, 11);
     assert!(output.stderr.contains("kubeadm is simulated; everything else is real"), "{output:?}");
@@ -54,7 +54,7 @@ fn demo_works_with_one_or_two_machines() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn demo_on_fleet_removes_its_cluster_and_nodes() -> Result<()> {
+fn demo_on_an_existing_fleet_removes_its_cluster_and_nodes_afterwards() -> Result<()> {
     let fleet = Fleet::of(1)?;
     let output = fleet.muster(&["demo", "--on-fleet", "--nodes", "5", "--fault", "machines-restart"])?;
     assert_ready(&output, 5);

@@ -54,7 +54,7 @@ fn fleet_certificate_verifies_against_root_ca_alone() -> Result<()> {
 }
 
 #[test]
-fn configured_web_certificate_is_required_at_start_and_served() -> Result<()> {
+fn server_fails_to_start_without_its_configured_web_certificate_and_serves_it_once_present() -> Result<()> {
     let mut server = Server::prepared("info")?;
     let (certificate, key) = (server.home().join("web.crt"), server.home().join("web.key"));
     let files = format!("certificate = {certificate:?}\nkey = {key:?}\n");

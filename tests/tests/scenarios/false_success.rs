@@ -19,7 +19,7 @@ fn wait_for_status(server: &Server, text: &str) -> Result<i32> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn apply_rejects_changes_that_cannot_reach_running_cluster() -> Result<()> {
+fn apply_rejects_changes_that_would_have_no_effect_on_a_running_cluster() -> Result<()> {
     let server = Server::bootstrap()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
     let (lines, text) = (file.apply(&server)?, file.text());
@@ -62,7 +62,7 @@ fn apply_rejects_changes_that_cannot_reach_running_cluster() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn status_reports_api_server_outage_with_etcd_quorum_loss() -> Result<()> {
+fn status_reports_etcd_quorum_loss_as_the_only_problem_when_the_api_server_is_also_down() -> Result<()> {
     let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
     let mut machine = server.machine("cp1")?;

@@ -60,7 +60,7 @@ async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
 }
 
 #[test]
-fn cli_reports_line_of_secret_without_printing_it() -> Result<()> {
+fn cli_reports_the_line_number_of_a_secret_without_printing_the_secret() -> Result<()> {
     let file =
         format!("{FILE}  kubeadm: {{ kubelet: {{ staticPodURL: 'https://ann:hunter2@pods', maxPods: many }} }}\n");
     let output = Server::bootstrap()?.muster_with(&["cluster", "apply", "-f", "-"], &file)?;
@@ -74,7 +74,7 @@ fn cli_reports_line_of_secret_without_printing_it() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn anonymous_support_bundle_omits_expected_machines_and_reasons() -> Result<()> {
+async fn anonymous_support_bundle_omits_inventory_details_and_reasons_entered_by_users() -> Result<()> {
     let server = Server::bootstrap()?;
     for name in ["prod", "gone"] {
         let output = server.muster_with(&["cluster", "apply", "-f", "-"], &FILE.replace("prod", name))?;

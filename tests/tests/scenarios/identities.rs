@@ -46,7 +46,7 @@ fn status_of<T>(attempt: Result<T>) -> Result<tonic::Status> {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn overreaching_csr_is_rejected_without_consuming_token() -> Result<()> {
+async fn csr_that_requests_extra_names_or_rights_is_rejected_without_consuming_the_token() -> Result<()> {
     let server = prod()?;
     let token = token(&server, &["--pool", "worker"])?;
     let machine = Applicant::new("greedy")?;
@@ -104,7 +104,7 @@ async fn overreaching_csr_is_rejected_without_consuming_token() -> Result<()> {
 }
 
 #[tokio::test]
-async fn enrolment_statement_is_bound_to_stream_key_and_fleet() -> Result<()> {
+async fn signed_enrolment_request_is_valid_only_for_its_own_stream_and_key_and_fleet() -> Result<()> {
     let server = prod()?;
     let token = token(&server, &["--pool", "worker", "--uses", "9"])?;
     let (machine, attacker) = (Applicant::new("honest")?, Applicant::new("thief")?);
@@ -166,7 +166,7 @@ async fn repeated_enrolment_with_same_key_returns_same_certificate() -> Result<(
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn each_rpc_is_served_only_to_its_role_on_its_listener() -> Result<()> {
+async fn each_rpc_is_served_only_to_its_intended_role_and_only_on_that_roles_listener() -> Result<()> {
     let (server, foreign) = (prod()?, prod()?);
     let (_, node) = worker(&server, "a-node").await?;
     let (_, foreign_node) = worker(&foreign, "a-node").await?;
@@ -224,7 +224,7 @@ async fn each_rpc_is_served_only_to_its_role_on_its_listener() -> Result<()> {
 }
 
 #[tokio::test]
-async fn locked_or_removed_node_certificate_is_denied() -> Result<()> {
+async fn certificate_of_a_quarantined_or_removed_node_is_denied_access() -> Result<()> {
     let server = prod()?;
     let (machine, node) = worker(&server, "suspect").await?;
     let mut attached = Attached::open(&server, &node, &machine).await?;
@@ -257,7 +257,7 @@ async fn locked_or_removed_node_certificate_is_denied() -> Result<()> {
 }
 
 #[tokio::test]
-async fn node_cannot_report_steps_for_another_node() -> Result<()> {
+async fn node_cannot_report_join_steps_for_another_node() -> Result<()> {
     let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod")
         .pool("cp", "control-plane", "bound", &["cp-1"])

@@ -9,7 +9,7 @@ use muster_tests::raw::{self, Outcome};
 use muster_tests::{Fleet, MEDIUM_TIMEOUT, ServerSettings, eventually, secrets::state_of};
 
 #[test]
-fn peer_certificate_with_unrecorded_key_is_rejected() -> Result<()> {
+fn peer_certificate_is_rejected_if_its_key_is_not_registered_for_that_server() -> Result<()> {
     const ASK: &str = "/muster.internal.raft.v1.PeerService/Invoke";
     let (mut fleet, runtime) = (Fleet::of(1)?, tokio::runtime::Runtime::new()?);
     let voter = &mut fleet.servers[0];

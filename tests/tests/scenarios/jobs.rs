@@ -80,7 +80,7 @@ fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn only_administrator_can_release_lock_of_lost_machine() -> Result<()> {
+async fn only_an_administrator_can_release_a_lock_held_by_a_disconnected_machine() -> Result<()> {
     let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]).apply(&server)?;
     // This machine takes the lock and never runs its step.

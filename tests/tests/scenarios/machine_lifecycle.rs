@@ -56,7 +56,7 @@ fn has_event(server: &Server, reason: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn machine_offline_for_days_proves_key_and_resumes_without_rejoin() -> Result<()> {
+fn machine_offline_for_days_authenticates_with_its_key_and_resumes_without_rejoining() -> Result<()> {
     let clock = Clock::new()?;
     let (server, mut machine) =
         with_control_plane(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
@@ -118,7 +118,7 @@ fn removed_machine_resets_and_rejoins_under_new_name() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn locked_machine_waits_after_reboot_and_resumes_on_unlock() -> Result<()> {
+fn quarantined_machine_waits_after_a_reboot_and_resumes_when_the_quarantine_is_lifted() -> Result<()> {
     let (server, mut machine) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &machine, "Ready")?;
     server.done(&["node", "lock", "cp-1", "--reason", "new memory"])?;
@@ -141,7 +141,7 @@ fn locked_machine_waits_after_reboot_and_resumes_on_unlock() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn agent_follows_node_listener_to_new_port() -> Result<()> {
+fn agent_reconnects_after_the_server_changes_its_port_for_nodes() -> Result<()> {
     let (mut server, machine) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &machine, "Ready")?;
     server.stop()?;

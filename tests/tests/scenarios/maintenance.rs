@@ -40,7 +40,7 @@ fn items(fleet: &Fleet, command: &[&str]) -> Result<Vec<Value>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
+fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let (mut machines, lines) = form_cluster(&fleet, &["cp1", "cp2"], &["w1", "w2"], 1)?;
     machines[0].report_fault(&fleet.servers[0], "OldEtcd=cp1 Blocks=w1")?;
@@ -96,7 +96,7 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()> {
+fn upgrade_plan_lists_all_blockers_and_reboots_respect_max_unavailable() -> Result<()> {
     let fleet = Fleet::of(1)?;
     let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1", "w2"], 0)?;
     machines[0].report_fault(&fleet.servers[0], "Etcd=3.4.16 Unavailable=cp1")?;

@@ -52,7 +52,7 @@ fn check_malicious_server_is_skipped(fleet: &Fleet, malicious: &CompromisedServe
 
 #[test]
 #[ignore = "e2e: slow"]
-fn malicious_learner_receives_no_requests_and_cannot_redirect() -> Result<()> {
+fn malicious_learner_receives_no_requests_and_cannot_redirect_clients() -> Result<()> {
     let (fleet, malicious) = with_malicious_learner()?;
     check_malicious_server_is_skipped(&fleet, &malicious)?;
     let alone = fleet.muster(&["get", "nodes", "--server", &malicious.url])?;
@@ -65,7 +65,7 @@ fn malicious_learner_receives_no_requests_and_cannot_redirect() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn malicious_voter_cannot_change_pin_and_is_skipped_after_removal() -> Result<()> {
+fn malicious_voter_cannot_change_the_ca_pin_and_clients_skip_it_once_it_is_removed() -> Result<()> {
     let mut fleet = with_cluster(3)?;
     let malicious = CompromisedServer::impersonate(&mut fleet.servers[2])?;
     let line = fleet.run_ok(&[TOKEN, &[&malicious_first(&fleet, &malicious)]].concat())?;
@@ -80,7 +80,7 @@ fn malicious_voter_cannot_change_pin_and_is_skipped_after_removal() -> Result<()
 
 #[test]
 #[ignore = "e2e: slow"]
-fn learner_serves_no_boot_or_enrolment_until_promoted() -> Result<()> {
+fn learner_serves_neither_boot_files_nor_enrolments_until_it_is_promoted() -> Result<()> {
     const AGENT: &str = "/boot/current/SHA256SUMS";
     let archive = Archive::new(16)?;
     let settings = ServerSettings { boot_files: Some(archive.directory().to_owned()), ..ServerSettings::default() };

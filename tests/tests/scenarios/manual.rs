@@ -163,7 +163,7 @@ fn first_cluster_page_matches_readme_quick_start() -> Result<()> {
 }
 
 #[test]
-fn summary_lists_every_decision_record() -> Result<()> {
+fn docs_table_of_contents_lists_every_decision_record() -> Result<()> {
     let mut list = String::new();
     for path in files("docs/decisions")? {
         let text = fs::read_to_string(&path)?;

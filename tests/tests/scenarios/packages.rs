@@ -52,7 +52,7 @@ fn every_unit_and_example_config_is_packaged() {
 }
 
 #[test]
-fn units_that_do_not_run_kubeadm_are_unprivileged() {
+fn systemd_units_that_do_not_run_kubeadm_are_unprivileged() {
     for unit in ["muster.service", "muster-agent-console.service"] {
         let text = std::fs::read_to_string(root().join("deploy/systemd").join(unit)).unwrap();
         for wanted in [

@@ -113,7 +113,7 @@ fn agents_with_postdated_certificates_reconnect_after_clock_fix() -> Result<()> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn forward_clock_jump_triggers_no_control_plane_renewal() -> Result<()> {
+fn forward_clock_jump_does_not_trigger_renewal_of_control_plane_certificates() -> Result<()> {
     let (mut server, clock) = server_with("")?;
     let mut machines = join(&server, &["cp1", "cp2", "cp3"])?;
     machines.iter_mut().try_for_each(Machine::stop)?;
@@ -132,7 +132,7 @@ fn forward_clock_jump_triggers_no_control_plane_renewal() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn maintenance_window_follows_true_time_across_clock_jump() -> Result<()> {
+fn maintenance_window_uses_the_real_time_despite_a_clock_jump() -> Result<()> {
     let hours = |from: i64, to: i64| {
         let [from, to] = [from, to].map(|hours| (now_s() / HOUR + hours) % 24);
         format!("      reboot: when-required\n  maintenance: [\"{from:02}:00-{to:02}:00\"]\n")
@@ -170,7 +170,7 @@ fn maintenance_window_follows_true_time_across_clock_jump() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn rolled_back_sole_voter_does_not_repeat_reboots() -> Result<()> {
+fn sole_voter_does_not_repeat_node_reboots_after_its_data_is_rolled_back() -> Result<()> {
     let (mut server, _clock) = server_with("")?;
     let mut machines = join(&server, &["cp1", "w1", "w2"])?;
     machines[0].report_fault(&server, "Blocks=w1")?;
@@ -215,7 +215,7 @@ fn rolled_back_sole_voter_does_not_repeat_reboots() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn cluster_created_after_backup_is_adopted_not_reinitialised() -> Result<()> {
+fn restored_fleet_adopts_a_cluster_created_after_the_backup_instead_of_reinitialising_it() -> Result<()> {
     let (mut server, _clock) = server_with("")?;
     let [backup, key, config] = ["backup", "key", "server.toml"].map(|it| server.home().join(it).display().to_string());
     server.done(&["backup", &backup, "--key-file", &key])?;

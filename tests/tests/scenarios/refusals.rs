@@ -174,7 +174,7 @@ fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn duplicate_hardware_waits_for_approval_and_needs_replace_flag() -> Result<()> {
+fn machine_with_duplicate_hardware_ids_waits_for_approval_with_the_replace_flag() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let prod = |args: &[&str]| token(&server, &[args, &["--cluster", "prod"]].concat());
     let mut first = server.machine("first")?;
@@ -247,7 +247,7 @@ fn denied_machine_and_wrong_fingerprint_are_rejected() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn locked_node_waits_for_unlock_and_removed_node_needs_approval() -> Result<()> {
+fn quarantined_node_waits_until_the_quarantine_is_lifted_and_removed_node_needs_approval() -> Result<()> {
     let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
     let endpoint = server.endpoint()?;

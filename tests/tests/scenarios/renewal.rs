@@ -29,7 +29,7 @@ fn node(server: &Server, id: &str) -> Result<Value> {
 }
 
 #[tokio::test]
-async fn old_key_works_until_new_key_is_used_then_locks_node() -> Result<()> {
+async fn old_key_works_until_the_new_key_is_used_and_using_it_later_quarantines_the_node() -> Result<()> {
     let server = server()?;
     let (machine, old) = worker(&server).await?;
     let next = Applicant::new("next")?;
@@ -60,7 +60,7 @@ async fn old_key_works_until_new_key_is_used_then_locks_node() -> Result<()> {
 }
 
 #[tokio::test]
-async fn two_renewals_with_different_keys_lock_node() -> Result<()> {
+async fn node_is_quarantined_when_its_certificate_is_renewed_twice_with_different_keys() -> Result<()> {
     let server = server()?;
     let (machine, old) = worker(&server).await?;
     let mut stream = Attached::open(&server, &old, &machine).await?;
@@ -81,7 +81,7 @@ async fn two_renewals_with_different_keys_lock_node() -> Result<()> {
 }
 
 #[tokio::test]
-async fn renewal_csr_with_foreign_name_is_rejected_and_binds_no_key() -> Result<()> {
+async fn renewal_csr_with_another_name_is_rejected_and_its_key_is_not_recorded() -> Result<()> {
     let server = server()?;
     let (_, old) = worker(&server).await?;
     let greedy = Applicant::new("greedy")?;

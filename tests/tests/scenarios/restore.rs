@@ -230,7 +230,7 @@ impl Fleet {
 
 /// A backup is a consistent point-in-time copy, even during concurrent writes.
 #[tokio::test(flavor = "multi_thread")]
-async fn backup_under_load_contains_all_previously_acknowledged_tokens() -> Result<()> {
+async fn backup_taken_under_load_contains_every_token_whose_creation_was_acknowledged() -> Result<()> {
     let created = tokio::task::spawn_blocking(|| -> Result<()> {
         let server = Server::bootstrap()?;
         ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;

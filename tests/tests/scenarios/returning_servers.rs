@@ -118,7 +118,7 @@ fn clone_of_running_server_is_always_rejected() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
+fn server_that_accidentally_created_its_own_fleet_can_discard_it_and_join_another() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let mut newcomer = Server::bootstrap()?;
     let (endpoint, token) = (fleet.endpoint()?, fleet.server_token()?);
@@ -153,7 +153,7 @@ fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn rollback_of_sole_voter_is_detected_through_its_learner() -> Result<()> {
+fn sole_voter_detects_from_its_learner_that_its_data_was_rolled_back() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let learner = fleet.add_learner(&ServerSettings::default())?;
     let (data, snapshot) = (fleet.servers[0].data_dir(), fleet.servers[0].home().join("snapshot"));

@@ -109,7 +109,7 @@ fn wait_for_log(server: &Server, what: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn seal_key_rotation_by_restart_allows_deleting_old_key() -> Result<()> {
+fn old_seal_key_can_be_deleted_after_restarting_with_a_new_one() -> Result<()> {
     let (mut fleet, _machine) = fleet_with_control_plane()?;
     for number in 0..3 {
         let server = &mut fleet.servers[number];
@@ -191,7 +191,7 @@ fn user_certificate_renewal_keeps_key_and_access() -> Result<()> {
 /// Simulates the response to a compromised voter.
 #[test]
 #[ignore = "e2e: slow"]
-fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Result<()> {
+fn ca_rotation_keeps_machines_connected_and_invalidates_old_certificates() -> Result<()> {
     let (mut fleet, machine) = fleet_with_control_plane()?;
     let learner = fleet.add_learner(&ServerSettings::default())?;
     let old = fleet.endpoint()?;

@@ -195,7 +195,7 @@ fn section_steps(page: &str, section: &str) -> Result<Vec<Step>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn runbook_capacity_commands_work_as_documented() -> Result<()> {
+fn runbook_commands_for_testing_host_performance_work_as_documented() -> Result<()> {
     let home = tempfile::tempdir()?;
     for step in section_steps("admin/performance.md", "Test a host")? {
         let Action::Command { text, expected_output, .. } = &step.does else {

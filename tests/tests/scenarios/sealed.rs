@@ -86,7 +86,7 @@ async fn wrong_seal_key_keeps_server_sealed_and_state_unchanged() -> Result<()> 
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn missing_seal_key_is_not_regenerated_and_unseals_when_restored() -> Result<()> {
+async fn missing_seal_key_is_not_regenerated_and_the_server_unseals_once_it_is_restored() -> Result<()> {
     let mut server = stopped_server()?;
     let (before, own) = (secrets_of(state_of(&server.data_dir(), 1).await?)?, fs::read_to_string(server.seal_key())?);
     fs::remove_file(server.seal_key())?;
@@ -133,7 +133,7 @@ fn second_server_on_same_data_directory_exits_with_error() -> Result<()> {
 }
 
 #[test]
-fn packaged_settings_are_rejected_outside_systemd_service() -> Result<()> {
+fn settings_meant_for_the_systemd_service_are_rejected_when_run_outside_it() -> Result<()> {
     let host = Server::prepared("info")?;
     let (settings, data_dir) = (host.home().join("packaged.toml"), host.home().join("packaged-data"));
     fs::write(&settings, format!("[server]\ndata_dir = {data_dir:?}\n[seal]\nkind = \"credential\"\n"))?;

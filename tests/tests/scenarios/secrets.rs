@@ -224,7 +224,7 @@ impl Collected {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn formed_fleet_leaks_no_secrets() -> Result<()> {
+async fn no_secrets_are_leaked_while_a_fleet_forms_a_cluster() -> Result<()> {
     let collected = tokio::task::spawn_blocking(collect).await??;
     let inventory = collected.inventory().await?;
     let names: Vec<&str> = inventory.names().collect();

@@ -51,7 +51,7 @@ fn export_and_check(server: &Server, name: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
+fn etcd_snapshot_survives_a_corrupt_copy_and_a_lost_server_and_a_fleet_restore() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let lines = cluster_file().apply(&fleet.servers[0])?;
     let refused = fleet.muster(&["cluster", "snapshot", "take", "prod"])?;
@@ -146,7 +146,7 @@ fn stock_age_and_tar_open_backups_and_snapshots() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn hourly_etcd_snapshots_reach_learner_and_status_reports_staleness() -> Result<()> {
+fn hourly_etcd_snapshots_are_copied_to_a_learner_and_status_reports_when_they_are_stale() -> Result<()> {
     let clock = Clock::new()?;
     let settings = ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() };
     let mut fleet = Fleet::with(1, &settings)?;
@@ -175,7 +175,7 @@ fn hourly_etcd_snapshots_reach_learner_and_status_reports_staleness() -> Result<
 
 #[test]
 #[ignore = "e2e: needs root and etcd"]
-fn lab_documented_etcd_restores_yield_new_id_and_higher_revision() -> Result<()> {
+fn lab_each_documented_etcd_restore_yields_a_new_id_and_a_higher_revision() -> Result<()> {
     let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/lab/restore-etcd.sh")).output()?;
     ensure!(output.status.success(), "{output:?}");
     Ok(())

@@ -49,7 +49,7 @@ fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn root_on_server_host_can_recreate_administrator_with_event() -> Result<()> {
+fn root_on_a_server_host_can_recreate_an_administrator_and_an_event_is_recorded() -> Result<()> {
     let server = Server::bootstrap()?;
     let last = server.muster(&["user", "revoke", "server-1", "--yes"])?;
     ensure!(last.code != 0 && last.stderr.contains("last administrator"), "{last:?}");

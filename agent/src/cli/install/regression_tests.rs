@@ -45,13 +45,13 @@ fn install_on(parts: &[&str], more: &[&str]) -> Result<String, String> {
 }
 
 #[test]
-fn read_only_usr_falls_back_to_opt_bin() {
+fn binary_is_installed_in_opt_bin_if_usr_is_read_only() {
     let flatcar = [SYSTEMD, "usr/lib/os-release=ID=flatcar", "ro:usr"];
     assert_eq!(install_on(&flatcar, &[]).unwrap(), "/opt/bin/muster-agent");
 }
 
 #[test]
-fn install_succeeds_or_writes_nothing_on_each_distribution() {
+fn install_either_succeeds_or_writes_nothing_on_each_linux_distribution() {
     let (default_path, opt) = (Ok("/usr/local/bin/muster-agent"), Ok("/opt/bin/muster-agent"));
     let packaged = "usr/lib/systemd/system/muster-agent.service=ExecStart=muster-agent run";
     let table: [(&str, &[&str], Result<&str, &str>); 16] = [

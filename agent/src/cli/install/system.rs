@@ -110,7 +110,7 @@ impl System<'_> {
         }
         let units = self.resolve("/etc/systemd/system");
         if fs::read_link(units.join(UNIT)).is_ok_and(|target| target == Path::new("/dev/null")) {
-            return Err(format!("{UNIT} is masked, and would not start: `systemctl unmask {UNIT}`"));
+            return Err(format!("{UNIT} is masked, and would not start: run `systemctl unmask {UNIT}`"));
         }
         let written = ["/etc/systemd/system", "/etc/muster"];
         if let Some(directory) = written.into_iter().find(|directory| (self.volume)(&self.resolve(directory)).read_only)

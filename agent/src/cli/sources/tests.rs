@@ -28,7 +28,7 @@ fn mk_sources(environment: &[(&str, &str)], kernel: &str, file: &str) -> Setting
 }
 
 #[test]
-fn precedence_is_flag_environment_kernel_file() {
+fn flags_override_environment_then_kernel_command_line_then_settings_file() {
     let kernel = format!("muster.server=kernel muster.ca={PIN_B}");
     let file = format!("server = [\"file\"]\nca_hash = \"{PIN_B}\"\n");
     let full = mk_sources(&[("server", "env"), ("ca_hash", PIN_A)], &kernel, &file);
@@ -42,7 +42,7 @@ fn precedence_is_flag_environment_kernel_file() {
 }
 
 #[test]
-fn only_diskless_machine_uses_tpm_and_firmware_by_default() {
+fn by_default_only_a_diskless_machine_looks_for_a_device_key_in_tpm_and_firmware() {
     let root = tempfile::tempdir().unwrap();
     let [tpm, variables] = ["dev/tpmrm0", "sys/firmware/efi/efivars"].map(|path| root.path().join(path));
     let locations = |line: &str, kernel: &str, is_ephemeral: fn(&Path) -> bool| {
@@ -76,7 +76,7 @@ fn kernel_command_line_overrides_systemd_credential() {
 }
 
 #[test]
-fn credential_store_entry_counts_as_configured_server() {
+fn server_address_in_a_systemd_credential_store_counts_as_configured() {
     let (store, state) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let sources = SettingsSources { credential_stores: vec![store.path().to_owned()], ..SettingsSources::default() };
     assert!(!sources.has_server(state.path()));
@@ -142,7 +142,7 @@ fn missing_or_invalid_settings_map_to_exit_codes() {
 }
 
 #[test]
-fn give_up_timeout_defaults_to_10_minutes_only_with_once() {
+fn connect_timeout_defaults_to_10_minutes_only_with_the_once_flag() {
     let sources = mk_sources(&[("ca_hash", PIN_A), ("server", "a")], "", "");
     let limit = |line: &str| settings(&mk_args(line), &sources).unwrap().connect_timeout;
     assert_eq!(limit(""), None);
@@ -151,7 +151,7 @@ fn give_up_timeout_defaults_to_10_minutes_only_with_once() {
 }
 
 #[test]
-fn no_etcd_tunnel_is_read_from_every_source_and_persisted() {
+fn no_etcd_tunnel_setting_is_read_from_every_source_and_persisted() {
     let dir = tempfile::tempdir().unwrap();
     let read = |flags: &str, sources: SettingsSources| {
         settings(&mk_args(&format!("--state-dir {} {flags}", dir.path().display())), &sources)

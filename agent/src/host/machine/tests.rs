@@ -67,7 +67,7 @@ async fn cancellation_terminates_process() {
 }
 
 #[tokio::test]
-async fn signalled_child_counts_as_interrupted_only_during_shutdown() {
+async fn child_killed_by_a_signal_counts_as_interrupted_only_while_the_agent_is_stopping() {
     for (script, stops, expected) in [
         ("echo; kill -TERM $$", true, Exit::Stopped),
         ("echo; kill -TERM $$", false, Exit::Code(None)),
@@ -88,7 +88,7 @@ async fn signalled_child_counts_as_interrupted_only_during_shutdown() {
 }
 
 #[test]
-fn kubeadm_and_package_managers_are_critical_commands() {
+fn kubeadm_and_package_managers_are_classified_as_unsafe_to_kill() {
     for (program, arguments, expected) in [
         ("/var/lib/muster-upgrade/usr/bin/kubeadm", "config images list", true),
         ("env", "LC_ALL=C apt-get install", true),
@@ -101,7 +101,7 @@ fn kubeadm_and_package_managers_are_critical_commands() {
 }
 
 #[tokio::test]
-async fn orphan_cleanup_kills_only_own_processes() {
+async fn orphan_cleanup_kills_only_processes_started_by_this_agent() {
     let (mut ours, mut theirs) = (mk_tagged("orphan-test"), mk_tagged("another-agent"));
     // The child stays a zombie until it is reaped here, as init would reap an orphan.
     let reaper = std::thread::spawn(move || ours.wait().unwrap());
@@ -113,7 +113,7 @@ async fn orphan_cleanup_kills_only_own_processes() {
 }
 
 #[tokio::test]
-async fn orphan_cleanup_spares_daemons() {
+async fn orphan_cleanup_does_not_kill_daemons() {
     let machine = mk_machine();
     let mut daemon = mk_tagged("daemon-test");
     process::terminate_tagged("daemon-test", &["kubeadm", "kubectl"]).await;
@@ -146,14 +146,14 @@ fn only_root_processes_in_host_pid_namespace_count_as_running() {
 }
 
 #[tokio::test]
-async fn missing_executable_error_includes_its_name() {
+async fn error_for_a_missing_executable_names_the_executable() {
     let call = Call { program: "no-such-program", ..mk_call("", Duration::from_secs(1)) };
     let error = mk_machine().run(call, &mut |_| {}).await.unwrap_err();
     assert!(error.to_string().contains("no-such-program"));
 }
 
 #[test]
-fn files_are_written_under_root_with_parent_directories() {
+fn files_are_written_under_the_host_root_and_parent_directories_are_created() {
     let root = tempfile::tempdir().unwrap();
     let machine = Machine::new(root.path().to_owned(), "", String::new());
     machine.write_atomic("/etc/kubernetes/pki/ca.crt", 0o644, b"ca").unwrap();

@@ -58,7 +58,7 @@ const EXPECTED: &[(&str, Cause)] = &[
 ];
 
 #[test]
-fn recorded_failures_map_to_expected_causes() {
+fn recorded_kubeadm_failures_are_classified_with_the_expected_cause() {
     let runs = recorded();
     let failed: Vec<&str> = runs.keys().map(String::as_str).filter(|name| name.starts_with("fail-")).collect();
     let expected: Vec<&str> = EXPECTED.iter().map(|(name, _)| *name).collect();
@@ -71,7 +71,7 @@ fn recorded_failures_map_to_expected_causes() {
 }
 
 #[test]
-fn recorded_successes_produce_no_diagnosis() {
+fn output_of_successful_kubeadm_runs_is_not_diagnosed_as_a_failure() {
     let mut seen = 0;
     for (name, output) in recorded().iter().filter(|(name, _)| name.starts_with("ok-")) {
         assert_eq!(diagnose(output.lines()), None, "{name}");
@@ -81,7 +81,7 @@ fn recorded_successes_produce_no_diagnosis() {
 }
 
 #[test]
-fn only_preflight_failures_leave_machine_untouched() {
+fn only_preflight_failures_count_as_leaving_the_machine_unchanged() {
     let runs = recorded();
     let untouched = |name: &str| diagnose(runs[name].lines()).unwrap().left_untouched();
     for name in ["fail-already-joined", "fail-ca-hash-mismatch", "fail-mixed-config-and-flags", "fail-no-token"] {

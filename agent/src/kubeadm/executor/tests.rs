@@ -229,14 +229,14 @@ async fn join_writes_files_and_reports_phases_and_redacted_output() {
 }
 
 #[tokio::test]
-async fn configured_skip_phases_are_merged_into_flag() {
+async fn configured_skip_phases_are_merged_into_the_skip_phases_flag() {
     let host = Arc::new(FakeHost::default());
     execute(&host, mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
     assert!(host.calls()[0].ends_with("etcd-join,control-plane-join/mark-control-plane"), "{:?}", host.calls());
 }
 
 #[tokio::test]
-async fn preflight_failure_skips_reset_and_deletes_ca_key() {
+async fn after_a_preflight_failure_the_ca_key_is_deleted_and_the_machine_is_not_reset() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "connection refused")], ..FakeHost::default() });
     let (outcome, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     let JobResult::Failed(failure) = outcome else { panic!("{outcome:?}") };
@@ -260,7 +260,7 @@ async fn failure_after_preflight_triggers_reset() {
 }
 
 #[tokio::test]
-async fn failed_or_incomplete_reset_is_not_reported_clean() {
+async fn machine_is_not_reported_as_clean_after_a_failed_or_incomplete_reset() {
     let mut host = FakeHost {
         answers: vec![failing("kubelet-start", "x"), ("kubeadm reset", 1, Vec::new())],
         ..FakeHost::default()
@@ -274,7 +274,7 @@ async fn failed_or_incomplete_reset_is_not_reported_clean() {
 }
 
 #[tokio::test]
-async fn join_finish_preflight_failure_triggers_reset() {
+async fn machine_is_reset_if_preflight_fails_in_the_final_join_step() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "x")], ..FakeHost::default() });
     execute(&host, mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
     assert_eq!(host.calls().last().unwrap(), RESET);
@@ -292,7 +292,7 @@ async fn etcd_join_succeeds_once_local_member_is_voter() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unpromoted_learner_fails_step_without_reset() {
+async fn join_step_fails_without_a_reset_if_the_etcd_learner_is_not_promoted() {
     let host = FakeHost { members: Mutex::new(vec![mk_members(true)]), ..FakeHost::default() };
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
     let host = Arc::new(host);
@@ -305,7 +305,7 @@ async fn unpromoted_learner_fails_step_without_reset() {
 }
 
 #[tokio::test]
-async fn later_step_reuses_config_written_by_earlier_step() {
+async fn later_join_step_reuses_the_kubeadm_config_written_by_an_earlier_step() {
     let host = Arc::new(FakeHost::default());
     host.write_atomic(CONFIG, 0o600, YAML.as_bytes()).unwrap();
     let job =
@@ -351,7 +351,7 @@ async fn command_arguments_never_contain_secrets() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn wait_ready_reports_each_change_once_and_is_cancellable() {
+async fn waiting_for_node_readiness_reports_each_status_change_once_and_can_be_cancelled() {
     let json = r#"{"metadata":{"uid":"u"},"status":{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","message":"cni"}]}}"#;
     let host = Arc::new(FakeHost { api: Some((200, json.to_owned())), missing: "kubectl", ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
@@ -366,7 +366,7 @@ async fn wait_ready_reports_each_change_once_and_is_cancellable() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn wait_ready_reports_api_error_without_reset() {
+async fn waiting_for_node_readiness_reports_an_api_error_without_resetting_the_machine() {
     let host = Arc::new(FakeHost { api: Some((401, r#"{"message":"Unauthorized"}"#.into())), ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     let (outcome, lines, _) = execute(&host, Job { limit: Some(Duration::from_secs(60)), ..job }).await;

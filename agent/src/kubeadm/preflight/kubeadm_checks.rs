@@ -1,7 +1,8 @@
 //! Runs kubeadm's own preflight checks before any secret is sent to the machine.
 //!
-//! All roles use `kubeadm init phase preflight`, because the `kubeadm join` phase needs a token and
-//! detects neither etcd data nor a runtime without CRI. No images are pulled.
+//! Both workers and control-plane nodes use `kubeadm init phase preflight`. The preflight phase of
+//! `kubeadm join` needs a token, and detects neither etcd data nor a runtime without CRI. No images
+//! are pulled.
 
 use std::time::Duration;
 
@@ -15,9 +16,9 @@ use crate::preflight::{Finding, Preflight, Requirements};
 /// The timeout for the checks. They take about 0.2 s, or a few seconds if the runtime hangs.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Checks that `kubeadm join` skips on a worker.
+/// The preflight checks that `kubeadm join` skips on a worker.
 const CONTROL_PLANE_CHECKS: [&str; 6] = ["NumCPU", "Mem", "KubernetesVersion", "Port-6443", "Port-10257", "Port-10259"];
-/// Checks that apply only to a machine with etcd.
+/// The preflight checks that apply only to a machine that runs etcd.
 const ETCD_CHECKS: [&str; 3] = ["Port-2379", "Port-2380", "DirAvailable--var-lib-etcd"];
 const FORWARDING_CHECKS: [&str; 4] = [
     "FileContent--proc-sys-net-ipv4-ip_forward",

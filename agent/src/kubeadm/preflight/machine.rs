@@ -15,8 +15,8 @@ pub(super) const KUBELET_UNIT: &str = "/etc/systemd/system/kubelet.service";
 
 /// The kubelet flags that determine the node's identity.
 const NODE_IDENTITY_FLAGS: [&str; 3] = ["hostname-override", "node-ip", "provider-id"];
-/// Removed flags that old guides still recommend. Since 1.27, the kubelet fails to start with any
-/// of them.
+/// Kubelet flags that have been removed but that old guides still recommend. Since 1.27, the
+/// kubelet fails to start with any of them.
 const REMOVED_FLAGS: [&str; 10] = [
     "allow-privileged",
     "cadvisor-port",

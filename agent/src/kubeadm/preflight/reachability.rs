@@ -29,8 +29,8 @@ const UNUSED_MIRROR: &str = "containerd ignores its hosts.toml until the registr
 /// unreachable.
 type Target = (String, &'static str, String, String);
 
-/// Returns the directories in which containerd looks for `HOST/hosts.toml`. A colon-separated list
-/// is not split, because containerd 2.1 ignores it.
+/// Returns the directories in which containerd looks for `HOST/hosts.toml`. A colon-separated
+/// `config_path` is treated as a single path, because containerd 2.1 does not honour such lists.
 fn hosts_dirs(settings: &str) -> impl Iterator<Item = &str> {
     settings.lines().filter_map(|line| super::system::value_of(line, "config_path"))
 }

@@ -49,7 +49,7 @@ fn healthy_machine_has_no_findings() {
 }
 
 #[test]
-fn missing_components_are_fatal_but_swap_is_not() {
+fn missing_components_fail_preflight_but_enabled_swap_does_not() {
     let bare = Preflight { swap_on: true, ..Preflight::default() };
     assert_eq!(
         names(&bare),
@@ -58,14 +58,14 @@ fn missing_components_are_fatal_but_swap_is_not() {
 }
 
 #[test]
-fn slow_binary_is_not_reported_as_missing() {
+fn binary_that_responds_slowly_is_not_reported_as_missing() {
     let slow = Preflight { kubelet_version: String::new(), ..mk_report() };
     let found = findings(&slow, JoinProgress::default(), |_| true, false);
     assert!(matches!(&found[..], [Finding { check, fatal: true, .. }] if check == "VersionUnknown"), "{found:?}");
 }
 
 #[test]
-fn leftovers_are_fatal_unless_from_own_join() {
+fn leftover_kubeadm_files_fail_preflight_unless_the_agents_own_join_created_them() {
     let left = Preflight { leftovers: vec!["/etc/kubernetes/kubelet.conf".to_owned()], ..mk_report() };
     assert_eq!(names(&left), [("Leftovers", true)]);
     let member = Preflight { joined: true, ..left.clone() };

@@ -1,8 +1,9 @@
 //! Removes or backs up etcd's data during a reset, in a crash-safe order.
 //!
-//! `kubeadm reset` deletes the credentials that the reset guard needs. The data is therefore first
-//! renamed atomically within its directory. After a crash, the next run finds no member and
-//! completes the reset.
+//! `kubeadm reset` deletes the etcd credentials, without which the agent cannot verify that
+//! removing the data is safe. The data directory is therefore renamed atomically before that
+//! command runs. After a crash, the agent's next run finds no local etcd member and completes the
+//! reset.
 
 use std::io;
 
@@ -36,8 +37,8 @@ pub(super) fn detached(host: &dyn Host, local: &LocalMember) -> Vec<String> {
     local.data_dirs.iter().flat_map(in_dir).collect()
 }
 
-/// Deletes the detached data or moves it to [`BACKUP_DIR`]. Returns the paths of the backups. etcd
-/// must have stopped, because a move to another file system copies the files.
+/// Deletes the etcd data that [`detach`] renamed, or moves it to [`BACKUP_DIR`]. Returns the paths
+/// of the backups. etcd must have stopped, because a move to another file system copies the files.
 pub(super) fn dispose(host: &dyn Host, local: &LocalMember, proof: &ResetProof) -> io::Result<Vec<String>> {
     // etcd may have restarted, and created the directory again, before the kubelet was stopped.
     detach(host, local, proof)?;

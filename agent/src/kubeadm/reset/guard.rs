@@ -63,7 +63,8 @@ pub(super) enum Unproven {
 }
 
 impl Unproven {
-    /// Returns the remediation hint. It never suggests `--force` where that would lose quorum.
+    /// Returns the remediation hint. The hint never suggests `--force` if a forced reset would cost
+    /// etcd its quorum.
     pub(super) const fn advice(&self) -> &'static str {
         match self {
             Self::KubeadmRunning => "Retry when it has exited",
@@ -127,8 +128,8 @@ impl Kubeadm {
 
     /// Removes this machine's member from etcd and verifies that it is gone.
     ///
-    /// A learner is removed too, because a promotion that kubeadm requested before exiting may
-    /// still commit. etcd itself rejects a removal that would lose quorum
+    /// A learner is removed too, because it may still become a voter if kubeadm requested its
+    /// promotion before exiting. etcd itself rejects a removal that would lose quorum
     /// (`--strict-reconfig-check`).
     async fn leave_etcd(&self, local: &LocalMember, reporter: &JobReporter) -> Result<(), Unproven> {
         let listing = self.list_through_peer(local).await?;

@@ -19,7 +19,7 @@ fn serve_no_cri(host: &TestHost, path: &str) {
 }
 
 #[tokio::test]
-async fn healthy_machine_has_no_findings_once_requirements_are_known() {
+async fn healthy_machine_has_no_preflight_findings_once_the_server_has_sent_its_requirements() {
     let host = TestHost::new();
     let report = Kubeadm::new(host.clone()).preflight(JoinProgress::default()).await;
     assert!(report.passes() && report.finding(NOT_CHECKED).is_some());
@@ -63,7 +63,7 @@ async fn configured_cri_socket_is_used_by_preflight_and_reset() {
 }
 
 #[tokio::test]
-async fn non_empty_etcd_directory_is_reported_but_not_as_leftover() {
+async fn non_empty_etcd_directory_is_reported_but_not_as_a_leftover_of_an_earlier_join() {
     let host = TestHost::new();
     fs::create_dir_all(host.at("/var/lib/etcd/lost+found")).unwrap();
     let report = host.preflight(&control_plane()).await;
@@ -79,7 +79,7 @@ async fn non_empty_etcd_directory_is_reported_but_not_as_leftover() {
 }
 
 #[tokio::test]
-async fn etcd_data_in_custom_directory_is_reported_as_leftover() {
+async fn etcd_data_in_a_custom_directory_is_reported_as_a_leftover_of_an_earlier_join() {
     let host = TestHost::new();
     host.write("/data/etcd/member/wal/0.wal", "");
     let requirements = Requirements { etcd_dir: "/data/etcd".to_owned(), ..control_plane() };
@@ -113,7 +113,7 @@ async fn conflicting_kubelet_flags_fail_preflight() {
 }
 
 #[tokio::test]
-async fn port_in_use_fails_preflight_and_names_process() {
+async fn preflight_fails_if_a_port_is_in_use_and_names_the_listening_process() {
     let host = TestHost::new();
     host.take_port(6443);
     assert!(host.preflight(&worker()).await.passes(), "a worker may have a proxy for the API");

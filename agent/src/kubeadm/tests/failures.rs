@@ -128,7 +128,7 @@ async fn preexisting_files_are_restored_after_automatic_reset() {
 }
 
 #[tokio::test]
-async fn failed_attempt_leaves_files_unchanged() {
+async fn failed_join_attempt_leaves_the_machines_files_unchanged() {
     for (kind, is_refused) in [(JobKind::Init, false), (JobKind::Init, true), (JobKind::JoinWorker, false)] {
         let host = failing();
         for path in [
@@ -161,7 +161,7 @@ async fn failed_attempt_leaves_files_unchanged() {
 }
 
 #[tokio::test]
-async fn reset_keeps_user_files_and_deletes_cluster_key_copies() {
+async fn reset_keeps_user_files_but_deletes_copies_of_the_clusters_keys() {
     let host = failing();
     host.stub("kubeadm init --config", 0, "");
     host.write("/etc/kubernetes/pki/oidc/ca.crt", "old");
@@ -242,7 +242,7 @@ async fn log_excerpts_are_found_redacted_and_truncated() {
 }
 
 #[tokio::test]
-async fn symlink_out_of_host_root_blocks_join() {
+async fn join_is_refused_if_a_symlink_points_outside_the_host_root() {
     for link in ["/etc/kubernetes/pki", "/var/lib/kubelet"] {
         let host = failing();
         host.write("/data-disk/brought/oidc-ca.crt", "of the image");
@@ -256,7 +256,7 @@ async fn symlink_out_of_host_root_blocks_join() {
 }
 
 #[tokio::test]
-async fn renewal_is_refused_while_kubeadm_is_running() {
+async fn certificate_renewal_is_refused_while_kubeadm_is_running() {
     let host = TestHost::new();
     host.running.lock().unwrap().push("kubeadm");
     let (outcome, _) = run(&host, &control_plane(), JobKind::RenewCertificates).await;
@@ -267,7 +267,7 @@ async fn renewal_is_refused_while_kubeadm_is_running() {
 }
 
 #[tokio::test]
-async fn adopt_requires_reachable_etcd_without_alarms() {
+async fn adopting_a_restored_control_plane_requires_a_reachable_etcd_without_alarms() {
     let host = TestHost::new();
     for name in ["admin.conf", "kubelet.conf", "manifests/kube-apiserver.yaml", "manifests/etcd.yaml"] {
         host.write(&format!("/etc/kubernetes/{name}"), "");

@@ -59,7 +59,7 @@ async fn assert_each_warns(table: &[Row]) {
 }
 
 #[tokio::test]
-async fn network_conflicts_with_cluster_produce_warnings() {
+async fn conflicts_between_machine_and_cluster_network_settings_produce_warnings() {
     const FOUR_NAME_SERVERS: &str =
         "nameserver 192.0.2.1\nnameserver 192.0.2.2\nnameserver 192.0.2.3\nnameserver 192.0.2.4";
     const RUNTIME_PROXY_ENV: &str =
@@ -110,7 +110,7 @@ async fn network_conflicts_with_cluster_produce_warnings() {
 }
 
 #[tokio::test]
-async fn unreachable_join_dependencies_produce_warnings() {
+async fn unreachable_services_needed_for_the_join_produce_warnings() {
     assert_each_warns(&[
         (
             |_, requirements| endpoint(requirements, Stage::Later, CLOSED),
@@ -244,7 +244,7 @@ async fn correctly_configured_machine_has_no_findings() {
 }
 
 #[tokio::test]
-async fn hosts_toml_mirror_requires_matching_registry_and_config_path() {
+async fn hosts_toml_counts_as_a_mirror_only_if_its_registry_and_config_path_match() {
     for (config_path, file, expected) in [
         ("", "certs.d/127.0.0.1:1", Some("config_path")),
         ("/etc/containerd/certs.d", "certs.d/docker.io", Some("HTTPS_PROXY")),
@@ -273,7 +273,7 @@ async fn unresolvable_endpoint_fails_preflight() {
 }
 
 #[test]
-fn failure_message_is_preserved_and_gets_hint() {
+fn hint_is_appended_to_the_original_failure_message() {
     for cause in Cause::VARIANTS {
         let message = hints::append_hint(*cause, &"x".repeat(MESSAGE_BYTES_MAX), 100);
         let (seen, to_do) = message.split_once(". Fix: ").unwrap();

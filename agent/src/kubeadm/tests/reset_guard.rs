@@ -43,7 +43,7 @@ async fn etcd_member_is_not_reset_while_peers_are_unreachable() {
 }
 
 #[tokio::test]
-async fn join_on_existing_member_leaves_its_files_untouched() {
+async fn joining_a_machine_that_is_already_a_member_leaves_its_files_untouched() {
     for kind in [JobKind::Init, JobKind::JoinPrepare, JobKind::JoinWhole, JobKind::JoinWorker] {
         let host = member(&format!("n2={OWN}"));
         let (outcome, _) = run(&host, &control_plane(), kind).await;
@@ -53,7 +53,7 @@ async fn join_on_existing_member_leaves_its_files_untouched() {
 }
 
 #[tokio::test]
-async fn last_member_reset_requires_force_and_backs_up_data() {
+async fn resetting_the_last_etcd_member_requires_force_and_backs_up_its_data() {
     for is_own_disk in [false, true] {
         let host = member(&format!("n2={OWN}"));
         host.volumes.lock().unwrap().extend(is_own_disk.then(|| ("/var/lib/etcd/", Volume::default())));

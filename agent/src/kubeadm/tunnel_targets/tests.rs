@@ -22,7 +22,7 @@ async fn error(kubeadm: &Kubeadm, target: TunnelTarget) -> String {
 }
 
 #[test]
-fn api_server_address_follows_bind_address_and_port() {
+fn api_server_address_is_derived_from_its_bind_address_and_port() {
     let (kubeadm, _root) = machine();
     for (server, expected) in
         [("https://127.0.0.2:8443", Some("127.0.0.2:8443")), ("https://192.0.2.9:6443", None), ("https://lb", None)]
@@ -71,7 +71,7 @@ async fn endpoint_address_comes_from_admin_conf() {
 }
 
 #[tokio::test]
-async fn connection_error_explains_outage() {
+async fn connection_error_explains_why_the_tunnel_target_is_down() {
     let (kubeadm, root) = machine();
     let cause = async || error(&kubeadm, TunnelTarget::ApiServer).await;
     assert_eq!(cause().await, format!("kube-apiserver is not running: its manifest {} is missing", API.manifest()));

@@ -41,8 +41,8 @@ pub(super) const PARTIAL: &str = "/var/lib/muster-upgrade/download";
 const CURL: [&str; 8] = ["-fsSL", "--retry", "5", "--connect-timeout", "20", "--speed-time", "60", "-o"];
 const WGET: [&str; 6] = ["-q", "-t", "5", "-T", "60", "-O"];
 
-/// Checks whether `file` matches this machine's architecture, given by its kernel name or its Go
-/// name.
+/// Checks whether `file` is for this machine's architecture. Both the kernel's name (`x86_64`) and
+/// Go's name (`amd64`) are accepted.
 fn matches_architecture(file: &NamedFile) -> bool {
     let own = std::env::consts::ARCH;
     file.architecture.is_empty()
@@ -82,8 +82,9 @@ impl Upgrade<'_> {
         if self.is_installed(program).await { program.name } else { program.staged }
     }
 
-    /// Stages each of `programs` that is not installed at the target version, and returns those.
-    /// kubectl is optional: it is skipped if it is not installed, or has no file or package.
+    /// Puts the target version of each of `programs` in the staging directory, unless that version
+    /// is already installed. Returns the staged programs. kubectl is optional: it is skipped if it
+    /// is not installed, or has no file or package.
     pub(super) async fn stage_binaries(&self, programs: &[Program]) -> Result<Vec<Program>, JobResult> {
         let (mut wanted, mut to_download) = (Vec::new(), Vec::new());
         for program in programs.iter().copied() {

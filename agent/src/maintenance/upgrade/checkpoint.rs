@@ -18,8 +18,8 @@ use crate::report::JobResult;
 /// The staging directory for one target version's binaries, packages and checkpoints. It is deleted
 /// once the kubelet is upgraded.
 pub(super) const STAGE: &str = "/var/lib/muster-upgrade";
-/// The backup of the old manifests, kept until the new Pods are healthy. `kubeadm reset` empties
-/// its directory, so it never outlives the cluster.
+/// The backup of the old manifests, kept until the new Pods are healthy. It is stored in a
+/// directory that `kubeadm reset` empties, so a reset deletes the backup too.
 pub(super) const OLD_MANIFESTS: &str = "/etc/kubernetes/pki/muster-before-exchange.json";
 /// The backup of the files that `kubeadm upgrade` overwrites. It exists only while that command
 /// runs.
@@ -107,8 +107,8 @@ pub(super) fn restore_old_settings(host: &dyn Host) -> io::Result<()> {
 impl Upgrade<'_> {
     /// Saves the Node's CRI socket annotation, or restores it if it is missing.
     ///
-    /// kubeadm 1.34 deletes the annotation before writing the file that replaces it. If interrupted
-    /// in between, it fails until the annotation is restored.
+    /// kubeadm 1.34 deletes the annotation before writing the file that replaces it. If kubeadm is
+    /// interrupted between those steps, later runs fail until the annotation is restored.
     pub(super) async fn preserve_cri_socket_annotation(&self) -> Result<(), JobResult> {
         if self.host.exists(INSTANCE) {
             return Ok(());
@@ -142,8 +142,8 @@ impl Upgrade<'_> {
         serde_json::from_slice(&self.host.read(&format!("{STAGE}/{name}.json")).ok()?).ok()
     }
 
-    /// Writes the checkpoint `name` unless it exists. The first run's value reflects the machine's
-    /// original state.
+    /// Writes the checkpoint `name` unless it already exists, so that a resumed job does not
+    /// overwrite the record of the machine's original state.
     pub(super) fn write_checkpoint(&self, name: &str, words: &[String]) -> Result<(), JobResult> {
         if self.read_checkpoint(name).is_some() {
             return Ok(());

@@ -20,7 +20,8 @@ use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, ETCD, PODS, Pod};
 use crate::report::{JobResult, Observations};
 
-/// How long a process must stay up before its flags count as accepted, in milliseconds.
+/// How long a restarted component must keep running before the agent assumes that its new flags are
+/// valid, in milliseconds.
 const SETTLED_MS: u64 = 3_000;
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 /// The RBAC bindings that `kubeadm upgrade apply` recreates, as collection path under [`RBAC`] and
@@ -30,8 +31,8 @@ const BINDINGS: [(&str, &str); 3] = [
     ("clusterrolebindings", APPROVES_RENEWALS),
     ("namespaces/kube-public/rolebindings", OPENS_CLUSTER_INFO),
 ];
-/// A copy of etcd's new manifest, used if the old etcd version cannot read the data after a
-/// rollback.
+/// A copy of etcd's new manifest. It is reinstalled after a rollback if the old etcd version cannot
+/// read the data.
 const NEW_ETCD: &str = "/var/lib/muster-upgrade/etcd.yaml";
 /// The name of the checkpoint that lists the [`BINDINGS`] absent before the upgrade.
 const ABSENT: &str = "absent";
@@ -176,8 +177,8 @@ impl Upgrade<'_> {
     /// Completes a pending manifest replacement, possibly from an earlier run: waits for the Pods
     /// to become healthy, or restores the old manifests.
     ///
-    /// etcd may already have migrated its data. It therefore keeps its new manifest if it works,
-    /// and gets it back if the old one fails too.
+    /// etcd may already have migrated its data, so it is rolled back only if the new version does
+    /// not work. If the old version fails too, etcd's new manifest is reinstalled.
     async fn complete_or_roll_back(&self) -> Result<(), JobResult> {
         if !self.host.exists(OLD_MANIFESTS) {
             return Ok(());
@@ -239,8 +240,8 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    /// Waits until this node's mirror Pods show the new images. kubeadm reads the API servers'
-    /// images from the cluster, and upgrades the add-ons only when all of them match.
+    /// Waits until this node's mirror Pods show the new images. kubeadm upgrades the add-ons only
+    /// once the mirror Pods of all API servers show the new image.
     async fn await_mirror_pods(&self) -> Result<(), JobResult> {
         let images: Vec<String> = PODS.into_iter().filter_map(|pod| render::current_image(self.host, pod)).collect();
         let started_at = Instant::now();

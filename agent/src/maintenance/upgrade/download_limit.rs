@@ -16,8 +16,9 @@ const MIB: u64 = 1024 * 1024;
 pub(super) const PROGRAM_BYTES_MAX: u64 = 512 * MIB;
 /// The maximum size of an image archive. All images of a release total less than 1 GiB.
 pub(super) const ARCHIVE_BYTES_MAX: u64 = 4096 * MIB;
-/// The cap on the free space that a download must leave: twice etcd's default quota. On smaller
-/// disks it must leave 10%, the kubelet's default eviction threshold.
+/// The upper bound on the disk space that a download must leave free: twice etcd's default quota. A
+/// download must leave this much or 10% of the disk (the kubelet's default eviction threshold),
+/// whichever is less.
 const KEEP_FREE_BYTES_MAX: u64 = 4096 * MIB;
 /// The interval between size checks. A fast network delivers tens of MiB in this time.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -62,7 +63,7 @@ mod tests {
 
     #[tokio::test]
     #[ignore = "e2e: needs curl"]
-    async fn endless_download_kills_real_curl() {
+    async fn real_curl_process_is_killed_when_an_endless_download_exceeds_the_limit() {
         let (host, dir) = (Machine::new("/".into(), "", String::new()), tempfile::tempdir().unwrap());
         assert!(host.has_program("curl"), "curl is not installed");
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -19,8 +19,9 @@ use crate::report::JobResult;
 const WORKER_IMAGES: [&str; 2] = ["/pause:", "/kube-proxy"];
 
 impl Upgrade<'_> {
-    /// Returns the add-ons that the cluster does not use, which kubeadm would otherwise install. A
-    /// worker lacks permission to query them, and checks its Pod log directories instead.
+    /// Returns the add-ons that the cluster does not use, and that kubeadm must therefore not
+    /// install. A worker may not query add-ons through the API, so it checks its Pod log
+    /// directories instead.
     pub(super) async fn unused_addons(&self) -> Result<Vec<Addon>, JobResult> {
         let found = if self.target.control_plane {
             let mut found = Vec::new();

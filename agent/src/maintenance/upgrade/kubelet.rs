@@ -17,8 +17,8 @@ use crate::report::{JobResult, NodeObservation, Observations};
 
 /// A copy of the previous kubelet binary, for rollback.
 const OLD_KUBELET: &str = "/var/lib/muster-upgrade/old/kubelet";
-/// The name of the checkpoint that lists the static Pods stopped with the kubelet. Rollback is
-/// possible once it exists.
+/// The name of the checkpoint that lists the static Pods to terminate while the kubelet is stopped.
+/// The kubelet can be rolled back once this checkpoint exists.
 const PODS_TERMINATED: &str = "pods";
 /// The environment files from which kubeadm's systemd unit reads kubelet flags.
 const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];

@@ -31,8 +31,8 @@ const APT: [&str; 8] = [
     "-oDPkg::Lock::Timeout=300",
     "-oDpkg::Options::=--force-confold",
 ];
-/// The dnf and yum arguments. They lift, for this command only, the excludes that the Kubernetes
-/// documentation recommends.
+/// The dnf and yum arguments. The Kubernetes documentation recommends excluding its packages from
+/// updates; these arguments override that exclusion for one command.
 const DNF: [&str; 6] = [
     "--setopt=exclude=",
     "--setopt=*.exclude=",

@@ -57,8 +57,8 @@ pub(super) fn version(image: Option<String>) -> Option<VersionNumbers> {
 /// Returns the sorted data locations in a manifest: etcd's data directories, or an API server's
 /// etcd endpoints.
 ///
-/// After a manual restore only the manifest records them, and etcd would start a new cluster in any
-/// other directory.
+/// An upgrade must not change them. After a manual etcd restore, only the manifest records the
+/// right directory, and etcd would start an empty cluster in any other.
 fn data_locations(manifest: &str) -> Vec<String> {
     let spec = &parse(manifest)["spec"];
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();

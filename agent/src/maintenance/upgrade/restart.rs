@@ -1,6 +1,7 @@
-//! Terminates static Pods while the kubelet is stopped, so that it starts them again immediately.
+//! Restarts static Pods quickly: stops the kubelet, terminates the Pods' processes, and starts the
+//! kubelet, which recreates the Pods immediately.
 //!
-//! When the kubelet does this itself, it waits 30 s for the API server's watches, and 10 to 15 s
+//! A running kubelet would wait 30 s for the API server's watches to end, and another 10 to 15 s
 //! before starting each replacement Pod.
 
 use std::time::Duration;
@@ -74,8 +75,9 @@ async fn end(host: &dyn Host, pod: Pod) -> Result<(), String> {
     Ok(())
 }
 
-/// Completes an interrupted restart if the kubelet is still stopped. If it is running, it may have
-/// been for hours, so only a job may terminate Pods.
+/// Completes an interrupted restart of static Pods if the kubelet is still stopped. If the kubelet
+/// is running, the interruption may be hours old, so terminating the Pods is left to the next
+/// upgrade job.
 pub(super) async fn take_over(host: &dyn Host) -> Result<(), String> {
     let is_stopped = host.exists(STOPPED) && systemctl(host, &["is-active", "kubelet"]).await.is_err();
     if is_stopped { finish(host).await } else { Ok(()) }
@@ -140,7 +142,7 @@ impl Upgrade<'_> {
         self.restart(&pods, async { Ok(()) }).await
     }
 
-    /// Fails if a static Pod's port is in use but its process is invisible to the agent, which then
+    /// Fails if a static Pod's port is in use but the agent cannot see the Pod's process, and so
     /// could not terminate it.
     pub(super) fn check_processes_visible(&self) -> Result<(), JobResult> {
         let is_hidden = |pod: &Pod| {

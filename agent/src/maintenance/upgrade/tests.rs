@@ -87,7 +87,7 @@ fn running(host: &Scripted) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fetch_installs_nothing_and_pulls_only_needed_images() {
+async fn fetch_job_installs_nothing_and_pulls_only_the_required_images() {
     let of_worker = vec!["r/kube-proxy:1", "r/pause:3"];
     for (is_control_plane, images) in
         [(false, of_worker.clone()), (true, [vec!["r/etcd:3.5.26-0", "r/etcd:3.6.5-0"], of_worker].concat())]
@@ -125,7 +125,7 @@ async fn file_with_wrong_digest_is_never_run_or_imported() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fetch_detects_upgrade_blockers_and_suggests_fix() {
+async fn fetch_job_detects_problems_that_would_block_the_upgrade_and_suggests_a_fix() {
     type InjectFault = fn(&mut World, &mut Target);
     let cases: [(InjectFault, &str); 7] = [
         (|_, target| target.version = "v1.35.0".to_owned(), "add the v1.35 repository on this machine"),
@@ -151,7 +151,7 @@ async fn fetch_detects_upgrade_blockers_and_suggests_fix() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn control_plane_upgrade_checks_restarts_once_then_runs_kubeadm() {
+async fn control_plane_upgrade_runs_preflight_then_restarts_pods_once_then_runs_kubeadm() {
     let (host, target) = mk_machine(true);
     execute(&host, UpgradeControlPlane, &target).await.unwrap();
     let expected = [
@@ -172,7 +172,7 @@ async fn control_plane_upgrade_checks_restarts_once_then_runs_kubeadm() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_supported_kubeadm_phases_are_skipped() {
+async fn upgrade_skips_only_phases_that_the_installed_kubeadm_supports() {
     let (host, target) = mk_machine(true);
     host.world().is_before_1_32 = true;
     execute(&host, UpgradeControlPlane, &target).await.unwrap();
@@ -205,7 +205,7 @@ async fn failed_precondition_prevents_any_restart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn kubeadm_replaces_pods_if_manifest_rendering_fails() {
+async fn pod_replacement_is_left_to_kubeadm_if_the_manifests_cannot_be_rendered() {
     let (host, target) = mk_machine(true);
     host.world().refusal = Some(("init phase", "error: no"));
     execute(&host, UpgradeControlPlane, &target).await.unwrap();
@@ -244,7 +244,7 @@ async fn etcd_is_never_downgraded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unhealthy_upgrade_rolls_back_manifests_except_working_etcd() {
+async fn unhealthy_upgrade_is_rolled_back_but_a_working_etcd_keeps_its_new_manifest() {
     for (broken, etcd) in [("r/etcd:3.6.5-0", "3.5.21-0"), ("r/kube-apiserver:v1.34.3", "3.6.5-0")] {
         let (host, target) = mk_machine(true);
         broken.clone_into(&mut host.world().broken);
@@ -305,7 +305,7 @@ async fn sole_control_plane_recovers_from_broken_kubelet_after_agent_crash() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_upgrade_job_stops_old_pods_after_external_kubelet_start() {
+async fn interrupted_pod_restart_waits_for_an_upgrade_job_if_someone_else_started_the_kubelet() {
     let has_new_file = |world: &World| world.file(&ETCD.manifest()).contains("3.5.26");
     let (host, target) = crash_when(UpgradeEtcd, "", has_new_file).await;
     host.world().start_kubelet();
@@ -374,7 +374,7 @@ async fn upgrade_resumes_after_crash_or_power_loss_at_any_point() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn create_job_check_is_retried_until_controller_manager_recovers() {
+async fn kubeadm_create_job_preflight_check_is_retried_until_the_controller_manager_recovers() {
     let (host, target) = mk_machine(true);
     host.world().refusal = Some(("phase preflight", "[ERROR CreateJob]: Job did not complete in 15s"));
     let leads_again = async {

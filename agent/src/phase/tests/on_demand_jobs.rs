@@ -14,7 +14,7 @@ fn begun(ids: &[&str]) -> Driver {
 }
 
 #[test]
-fn interrupted_job_reruns_after_restart_without_reset() {
+fn interrupted_job_runs_again_after_an_agent_restart_without_resetting_the_machine() {
     let mut driver = Driver::instructed(begun(&["job-1"]).phase.journal().clone(), mk_orders(&["job-1"]));
     driver.opened();
     assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Fresh)]);
@@ -29,7 +29,7 @@ fn job_cancelled_while_agent_was_down_is_discarded() {
 }
 
 #[test]
-fn cancelled_running_job_is_reported_before_next_starts() {
+fn result_of_a_cancelled_running_job_is_reported_before_the_next_job_starts() {
     let mut driver = begun(&["job-1"]);
     assert_eq!(driver.on(Input::Instruction(mk_orders(&["job-2"]))), []);
     driver.succeed(&key(1, "job-1"));
@@ -38,7 +38,7 @@ fn cancelled_running_job_is_reported_before_next_starts() {
 }
 
 #[test]
-fn etcd_snapshot_runs_concurrently_and_is_cancelled_when_withdrawn() {
+fn etcd_snapshot_runs_alongside_other_jobs_and_is_cancelled_when_no_longer_requested() {
     let with = |snapshot: &str| {
         mk_instruction(1, vec![mk_step(snapshot, JobKind::TakeSnapshot), mk_step("job-2", JobKind::ReconcileWorker)])
     };

@@ -36,8 +36,9 @@ impl ServerOrder {
         Self { last_successful: first.into(), dialled: 0, fallback_offset: fallback_offset.into() }
     }
 
-    /// Records that the last dialled server responded. `fallback_offset` must be a new random number;
-    /// otherwise agents that failed over together would do so again.
+    /// Records that the last dialled server responded. `fallback_offset` must be a new random
+    /// number. Otherwise, agents that failed over to the same server would all pick the same server
+    /// at the next failover too.
     pub(super) fn record_success(&mut self, fallback_offset: u8) {
         (self.last_successful, self.fallback_offset) = (self.dialled, fallback_offset.into());
     }
@@ -68,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn second_failover_spreads_agents_again() {
+    fn agents_are_spread_over_the_remaining_servers_again_after_a_second_failover() {
         let mut counts = [0; 3];
         for fallback_offset in 0..=255 {
             let mut order = ServerOrder::new(0, 0);

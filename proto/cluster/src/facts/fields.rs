@@ -16,7 +16,7 @@ pub type Row = (&'static str, String);
 pub enum Identifies {
     /// The value is not identifying.
     No,
-    /// The value is a host name. Its domains are replaced too.
+    /// The value is a host name. Its parent domains are also replaced with pseudonyms.
     Host,
     /// The value is identifying. Its pseudonyms start with this prefix, as in `serial-1`.
     As(&'static str),

@@ -26,7 +26,7 @@ fn unknown_fields_are_ignored_only_by_tolerant_parser() {
 }
 
 #[test]
-fn accepted_facts_are_normalised_and_sanitised() {
+fn facts_from_an_agent_are_normalised_and_sanitised() {
     let reported = Facts {
         uuid: " 7A0F\n".into(),
         hostname: "N1".into(),
@@ -61,7 +61,7 @@ fn oversized_facts_are_rejected() {
 }
 
 #[test]
-fn bounded_truncates_all_strings_and_lists() {
+fn all_strings_and_lists_are_truncated_to_their_limits() {
     let long = || "é".repeat(CLAIM_MAX);
     let facts = Facts {
         asset: long(),
@@ -77,7 +77,7 @@ fn bounded_truncates_all_strings_and_lists() {
 }
 
 #[test]
-fn accepted_report_keeps_fatal_findings_and_sets_clock_offset() {
+fn normalising_a_preflight_report_keeps_fatal_findings_and_sets_the_clock_offset() {
     let mut findings = vec![finding("Swap", false); LIST_MAX];
     findings.push(Finding { message: "x".repeat(TEXT_MAX + 1), ..finding("Leftovers", true) });
     let report = Preflight { findings, agent_unix_ms: 400, clock_offset_ms: 7, ..Preflight::default() }.accepted(1000);
@@ -86,7 +86,7 @@ fn accepted_report_keeps_fatal_findings_and_sets_clock_offset() {
 }
 
 #[test]
-fn rows_omit_empty_and_unlabelled_fields() {
+fn display_rows_omit_empty_and_unlabelled_fields() {
     let report = Preflight {
         agent_unix_ms: 1,
         swap_on: true,
@@ -106,7 +106,7 @@ fn rows_omit_empty_and_unlabelled_fields() {
 }
 
 #[test]
-fn identities_classify_each_value() {
+fn each_fact_is_classified_by_whether_it_identifies_the_machine() {
     let facts = json!({ "hostname": "n1", "product": "box", "macs": ["a", "b"], "labels": { "site": "rome" } });
     let facts: Facts = serde_json::from_value(facts).unwrap();
     let reported: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();

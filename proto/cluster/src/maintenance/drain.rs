@@ -40,7 +40,8 @@ pub struct Drained {
     pub nodes: Vec<PodsLeft>,
     /// The Nodes from [`Drain::uncordon`] that are no longer cordoned by Muster.
     pub uncordoned: Vec<String>,
-    /// The subset of `uncordoned` that stays cordoned because someone else cordoned it.
+    /// The Nodes in `uncordoned` that remain unschedulable because someone other than Muster
+    /// cordoned them.
     pub still_cordoned: Vec<String>,
     /// The names of all Nodes in the cluster that are not Ready.
     pub not_ready: Vec<String>,

@@ -12,7 +12,8 @@ use crate::drift::Addon;
 pub struct Target {
     /// The Kubernetes version, such as `v1.34.3`.
     pub version: String,
-    /// The user-supplied files. If empty, the machine uses its own packages and registry.
+    /// The user-supplied binaries and image archives to install. If empty, the machine uses its own
+    /// packages and image registry.
     pub files: Vec<NamedFile>,
     /// The etcd image tag for `upgrade-etcd`, such as `3.5.26-0`. Empty if that step is not needed.
     pub etcd_tag: String,
@@ -29,7 +30,8 @@ pub struct Target {
     pub ignored_checks: Vec<String>,
 }
 
-/// A binary or image archive to download. Trust rests on the digest, not on the URL.
+/// A binary or image archive to download. The file is verified by its digest, so the URL need not
+/// be trusted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct NamedFile {

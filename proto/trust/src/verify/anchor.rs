@@ -64,8 +64,9 @@ fn pinned<'a>(expected: Pin, presented: &'a [CertificateDer<'a>]) -> Result<&'a 
     }
 }
 
-/// Returns whether the certificate is its own issuer and is signed by its own key. Only then do its
-/// dates and constraints come from the holder of the pinned key.
+/// Returns whether the certificate is its own issuer and is signed by its own key. Only a
+/// self-signature proves that the holder of the pinned key chose the certificate's dates and
+/// constraints.
 pub(super) fn is_self_signed(certificate: &x509_parser::prelude::X509Certificate<'_>) -> bool {
     certificate.subject().as_raw() == certificate.issuer().as_raw() && certificate.verify_signature(None).is_ok()
 }

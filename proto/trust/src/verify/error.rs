@@ -58,7 +58,7 @@ pub enum VerifyError {
         count: usize,
     },
     /// The trust anchor is not a CA certificate.
-    #[error("the anchor is not a certificate authority")]
+    #[error("the trust anchor is not a certificate authority")]
     AnchorNotCa,
     /// The leaf, an intermediate or the anchor has expired.
     #[error(

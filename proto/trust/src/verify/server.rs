@@ -40,8 +40,8 @@ impl ServerVerifier {
         Self { anchors: vec![anchor], fleet, server, removed, keys, voters_only, at_any_time, provider: provider() }
     }
 
-    /// Creates a verifier for a machine or user of `fleet`. It accepts all of that fleet's servers
-    /// except `removed`.
+    /// Creates the verifier with which a machine or user checks the servers of `fleet`. It accepts
+    /// all of that fleet's servers except `removed`.
     pub fn for_fleet(anchor: Anchor, fleet: &str, removed: impl IntoIterator<Item = String>) -> Self {
         Self::new(anchor).expecting_fleet(fleet).refusing(removed)
     }
@@ -93,8 +93,8 @@ impl ServerVerifier {
         self
     }
 
-    /// Requires each of these servers, by ID, to present its identity key. A removed voter still
-    /// has the CA key, and could certify its own key under any ID.
+    /// Pins the public key that each of these servers must present, by server ID. Without pins, a
+    /// removed voter could impersonate any server, because it still has the CA key.
     #[must_use]
     pub fn pinning(mut self, keys: impl IntoIterator<Item = (String, Pin)>) -> Self {
         self.keys = keys.into_iter().collect();
@@ -113,9 +113,9 @@ impl ServerVerifier {
         }
     }
 
-    /// Also accepts a certificate that is expired or not yet valid. A stolen server key then works
-    /// long after its certificate has expired, so do not trust such a server's answers or send it
-    /// secrets.
+    /// Makes the verifier also accept certificates that are expired or not yet valid. A stolen
+    /// server key would then work indefinitely, so do not trust the answers of a server verified
+    /// this way, or send it secrets.
     #[must_use]
     pub fn at_any_time(mut self) -> Self {
         self.at_any_time = true;

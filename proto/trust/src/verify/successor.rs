@@ -10,8 +10,9 @@ use crate::x509;
 /// intermediate has this name, so the holder of an intermediate's key cannot introduce a new root.
 pub const SUCCESSOR: &str = "muster fleet root successor";
 
-/// Returns the successor of the root with this pin. `presented` must contain both roots, and the old
-/// root's certificate for the new root's key. Call it only for a verified connection.
+/// Returns the root CA that replaces the root with this pin. `presented` must contain both roots,
+/// and the cross-certificate in which the old root signs the new root's key. Call this only for a
+/// verified connection.
 pub fn successor(pin: Pin, presented: &[CertificateDer<'_>]) -> Option<CertificateDer<'static>> {
     let parsed: Vec<_> = presented.iter().filter_map(|der| Some((der, x509::parse(der).ok()?))).collect();
     let pin_of = |certificate: &x509_parser::prelude::X509Certificate<'_>| Pin::from_spki(certificate.public_key().raw);

@@ -22,7 +22,8 @@ const GROUPS: &[(&str, &[&str])] = &[
 /// Example command lines, one per line and at most 78 columns wide. Each command's help shows the
 /// examples that start with its name.
 const EXAMPLES: &str = include_str!("examples.txt");
-/// Maximum number of examples on one help page. It matters for commands that have subcommands.
+/// Maximum number of examples on one help page. A command's page also shows the examples of its
+/// subcommands, so there can be many.
 const EXAMPLES_MAX: usize = 4;
 
 const HELP_FOOTER: &str = "Help on a command:        muster help COMMAND
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn every_command_has_a_group() {
+    fn every_command_is_listed_in_a_help_group() {
         let grouped: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
         let all = definition();
         let shown: Vec<&Command> = all.get_subcommands().filter(|command| !command.is_hide_set()).collect();
@@ -129,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn short_help_fits_screen_and_long_help_describes_commands() {
+    fn short_help_fits_on_one_screen_and_long_help_describes_each_command() {
         for line in ["muster", "muster -h"] {
             let short = help(line);
             assert!(short.lines().count() < 24 && short.contains("\nMachines:     node, token"), "{short}");

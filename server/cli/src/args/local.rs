@@ -49,7 +49,8 @@ pub struct DemoArgs {
     /// Keep the demo directory and run until interrupted, even without a terminal
     #[arg(long)]
     pub keep: bool,
-    /// The global `--timeout`. The demo enforces it itself so that it can stop its servers.
+    /// The value of the global `--timeout`. The demo enforces this limit itself, so that it can
+    /// stop its servers before it exits.
     #[arg(skip)]
     pub timeout: Option<std::time::Duration>,
 }
@@ -168,7 +169,7 @@ pub struct SnippetArgs {
     /// Always rejected, because other local users can read command-line arguments
     #[arg(long, hide = true, value_name = "TOKEN")]
     pub token: Option<String>,
-    /// Role that the machine requests; the request grants no privileges
+    /// Role that the machine requests; requesting a role does not grant it
     #[arg(long, value_parser = ["worker", "control-plane"])]
     pub role: Option<String>,
 }

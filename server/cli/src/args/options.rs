@@ -23,7 +23,8 @@ const CONFIGURED: &[&str] = &["timeout", "quiet", "no_color", "config"];
 const CONNECTED: &[&str] = &["timeout", "quiet", "no_color", "config", "context", "server"];
 /// Global options of ordinary API client commands.
 const CLIENT: &[&str] = &["timeout", "quiet", "no_color", "config", "context", "server", "verbose"];
-/// Global options of commands that operate on this host's server and bypass the console.
+/// Global options of commands that operate on this host's server and do not print through
+/// `Console`.
 const HOST: &[&str] = &["timeout", "config"];
 
 /// The `--output` values that a command supports in addition to the default.
@@ -245,7 +246,8 @@ fn for_get(args: &GetArgs, chosen: Option<&str>) -> AcceptedOptions {
     }
 }
 
-/// Checks whether `--cluster` narrows or repeats the subject of `describe`.
+/// Checks whether `muster describe` accepts `--cluster` (`chosen`) with these arguments. It does
+/// not when describing a server, or a cluster other than `chosen`.
 fn describes_in_cluster(args: &DescribeArgs, chosen: Option<&str>) -> bool {
     match args.id.as_deref().map(|id| (args.kind.as_str(), id)).or_else(|| args.kind.split_once('/')) {
         Some(("server" | "servers", _)) => false,

@@ -69,8 +69,8 @@ impl GetArgs {
 pub struct DescribeArgs {
     /// Node or cluster name, or a kind (node, cluster, server)
     ///
-    /// A node can also be selected by hostname, serial number or ID. After a kind, give the ID
-    /// separated by a space or a slash.
+    /// A node can also be selected by hostname, serial number or ID. To give both a kind and an ID,
+    /// write `KIND ID` or `KIND/ID`.
     #[arg(value_name = "NAME")]
     pub kind: String,
     /// Name, ID, or ID prefix of at least 8 characters, if a kind precedes it

@@ -29,7 +29,7 @@ fn clap_definition_is_valid() {
 }
 
 #[test]
-fn serve_accepts_own_config_file() {
+fn serve_and_storage_parse_config_option_as_the_server_configuration_file() {
     let Command::Serve(args) = command("serve --config /etc/x.toml --print-config") else { panic!() };
     assert_eq!((args.config.unwrap().to_str(), args.print_config), (Some("/etc/x.toml"), true));
     let Command::Serve(args) = command("serve") else { panic!() };
@@ -43,7 +43,7 @@ fn serve_accepts_own_config_file() {
 }
 
 #[test]
-fn demo_defaults_and_conflicting_options() {
+fn demo_applies_defaults_and_rejects_conflicting_options() {
     let Command::Demo(args) = command("demo") else { panic!() };
     assert_eq!((args.nodes, args.control_planes, args.servers, args.fault), (11, 3, 3, None));
     let Command::Demo(args) = command("demo --nodes 1000 --on-fleet --fault machines-restart") else { panic!() };
@@ -88,7 +88,7 @@ fn cluster_subcommands_parse() {
 }
 
 #[test]
-fn join_command_defaults_and_options() {
+fn join_command_applies_defaults_and_parses_its_options() {
     let Command::JoinCommand(args) = command("join-command") else { panic!() };
     assert_eq!((args.role.as_deref(), args.ttl), (None, Duration::from_secs(7200)));
     let Command::JoinCommand(args) = command("join-command --role control-plane --ttl 30m --cluster prod") else {

@@ -50,7 +50,8 @@ impl Since {
     }
 }
 
-/// Parses a pool's `names:` pattern. `id` yields an empty pattern.
+/// Validates the pattern from which a pool's node names are generated. The keyword `id` yields an
+/// empty pattern, which means that names are built from the pool name and node ID.
 pub(crate) fn names(text: &str) -> Result<String, String> {
     if text == "id" { Ok(String::new()) } else { NamePattern::parse(text).map(|_| text.to_owned()) }
 }
@@ -99,7 +100,8 @@ pub enum Condition {
     /// The condition of this type is healthy, for a node or a cluster.
     Healthy(String),
     /// At least the given numbers of nodes are Ready, and the cluster's control plane and DNS are
-    /// healthy. If both numbers are `None`, the pools' desired counts apply.
+    /// healthy. If both numbers are `None`, the desired node counts of the cluster's pools are used
+    /// instead.
     Ready {
         /// Minimum number of Ready control planes, or `None` for any number.
         control_planes: Option<u32>,

@@ -29,8 +29,8 @@ impl Drop for NewKeyFile {
     }
 }
 
-/// Returns the key for a new backup. Creates the key file if it is missing, and prompts for a
-/// passphrase twice.
+/// Returns the key for a new backup. A missing key file is created, and a passphrase entered at the
+/// prompt must be typed twice.
 pub(crate) fn for_new_backup(args: &BackupKeyArgs, console: &mut Console) -> Result<(BackupKey, NewKeyFile), Failure> {
     match &args.key_file {
         Some(path) if !path.exists() => {

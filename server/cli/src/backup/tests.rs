@@ -94,7 +94,7 @@ fn mk_world(backup: fn(&str) -> Vec<BackupPart>) -> World {
 }
 
 #[tokio::test]
-async fn backup_is_private_and_verifies_with_its_key() {
+async fn backup_is_readable_only_by_its_owner_and_verifies_with_its_key() {
     let fixture = BackupFixture::new();
     let (outcome, written, fake) = fixture.run("backup FILE --key-file KEY", mk_world(parts)).await;
     assert_eq!(outcome, Ok(Exit::Done));
@@ -170,7 +170,7 @@ async fn incomplete_backup_leaves_no_files() {
 }
 
 #[tokio::test]
-async fn verify_distinguishes_corrupt_truncated_forged_and_foreign_files() {
+async fn verify_reports_distinct_errors_for_corrupt_truncated_forged_and_unrelated_files() {
     let fixture = BackupFixture::new();
     fixture.run("backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
     let whole = std::fs::read(fixture.backup()).unwrap();

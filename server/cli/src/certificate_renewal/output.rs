@@ -28,8 +28,8 @@ fn end_s(certificate: &CertificateExpiry) -> i64 {
     certificate.not_after.as_ref().map_or(0, |end| end.seconds)
 }
 
-/// Formats the earliest expiry on any control plane, including CAs, as `certificates until
-/// 2027-12-26`. Returns `None` if no control plane has reported one.
+/// Formats the earliest expiry of any control plane certificate or CA, as in `certificates until
+/// 2027-12-26`. Returns `None` if no control plane has reported an expiry.
 pub(crate) fn certificates_until(cluster: &Cluster) -> Option<String> {
     let planes = cluster.control_plane_certificates.iter();
     let all = planes.flat_map(|plane| plane.first.iter().chain(&plane.first_external).chain(&plane.cas));
@@ -37,7 +37,8 @@ pub(crate) fn certificates_until(cluster: &Cluster) -> Option<String> {
     Some(format!("certificates until {}", first.strftime("%Y-%m-%d")))
 }
 
-/// Lists what expires first on each control plane: node, certificate, expiry and renewal.
+/// Returns a table row for each control plane: the node, its certificate that expires first, the
+/// expiry time, and the renewal status.
 pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
     let mut rows = Vec::new();
     for plane in &cluster.control_plane_certificates {

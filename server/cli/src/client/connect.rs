@@ -44,7 +44,8 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Tls {
     config: Arc<ClientConfig>,
     pin: Pin,
-    /// Pin of the root CA that succeeds the context's root CA, once a server has presented it.
+    /// Pin of the new root CA that replaces the context's root CA in a rotation. Set when a server
+    /// first presents the new CA.
     successor: OnceLock<Pin>,
 }
 
@@ -54,12 +55,14 @@ impl Tls {
         self.successor.get().copied()
     }
 
-    /// Returns the pin of the successor root CA if one is known, otherwise the context's pin.
+    /// Returns the pin of the new root CA if a server has presented one after a rotation, or else
+    /// the context's pin.
     pub(super) fn pin(&self) -> Pin {
         self.successor().unwrap_or(self.pin)
     }
 
-    /// Records the successor root CA, if the verified certificate chain `presented` contains one.
+    /// Records the pin of the root CA that replaces the context's root CA, if the verified
+    /// certificate chain `presented` contains one.
     fn record_successor(&self, presented: &[CertificateDer<'_>]) {
         if let Some(next) = successor(self.pin, presented).and_then(|root| Pin::of_certificate(&root).ok()) {
             self.successor.get_or_init(|| next);
@@ -125,7 +128,8 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
     connector.connect(endpoint).await.map_err(|error| connect_failure(server, &error))
 }
 
-/// Waits for `lookup` for at most three quarters of `limit` and returns the remaining time.
+/// Waits for the DNS `lookup` for at most three quarters of `limit`, and returns how much of
+/// `limit` is left.
 async fn after_lookup(lookup: impl Future, limit: Duration) -> Duration {
     let (started_at, least) = (Instant::now(), limit / 4);
     let _reported_later = tokio::time::timeout(limit - least, lookup).await;
@@ -180,7 +184,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn dns_lookup_leaves_time_for_handshake() {
+    async fn slow_dns_lookup_still_leaves_time_for_the_tls_handshake() {
         assert!(after_lookup(std::future::ready(()), Duration::from_secs(600)).await > Duration::from_secs(300));
         let limit = Duration::from_millis(40);
         assert_eq!(after_lookup(std::future::pending::<()>(), limit).await, limit / 4);

@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn single_candidate_matches_and_none_is_not_found() {
+    fn lookup_returns_the_only_candidate_or_fails_if_there_is_none() {
         assert_eq!(find("7f", &[("7f3c", "n1")]), Ok("7f3c"));
         let failure = find("7f", &[]).unwrap_err();
         assert_eq!(
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn ambiguous_prefix_lists_candidates() {
+    fn error_for_ambiguous_prefix_lists_the_candidates() {
         let failure = find("7f", &[("7f3c", "n1"), ("7f3d", "")]).unwrap_err();
         assert_eq!(failure.exit, Exit::Conflict);
         assert_eq!(failure.message, "node \"7f\" is ambiguous, 2 matches: 7f3c (n1), 7f3d");

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn probe_distinguishes_open_closed_and_unresolvable() {
+    async fn probe_distinguishes_open_port_closed_port_and_unresolvable_host() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         assert_eq!(reach("127.0.0.1", port).await.connection, Connection::Accepted);

@@ -1,5 +1,5 @@
-//! Renews a user's client certificate for the existing key. Only one file is replaced, so the key
-//! and certificate always match.
+//! Renews a user's client certificate, reusing the existing private key. Only the certificate file
+//! is replaced, so the key and certificate always match.
 
 use std::path::Path;
 
@@ -52,8 +52,8 @@ fn expiry_of(peer: &Peer) -> Timestamp {
     Timestamp::from_millisecond(i64::try_from(peer.not_after_ms).unwrap_or(i64::MAX)).unwrap_or(Timestamp::MAX)
 }
 
-/// Renews the certificate after two thirds of its lifetime. A failure is printed, but does not fail
-/// the command.
+/// Renews the user's client certificate if two thirds of its lifetime have passed. A renewal error
+/// is printed, but does not fail the command.
 pub(crate) async fn renew_if_due(context: &Context, session: &Session, console: &mut Console) {
     let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or_default();
     let Ok(peer) = user(context) else { return };

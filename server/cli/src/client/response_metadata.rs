@@ -20,8 +20,8 @@ const SERVERS_MAX: usize = 64;
 pub(crate) struct ResponseMetadata {
     /// The voters' URLs. Empty if the response did not include them or may be stale.
     pub(crate) servers: Vec<String>,
-    /// `FLEET/NUMBER` of each removed server. Removal is permanent, so this is taken from stale
-    /// responses too.
+    /// The servers that were removed from the fleet, each as `FLEET_ID/SERVER_ID`. Removal is
+    /// permanent, so this list is valid even in a stale response.
     pub(crate) removed: Vec<String>,
     pub(crate) unconfirmed_ms: Option<u64>,
 }
@@ -65,14 +65,14 @@ mod tests {
     }
 
     #[test]
-    fn confirmed_response_provides_server_list() {
+    fn server_list_is_taken_from_a_response_confirmed_by_quorum() {
         let both = metadata_from(&[(SERVERS_KEY, "https://a:9445,https://b:9445")]);
         assert_eq!((both.servers.len(), both.warning()), (2, None));
         assert_eq!(metadata_from(&[]), ResponseMetadata::default());
     }
 
     #[test]
-    fn stale_response_warns_and_omits_server_list() {
+    fn stale_response_produces_a_warning_and_its_server_list_is_ignored() {
         let old = metadata_from(&[(SERVERS_KEY, "https://a:9445"), (UNCONFIRMED_KEY, "70123")]);
         assert!(old.servers.is_empty());
         assert!(old.warning().unwrap().starts_with("as of 70s ago: no quorum"), "{:?}", old.warning());

@@ -5,17 +5,19 @@ use std::time::Duration;
 
 use super::reach::http_get;
 
-/// Timeout for the health request. It is short because the server has just responded.
+/// Timeout for fetching a sealed server's health page. It is short because the server responded to
+/// a connection attempt just before.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum response size in bytes. The page has only a few lines.
 const ANSWER_MAX: u64 = 4096;
-/// The prefix of the line that gives the reason.
+/// The prefix of the health page line that says why the server is sealed.
 const REASON_PREFIX: &str = "[-]seal failed: ";
-/// Maximum number of characters shown of the reason, which is unauthenticated.
+/// Maximum number of characters to show from a server's explanation of why it is sealed. That text
+/// is unauthenticated.
 const REASON_MAX: usize = 300;
 
-/// The reason reported by a sealed server. It is unauthenticated and is fetched without sending
-/// credentials.
+/// A server's explanation of why it is sealed. The text is fetched over plain HTTP without sending
+/// credentials, so it is unauthenticated.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the server is sealed: {0} (unauthenticated: reported without TLS)")]
 pub(super) struct Sealed(pub(super) String);
@@ -37,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reason_is_parsed_only_from_sealed_server() {
+    fn seal_reason_is_parsed_only_from_the_health_page_of_a_sealed_server() {
         let page =
             "HTTP/1.1 503 Service Unavailable\r\n\r\n[+]main-loop ok\n[-]seal failed: no key\nreadyz check failed\n";
         assert_eq!(reason(page), Some(Sealed("no key".to_owned())));

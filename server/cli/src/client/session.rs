@@ -25,12 +25,12 @@ use crate::time_limit::timed_out;
 
 /// Response timeout used when `--timeout` is not given.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum response size in bytes. A list of 10,000 nodes with their facts and steps is about 30
-/// MiB.
+/// Maximum response size in bytes. A list of 10,000 nodes with their facts and join steps is about
+/// 30 MiB.
 const MESSAGE_MAX: usize = 64 << 20;
 
-/// Minimum share of the response timeout given to each server. A failover takes about 1 s, and a
-/// response over a slow link a few seconds.
+/// Minimum time to wait for each server when the response timeout is divided among several servers.
+/// A failover takes about 1 s, and a response over a slow network a few seconds.
 const SHARE_MIN: Duration = Duration::from_secs(5);
 
 /// A client of the admin API.
@@ -141,8 +141,8 @@ impl Session {
         self.response_metadata.borrow().clone()
     }
 
-    /// Returns the root CA pin trusted by this session, ignoring any pin in a response. Falls back
-    /// to `reported` only for an in-process session, which has no context.
+    /// Returns the pin of the root CA that this session trusts. `reported`, the pin from a server's
+    /// response, is used only for an in-process session, which has no pin of its own.
     pub(crate) fn pin_or(&self, reported: &str) -> String {
         self.tls.as_ref().map_or_else(|| reported.to_owned(), |tls| tls.pin().to_string())
     }
@@ -244,8 +244,8 @@ impl Session {
         }))
     }
 
-    /// Like `call`, but also tries the next server after a rejection. Used for requests that only
-    /// some servers support.
+    /// Like `call`, but also tries the next server if one rejects the request. Used for requests
+    /// that only some servers support.
     ///
     /// # Errors
     /// Returns the last server's error.

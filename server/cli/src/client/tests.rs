@@ -99,7 +99,7 @@ async fn status(session: &Session) -> Result<String, Failure> {
 }
 
 #[tokio::test]
-async fn client_connects_to_server_matching_pin() {
+async fn client_connects_to_a_server_whose_root_ca_matches_the_pin() {
     let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let url = serve(&fleet, mk_fake()).await;
     let session = mk_session(directory.path(), &[&url], &fleet, Role::User).unwrap();
@@ -107,7 +107,7 @@ async fn client_connects_to_server_matching_pin() {
 }
 
 #[tokio::test]
-async fn server_of_other_fleet_is_untrusted_and_pin_is_reported() {
+async fn server_of_another_fleet_is_not_trusted_and_the_error_includes_the_pin() {
     let (directory, fleet, other) = (tempfile::tempdir().unwrap(), mk_fleet("f1"), mk_fleet("f2"));
     let url = serve(&other, mk_fake()).await;
     let session = mk_session(directory.path(), &[&url], &fleet, Role::User).unwrap();
@@ -150,7 +150,7 @@ async fn unreachable_server_is_skipped() {
 }
 
 #[tokio::test]
-async fn untrusted_server_is_skipped_and_reported_if_all_fail() {
+async fn untrusted_server_is_skipped_and_is_reported_only_if_no_other_server_works() {
     let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let (foreign, live) = (serve(&mk_fleet("f2"), mk_fake()).await, serve(&fleet, mk_fake()).await);
     let session = mk_session(directory.path(), &[&foreign, &live], &fleet, Role::User).unwrap();
@@ -165,7 +165,7 @@ async fn untrusted_server_is_skipped_and_reported_if_all_fail() {
 }
 
 #[tokio::test]
-async fn unavailable_server_fails_over_to_next() {
+async fn call_fails_over_to_the_next_server_when_one_is_unavailable() {
     let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let leaderless = Fake::new(World { refuse: Some(tonic::Status::unavailable("no leader")), ..World::default() });
     let (first, second) = (serve(&fleet, leaderless).await, serve(&fleet, mk_fake()).await);

@@ -35,9 +35,11 @@ pub struct Watch {
     server: String,
     /// The resources that have been reported to the caller.
     known: BTreeSet<(Kind, String)>,
-    /// The resources that were known before a relist began and have not yet appeared in it.
+    /// The resources that were known before the current relist began and have not yet appeared in
+    /// it. Any that remain when the relist ends are reported as removed.
     unlisted: BTreeSet<(Kind, String)>,
-    /// Whether `Synced` was received. It is forwarded after the removals for `unlisted`.
+    /// Whether the server has sent `Synced`. The caller receives `Synced` only after every resource
+    /// in `unlisted` has been reported as removed.
     is_synced: bool,
 }
 
@@ -64,7 +66,8 @@ impl Watch {
         }
     }
 
-    /// Makes `session` try the most recently watched server last.
+    /// Moves `session` on from the server that was watched most recently, so that the other servers
+    /// are tried first.
     pub(crate) fn avoid_last_server(&self, session: &Session) {
         session.avoid(&self.server);
     }

@@ -14,7 +14,8 @@ use crate::console::{Console, Document, plain};
 use crate::exit::{Failure, REASON_KEY};
 use crate::show;
 
-/// The JSON and YAML output: the response plus the enrolment commands for named nodes.
+/// The JSON and YAML output of `muster cluster apply`: the server's response, plus the enrolment
+/// commands for nodes listed in the cluster file.
 #[derive(Serialize)]
 struct Applied<'a> {
     #[serde(flatten)]
@@ -71,8 +72,8 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     Ok(())
 }
 
-/// Applies the spec. The inner error describes a destructive change that the server requires
-/// confirmation for.
+/// Sends the cluster spec to the server. Returns `Ok(Err(message))` if the spec makes a destructive
+/// change that the user must confirm first.
 async fn apply(
     request: &ApplyClusterRequest,
     session: &Session,

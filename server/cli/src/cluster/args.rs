@@ -12,7 +12,7 @@ use crate::args::values;
 /// Subcommands of `muster cluster`.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Create a cluster's PKI, pin and configuration before any machine joins
+    /// Create a cluster's PKI and configuration before any machine joins
     Create(CreateArgs),
     /// Import an existing cluster so that Muster can add nodes to it
     ///
@@ -21,7 +21,8 @@ pub enum ClusterCommand {
     Import(ImportArgs),
     /// Create or update a cluster from a file
     ///
-    /// Prints an enrolment command for each named node in a pool with `bound` admission.
+    /// Prints an enrolment command for each node that the file lists in a pool with `bound`
+    /// admission.
     Apply(ApplyArgs),
     /// Replace the kubeconfig of an imported cluster
     Credentials(CredentialsArgs),
@@ -62,7 +63,8 @@ pub enum ClusterCommand {
     },
     /// Resume upgrades, reboots and drains
     ///
-    /// Also ends the automatic pause that follows a restore, a rollback or a clock jump.
+    /// Also ends the pause that Muster starts automatically after a restore from backup, a rollback
+    /// or a clock jump.
     Resume {
         /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
@@ -211,7 +213,7 @@ pub struct ApplyArgs {
     /// Print the changes without applying them
     #[arg(long)]
     pub dry_run: bool,
-    /// Replace the unused tokens previously issued for named nodes
+    /// Replace the unused tokens previously issued for nodes listed in the file
     #[arg(long, conflicts_with = "dry_run")]
     pub new_tokens: bool,
     /// Record settings that you already changed manually in the running cluster
@@ -222,7 +224,7 @@ pub struct ApplyArgs {
     /// Skip confirmation when removing a pool with valid tokens, or when a new taint evicts Pods
     #[arg(short, long)]
     pub yes: bool,
-    /// Lifetime of the tokens for named nodes
+    /// Lifetime of the tokens for nodes listed in the file
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
 }
@@ -251,7 +253,7 @@ pub struct JoinCommandArgs {
 /// Subcommands of `muster etcd`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum EtcdCommand {
-    /// List etcd members with their role and health, as last observed by the leader
+    /// List etcd members with their role and health, as last observed by Muster
     List(EtcdArgs),
     /// Remove an etcd voter or learner, unless etcd would lose quorum
     Remove(RemoveEtcdMemberArgs),

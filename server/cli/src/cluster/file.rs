@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::console::plain;
 use crate::exit::{Exit, Failure};
 
-/// Maximum size of a cluster file in bytes. A file with 1,000 named nodes uses about a tenth of
+/// Maximum size of a cluster file in bytes. A file that lists 1,000 nodes uses about a tenth of
 /// this.
 pub(crate) const BYTES_MAX: u64 = 4 << 20;
 

@@ -126,8 +126,8 @@ pub(super) async fn replace_credentials(
     Ok(())
 }
 
-/// Builds the cluster spec from the arguments. It has no pools, because the server adds the ones
-/// that the cluster supports.
+/// Builds the spec of an imported cluster from the arguments. The spec has no pools; the server
+/// adds those that the cluster supports.
 fn spec(args: ImportArgs) -> ClusterSpec {
     let kubernetes = Kubernetes {
         version: args.kubernetes.unwrap_or_default(),
@@ -153,8 +153,8 @@ fn read_kubeconfig(path: &Path, console: &mut Console) -> Result<Kubeconfig, Fai
     Ok(kubeconfig)
 }
 
-/// Reads the shared files of a PKI directory, and checks them before they are sent.
-/// Machine-specific files are not sent.
+/// Reads and validates the files in a kubeadm PKI directory that all control planes share. Files
+/// specific to one machine are skipped.
 fn read_pki(directory: &Path, console: &mut Console) -> Result<Vec<PkiFile>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
     let files = pki::read_dir(directory).map_err(|error| invalid(format!("cannot read the PKI: {error}")))?;
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn only_shared_pki_files_are_read() {
+    fn only_pki_files_shared_by_all_control_planes_are_read() {
         let directory = mk_directory();
         std::fs::write(directory.path().join("apiserver.key"), "of one machine").unwrap();
         let (mut console, written) = mk_console(Format::Table);

@@ -1,4 +1,4 @@
-//! Reads a cluster's manifest files, which the server then validates and seals.
+//! Reads a cluster's manifest files, which the server then validates and stores encrypted.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
-//! Single-use tokens for the named nodes of a cluster file. The CLI generates the tokens and sends
-//! their hashes in the apply request, so either all required tokens are created or none.
+//! Single-use enrolment tokens for the nodes listed in a cluster file. The CLI generates the tokens
+//! and sends their hashes as part of the apply request, so that they are created atomically.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,8 @@ fn expose<S: serde::Serializer>(secret: &str, serializer: S) -> Result<S::Ok, S:
     serializer.serialize_str(secret)
 }
 
-/// Newly generated tokens. The server stores only the ones it needs.
+/// Enrolment tokens newly generated for the nodes listed in a cluster file. The server registers
+/// only the tokens of nodes that need one.
 #[derive(Default)]
 pub(super) struct NodeTokens {
     /// The enrolment endpoint, or `None` if there are no tokens.
@@ -38,7 +39,8 @@ pub(super) struct NodeTokens {
 }
 
 impl NodeTokens {
-    /// Generates a token for each named node in a pool with `bound` admission.
+    /// Generates an enrolment token for each node that `spec` lists in a pool with `bound`
+    /// admission.
     pub(super) async fn make(spec: &ClusterSpec, session: &Session) -> Result<Self, Failure> {
         let bound = spec.named_nodes().filter(|(pool, _)| spec.admission(pool) == Admission::Bound);
         let generated = bound.map(|(pool, node)| Ok((node.name.to_string(), pool.role, MusterToken::generate()?)));

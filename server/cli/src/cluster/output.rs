@@ -16,12 +16,13 @@ use crate::{certificate_renewal, maintenance, show};
 const COLUMNS: Columns =
     Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION PIN", narrow: 7 };
 
-/// Returns the version that the cluster runs, or `-` if none is known to run.
+/// Returns the Kubernetes version that the cluster runs, or `-` if that is unknown.
 pub(crate) fn running_version(cluster: &Cluster) -> &str {
     if cluster.running_version.is_empty() { "-" } else { &cluster.running_version }
 }
 
-/// Formats the version for a heading: the running one, or else the desired one, marked as such.
+/// Formats the cluster's running Kubernetes version for a heading. If that is unknown, formats the
+/// desired version and labels it as desired.
 pub(crate) fn heading_version(cluster: &Cluster) -> String {
     match cluster.running_version.as_str() {
         "" => format!("{} (desired)", spec(cluster).kubernetes.version),
@@ -116,7 +117,8 @@ fn manifests(cluster: &Cluster) -> String {
     format!("{} ({} objects): {outcome}", manifests.files.join(", "), manifests.objects)
 }
 
-/// Describes the current access to `cluster-info`, and the desired access if it differs.
+/// Describes whether the `cluster-info` ConfigMap is publicly readable, and notes if that differs
+/// from the cluster's spec.
 fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
     match (cluster.cluster_info.as_str(), spec.has_closed_cluster_info()) {
         ("", true) => "to be closed".into(),

@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn rbac_depends_on_joinable_roles_and_csr_approval() {
+    fn rbac_objects_depend_on_which_node_roles_can_join_and_on_the_csr_approval_mode() {
         assert_eq!(names("no keys", "muster").len(), 4);
         assert_eq!(names("", "muster").len(), 10);
         assert_eq!(names("", "strict"), names("", "muster"));

@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_shell_script_requests_dynamic_names() {
+    fn every_completion_script_calls_muster_to_complete_resource_names() {
         for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
             assert!(script(shell).contains(&format!("muster completion {shell} --names ")), "{shell}");
         }

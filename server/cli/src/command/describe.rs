@@ -8,7 +8,8 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{self, Fields};
 
-/// Words that are always treated as a kind, never as a name, when given alone.
+/// Words that `muster describe` always treats as a resource kind, never as a resource name, when
+/// one is the only argument.
 const KINDS: [&str; 6] = ["node", "nodes", "cluster", "clusters", "server", "servers"];
 /// Maximum number of ambiguous matches to list. Thousands of machines can report the same hostname.
 const CANDIDATES_MAX: usize = 20;

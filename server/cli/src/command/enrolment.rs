@@ -22,13 +22,13 @@ pub(crate) struct EnrolmentEndpoint {
     boot: BootFiles,
 }
 
-/// Download locations for the agent. If there is no release, the machine's image must include the
-/// agent.
+/// The locations from which machines download the agent. If the servers offer no agent release, the
+/// machine's image must include the agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct BootFiles {
     /// `http://HOST:PORT` of each server.
     pub(crate) urls: Vec<String>,
-    /// The release's name, used in the URLs of files whose digest is known.
+    /// The name of the agent release. It appears in the URLs of the files listed in `digests`.
     pub(crate) release: String,
     /// SHA-256 of each file, by name.
     pub(crate) digests: BTreeMap<String, String>,
@@ -118,8 +118,8 @@ impl BootFiles {
     }
 }
 
-/// Prints a locally generated token and its enrolment command. No protobuf message contains the
-/// token, because it is never sent.
+/// Prints a locally generated token and its enrolment command. The token is passed separately from
+/// its stored record, because its secret is never sent to a server.
 ///
 /// # Errors
 /// Fails if standard output cannot be written.
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn enrolment_command_lists_all_servers_and_quotes_ipv6() {
+    fn enrolment_command_lists_all_servers_and_quotes_ipv6_urls() {
         let endpoint = mk_endpoint(&["https://a:9443", "https://[2001:db8::1]:9443"]);
         assert!(endpoint.line(&mk_token()).contains("--server https://a:9443 --server 'https://[2001:db8::1]:9443' "));
         assert_eq!(endpoint.authorities(), ["a:9443", "[2001:db8::1]:9443"]);

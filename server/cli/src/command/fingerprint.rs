@@ -1,5 +1,5 @@
-//! Confirms an approval by comparing the key fingerprint on record with the one on the applicant's
-//! console.
+//! Confirms the approval of a machine or server by comparing the key fingerprint that the fleet
+//! recorded with the one shown on that host's console.
 
 use muster_trust::Pin;
 
@@ -19,8 +19,8 @@ pub(crate) struct Applicant<'a> {
     pub(crate) refuse: String,
 }
 
-/// Compares the `typed` fingerprint with the applicant's. Without one, prompts the user to compare
-/// it, unless `yes` is set.
+/// Checks the fingerprint that the user `typed` against the applicant's. If none was typed, prompts
+/// the user to compare the fingerprints, unless `yes` is set.
 ///
 /// # Errors
 /// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn typed_fingerprint_must_be_complete_and_equal() {
+    fn typed_fingerprint_must_be_complete_and_match_the_recorded_one() {
         let reported = format!("sha256:{}", "ab".repeat(32));
         let compare = |typed: &str| check_fingerprints_match(typed, &reported, "node", "deny it");
         assert_eq!(compare(&format!(" sha256:{}\n", "AB".repeat(32))), Ok(()));

@@ -62,7 +62,8 @@ pub(crate) async fn run(
     Ok(Exit::Done)
 }
 
-/// Returns a note on who approves the machine's certificate request, if one is useful.
+/// Returns a note for the user on who will approve the joining machine's CSR, or `None` if no note
+/// is needed.
 fn approval(word: &str, name: Option<&str>) -> Option<String> {
     match (word, name) {
         ("person", _) => Some(

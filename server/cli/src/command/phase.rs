@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn phase_parsing_ignores_case_and_lists_valid_values() {
+    fn phase_parsing_ignores_case_and_its_error_lists_the_valid_phases() {
         assert_eq!(parse("waitingforinit"), Ok(Phase::WaitingForInit));
         let message = parse("Joined").unwrap_err().message;
         assert!(

@@ -97,8 +97,8 @@ enum NodeGoal {
 }
 
 impl NodeGoal {
-    /// Returns the suffix of the success message if the goal is met, or a progress message as the
-    /// error.
+    /// Checks whether `node` meets this goal. Returns `Ok` with the end of the success message,
+    /// such as ` is Ready`, or `Err` with a progress message.
     fn check(self, node: &Node) -> Result<String, String> {
         match self {
             // The last reported phase of a disconnected machine may be stale.
@@ -111,7 +111,8 @@ impl NodeGoal {
     }
 }
 
-/// Waits for a node. The node need not exist yet, because named nodes enrol when they boot.
+/// Waits until a node meets the goal. The node need not exist yet, because a node listed in the
+/// cluster file appears only when its machine boots and enrols.
 async fn node(
     id: &str,
     goal: NodeGoal,
@@ -186,7 +187,7 @@ enum ClusterGoal {
     Healthy(ClusterCondition),
 }
 
-/// The unmet requirement of a cluster goal.
+/// The reason why a cluster does not yet meet the goal that `muster wait` is waiting for.
 enum Pending {
     /// Too few Ready nodes, formatted as `control planes 1/3, workers 0/40`.
     Nodes(String),
@@ -195,7 +196,8 @@ enum Pending {
 }
 
 impl ClusterGoal {
-    /// Returns a summary if the goal is met, or the unmet requirement as the error.
+    /// Checks whether `cluster` meets this goal. Returns `Ok` with a summary, or `Err` with the
+    /// requirement that is not met yet.
     fn check(self, cluster: &Cluster) -> Result<String, Pending> {
         let healthy = |kind: ClusterCondition| check(&cluster.conditions, kind.into()).map_err(Pending::Condition);
         let (control_planes, workers) = match self {
@@ -217,8 +219,8 @@ impl ClusterGoal {
     }
 }
 
-/// Waits for a cluster. The server's counts and conditions decide the result; node updates only
-/// show progress.
+/// Waits until a cluster meets the goal. Only the cluster's node counts and conditions decide that;
+/// updates of individual nodes are used just to show progress.
 async fn cluster(
     name: &str,
     goal: ClusterGoal,

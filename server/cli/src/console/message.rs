@@ -8,8 +8,8 @@ use crate::exit::{Exit, Failure};
 /// The `apiVersion` of `-o json` and `-o yaml` output.
 const API_VERSION: &str = "muster/v1";
 
-/// A message with its `kind`. A message that has its own `kind` field (tokens, locks) is printed
-/// inside a list, so that the two do not collide.
+/// A protobuf message tagged with `apiVersion` and `kind` for output. Messages that already have a
+/// `kind` field (tokens, locks) are wrapped in a list first, so that the two fields do not collide.
 #[derive(Debug, Serialize)]
 pub(crate) struct Document<'a, T> {
     #[serde(rename = "apiVersion")]

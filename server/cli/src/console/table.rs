@@ -106,8 +106,8 @@ impl Table {
 }
 
 impl Row {
-    /// Colours the cell by searching for its text. The first match after the preceding cells is the
-    /// right one.
+    /// Colours this row's highlighted cell in the rendered `line`. The cell is located by searching
+    /// for its text after the text of the preceding cells.
     fn colour(&self, line: &mut String) {
         let Some((index, highlight)) = self.highlight else { return };
         let mut at = 0;

@@ -9,7 +9,8 @@ use clap::Subcommand;
 pub enum ContextCommand {
     /// Import a credentials directory created by `muster user add`
     ///
-    /// If other contexts exist, no context is current afterwards.
+    /// If other contexts exist, the current context is unset. Select one with `muster context use`
+    /// or --context.
     Add {
         /// Name for the context, e.g. prod
         name: String,

@@ -1,4 +1,5 @@
-//! Edits the configuration file in place. Everything else in it is preserved, including comments.
+//! Edits a context in the client configuration file, preserving the rest of the file, including
+//! comments.
 
 use std::fs;
 use std::io;
@@ -121,15 +122,16 @@ fn update(table: &mut dyn TableLike, key: &str, old: &Item, new: &Item) {
     }
 }
 
-/// Adds the comment stating that Muster maintains the `learned` list, if the layout allows
-/// comments.
+/// Adds a comment above the context's `learned` server list, stating that Muster maintains the
+/// list. Does nothing if the TOML layout does not allow a comment there.
 fn explain_learned(context: &mut Item) {
     if let Some(mut key) = context.as_table_mut().and_then(|table| table.key_mut("learned")) {
         key.leaf_decor_mut().set_prefix(LEARNED);
     }
 }
 
-/// Replaces the file atomically. Its mode is kept, and a symbolic link still points to it.
+/// Replaces the file at `path` atomically, keeping its mode. If `path` is a symbolic link, the
+/// link's target is replaced.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     files::make_directory(files::parent_dir(&target), 0o700)?;

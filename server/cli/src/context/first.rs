@@ -14,13 +14,15 @@ pub enum FirstContext {
     UpToDate,
     /// The context already existed, and its server list or root CA pin was updated.
     ServersLearned,
-    /// A context for another fleet or with other credentials has this name. Nothing was changed.
+    /// The name is already used by a context for another fleet or with other credentials. Nothing
+    /// was changed.
     NameTaken,
 }
 
-/// Adds `context` as `name` to the configuration file at `path`, and makes it current if no context
-/// is. An existing context with the same fleet and credentials gets the new server list.
-/// `previous_pin` is the pin of the fleet's previous root CA.
+/// Adds `context` as `name` to the configuration file at `path`, and makes it the current context
+/// if there is none. If it already exists with the same fleet and credentials, its server list is
+/// updated. `previous_pin`, the pin of the fleet's previous root CA, identifies the same fleet
+/// after a CA rotation.
 ///
 /// # Errors
 /// Fails if the file cannot be read, parsed or written.
@@ -92,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn new_file_is_private_and_sets_current_context() {
+    fn new_configuration_file_is_private_and_makes_the_context_current() {
         let (_directory, path) = mk_path();
         assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::Written);
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
@@ -165,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn inline_contexts_table_can_be_extended() {
+    fn context_can_be_added_to_an_inline_toml_table() {
         let (_directory, path) = mk_path();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, "contexts = {}\n").unwrap();
@@ -199,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn pin_is_updated_only_from_previous_root_ca() {
+    fn context_pin_is_replaced_only_if_it_matches_the_previous_root_ca() {
         let (_directory, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let next = Context { ca_hash: "sha256:11".into(), ..mk_context("a") };

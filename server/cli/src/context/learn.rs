@@ -7,11 +7,12 @@ use crate::args::Globals;
 use crate::client::ResponseMetadata;
 use crate::environment::Environment;
 
-/// Saves the reported voters and removed servers in this command's context. `responder_url` is the
-/// server that responded; it is tried first from now on. Returns whether anything changed.
+/// Saves the voters and removed servers that a response reported in this command's context.
+/// `responder_url` is the server that responded; it is tried first from now on. Returns whether
+/// anything changed.
 ///
 /// # Errors
-/// Fails if the file cannot be edited. Only this update is lost.
+/// Fails if the configuration file cannot be edited. The context then keeps its previous lists.
 pub(crate) fn learn(
     globals: &Globals,
     environment: &Environment,
@@ -74,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn learned_list_tracks_added_and_removed_servers() {
+    fn saved_server_list_is_updated_when_servers_are_added_or_removed() {
         let after = |before: &str, metadata: &str, responder_url: &str| {
             merge_server_list(&urls(before), &urls(metadata), responder_url).join(" ")
         };

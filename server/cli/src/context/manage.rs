@@ -84,9 +84,9 @@ pub(crate) fn all(path: &Path) -> Result<Vec<(String, Context, bool)>, Failure> 
     Ok(config.contexts.into_iter().map(one).collect())
 }
 
-/// Fails if the configuration directory contains another fleet's credentials directory. `cp -r` and
-/// `scp -r` nest it there when the target exists, and the user then expects commands to go to the
-/// new fleet.
+/// Fails if another fleet's credentials directory is nested inside the configuration directory.
+/// This happens when `cp -r` or `scp -r` copies to a target that already exists. Commands would
+/// then go to the old fleet while the user expects the new one.
 pub(super) fn reject_nested_credentials_dir(path: &Path, config: &Config) -> Result<(), Failure> {
     let fleet_of = |context: Context| Some(renewal::user(&context).ok()?.spiffe.fleet().to_owned());
     let known = || config.contexts.values().filter_map(|context| fleet_of(context.clone().resolve_paths(path)));

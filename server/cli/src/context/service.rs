@@ -1,8 +1,9 @@
-//! Lets root on a server's host use the admin context of the packaged service.
+//! Lets root on a server's host use the admin context that `muster.service` writes.
 //!
-//! The service's user controls that context, so root must not follow its paths or write beside it.
-//! Root reads three files by fixed names and keeps a private copy. Commands then use the copy like
-//! any other context, and write renewed certificates and kubectl's cache there.
+//! The service's user account can modify that context, so root must not trust the paths in it or
+//! write to its directory. Instead, root reads three files with fixed names and keeps a private
+//! copy of them. Commands use the copy like any other context, and store renewed certificates and
+//! cached kubectl credentials with it.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
@@ -25,7 +26,8 @@ const KEY: &str = "local.key";
 const DIGEST: &str = "source.sha256";
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
-/// The service's context and root's copy of it.
+/// The locations of the admin context that `muster.service` writes and of root's private copy of
+/// it.
 #[derive(Debug, Clone)]
 pub(crate) struct ServiceContext {
     /// The service's runtime directory. Only root can write to its parent.
@@ -96,8 +98,9 @@ impl ServiceContext {
     }
 }
 
-/// Reads a regular file owned by `owner`. Checking the open file rules out a hard link to another
-/// user's file, and a swap after the check.
+/// Reads a regular file that must be owned by `owner`. The checks are made on the opened file, so
+/// they cannot be bypassed by a hard link to another user's file or by swapping the file
+/// afterwards.
 fn read_owned(path: &Path, owner: u32) -> io::Result<Zeroizing<Vec<u8>>> {
     let refused = || io::Error::other("it is not a regular file of the service's user");
     // Without NONBLOCK, opening a FIFO would wait for a writer.
@@ -147,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn root_uses_private_copy_and_ignores_service_paths() {
+    fn root_uses_a_private_copy_of_the_service_context_and_ignores_the_paths_in_it() {
         let (_top, service, root) = server_host();
         assert!(config_exists(&Globals::default(), &root));
         let context = choose(&Globals::default(), &root).unwrap();
@@ -157,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn service_context_is_only_fallback_for_root() {
+    fn service_context_is_used_only_by_root_and_only_if_root_has_no_config_of_its_own() {
         let (top, service, root) = server_host();
         let user = Environment { service: None, ..root.clone() };
         assert!(choose(&Globals::default(), &user).unwrap_err().next.unwrap().contains("as root"));
@@ -172,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn kubeconfig_referencing_copy_works_after_reboot() {
+    fn kubeconfig_that_refers_to_the_copied_service_context_works_after_a_reboot() {
         let (_top, service, root) = server_host();
         let kubectl = Globals { config: Some(service.path()), context: Some("local".into()), ..Globals::default() };
         choose(&kubectl, &root).unwrap();
@@ -182,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_write_only_to_copy_that_tracks_service() {
+    fn commands_modify_only_the_copy_which_is_refreshed_when_the_service_context_changes() {
         let (_top, service, root) = server_host();
         let globals = Globals::default();
         choose(&globals, &root).unwrap();

@@ -180,8 +180,8 @@ impl ActionOutcome {
         Self { words: vec![words], ..Self::default() }
     }
 
-    /// Returns the heading for an action's result. An unreachable fleet does not count as a
-    /// refusal.
+    /// Returns the heading for an action's result. The heading distinguishes an unreachable fleet
+    /// from a rejected request.
     pub(super) fn title(done: &Result<Self, Failure>) -> &'static str {
         match done {
             Ok(done) if done.refused.is_empty() => "Done",

@@ -32,8 +32,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const FAILOVER_DELAY: Duration = Duration::from_millis(200);
 /// Timeout for the status request made alongside the watch.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
-/// Time without a response after which the fleet is reported as unreachable. It is long enough to
-/// fail over from one hung server, but shorter than trying several.
+/// Time without a response after which the fleet is reported as unreachable. It allows for failing
+/// over from one hung server, but not from several in a row.
 const SILENT_AFTER: SignedDuration = SignedDuration::from_secs(28);
 /// Number of most recent events that are kept.
 const MAX_EVENTS: usize = 500;
@@ -49,7 +49,8 @@ const APPROVAL_SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct FleetCache {
     records: Arc<RwLock<Records>>,
     changed: watch::Sender<u64>,
-    /// The tile sets recently sent to open pages.
+    /// The sets of machine tiles recently sent to open pages, kept so that a refresh sends only new
+    /// tiles.
     pub(super) sent: SentTileSets,
 }
 
@@ -65,7 +66,7 @@ pub(super) struct Records {
     pub(super) status: Status,
     /// The simulation's status. Set only for `muster demo`.
     pub(super) demo: Option<super::demo::Demo>,
-    /// While no server responds: the time of the last data, and the last error.
+    /// The time when data was last received, and the last error. Set only while no server responds.
     pub(super) silent: Option<(Timestamp, String)>,
     /// Whether the servers are reachable but reject this user.
     is_refused: bool,
@@ -169,8 +170,9 @@ async fn detect_unreachable(fleet_cache: &FleetCache) {
     }
 }
 
-/// Watches the records on one server. Returns `Ok` if that server had responded and another should
-/// now be tried, because losing one server does not mean that the fleet is unreachable.
+/// Updates the cache from a watch on one server until the watch fails. Returns `Ok` if a server
+/// that had been responding became unreachable; the caller should then try another server instead
+/// of reporting an outage.
 async fn follow_records(fleet: &Fleet, fleet_cache: &FleetCache, watch: &mut Watch) -> Result<(), Failure> {
     let session = fleet.open()?;
     // Try the previous server last, since it may be hung.

@@ -7,8 +7,8 @@ use muster_proto::admin::v1::Node;
 
 /// Machines that became Ready longer ago than this are ignored.
 const MAX_AGE_MS: u64 = 15 * 60 * 1000;
-/// The join rate is measured over the later half of the machines that became Ready within this
-/// window.
+/// Window for measuring the join rate, in milliseconds. Of the machines that became Ready within
+/// it, the most recent half is used.
 const RECENT_MS: u64 = 20 * 1000;
 /// Minimum number of Ready machines needed for an estimate.
 const SAMPLE_MIN: usize = 3;
@@ -42,8 +42,8 @@ fn entered(node: &Node) -> u64 {
     node.timeline.last().map_or(0, |time| time.entered_unix_ms)
 }
 
-/// Returns the median time that `sample` took from this machine's phase to Ready, minus the time
-/// already spent in that phase.
+/// Estimates the time until `node` is Ready: the median time that the machines in `sample` took
+/// from its current phase to Ready, minus the time that `node` has already spent in that phase.
 fn own_time_left(node: &Node, sample: &[(u64, &Node)], now: u64) -> Option<u64> {
     let took = |(ready_at, other): &(u64, &Node)| {
         let same = other.timeline.iter().rfind(|time| time.phase == node.phase)?;
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn earlier_control_planes_do_not_skew_estimate() {
+    fn control_planes_that_joined_earlier_do_not_skew_the_estimate_for_workers() {
         let workers = (0..2000).map(|number| (280 + number / 10, 300 + number / 10));
         let machines: Vec<(u64, u64)> = [(0, 20), (20, 40), (40, 60)].into_iter().chain(workers).collect();
         for now in [310, 400, 440, 460, 480, 490, 498] {
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn late_machine_estimate_uses_join_time_of_others() {
+    fn estimate_for_a_machine_that_started_late_uses_the_join_time_of_the_others() {
         let machines: Vec<(u64, u64)> =
             (0..39).map(|number| (number / 8, 60 + number / 8)).chain([(55, 115)]).collect();
         assert_eq!([65, 75].map(|now| estimate(&machines, now)), [Some(50), Some(40)]);

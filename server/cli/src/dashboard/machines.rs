@@ -93,8 +93,8 @@ pub(super) fn display_name(node: &Node) -> String {
     plain(name.unwrap_or_default())
 }
 
-/// Shortens a name to at most `letters` characters. The middle is cut, because names within a rack
-/// differ at the end.
+/// Shortens a machine name to at most `letters` characters by removing its middle. The end is kept,
+/// because that is where the names within a rack differ.
 pub(super) fn shortened(name: &str, letters: usize) -> String {
     let all = name.chars().count();
     if all <= letters {
@@ -187,8 +187,8 @@ pub(super) fn token_scope(token: &Token) -> String {
     plain(format!("{cluster}{slash}{pool} {node_name}").trim_end())
 }
 
-/// Returns how many machines of `role` a cluster should have: the number in its file, or the number
-/// approved if that is higher.
+/// Returns how many machines of `role` a cluster should have: the count in the cluster file, or the
+/// number of approved machines if that is higher.
 pub(super) fn expected_count(records: &Records, cluster: &Cluster, role: Role, wanted: u32) -> u32 {
     let name = show::cluster_name(cluster);
     let is_one =
@@ -277,7 +277,8 @@ impl Search {
         }
     }
 
-    /// Removes the restriction to one collapsed row.
+    /// Clears the filter fields that restrict the search to the machines of one collapsed table
+    /// row.
     pub(super) fn clear_row_filter(&mut self) {
         (self.pool, self.waits_for) = (None, None);
     }
@@ -312,11 +313,11 @@ fn matches_word(node: &Node, word: &str) -> bool {
 /// A table row: one machine, or several machines of a pool that are in the same state.
 pub(super) type Row<'a> = Vec<&'a Node>;
 
-/// Returns the rows that match `search`, each with its section title.
+/// Returns the table rows that match `search`, each with its section title.
 ///
 /// Machines that need attention come first, one per row and longest wait first, then joining
-/// machines, then ready ones. Machines in the same state share a row, unless the search has a text,
-/// pool or rack.
+/// machines, then ready ones. Machines in the same state share a row, unless `search` filters by
+/// text, pool or rack.
 pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search) -> Vec<(&'static str, Row<'a>)> {
     let needs_attention = needs_attention(verdict);
     let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_attention(node));

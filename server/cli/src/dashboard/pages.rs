@@ -51,7 +51,8 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1500);
 /// Maximum size of the sign-in form in bytes. The form is unauthenticated and holds only a code.
 pub const SIGN_IN_BYTES_MAX: usize = 1024;
 
-/// How long a machine's page waits for the log. The rest of the page needs no server.
+/// How long to wait for a machine's log when rendering its page. The rest of the page is rendered
+/// from the cache.
 const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A page request from a signed-in user.
@@ -63,7 +64,8 @@ struct PageRequest {
     notice: Option<Notice>,
     /// Whether this is a refresh of a page that is already open.
     is_refresh: bool,
-    /// The name of the tile set that the open page already has.
+    /// The name of the set of machine tiles that the browser already has, so that a refresh can
+    /// omit them.
     picture: String,
 }
 

@@ -17,8 +17,8 @@ use crate::console::plain;
 use crate::show;
 use crate::verdict::{MachineState, Verdict};
 
-/// With more racks than this, rack names leave no room for tiles, so machines are grouped by pool
-/// instead.
+/// Maximum number of racks for grouping machines by rack. With more, the rack names would leave no
+/// room for tiles, so machines are grouped by pool.
 const RACKS_MAX: usize = 120;
 /// Labels that give a machine's position in its rack, in order of precedence.
 const POSITION_LABELS: [&str; 3] = ["unit", "slot", "position"];
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn inventory_order_applies_without_unit_labels() {
+    fn tiles_follow_inventory_order_if_machines_have_no_rack_unit_labels() {
         let fleet_cache = FleetCache::default();
         let mut pool = Pool::new("w", Role::Worker);
         pool.nodes = serde_json::from_str(r#"[{"name": "w-000003"}, {"name": "w-000001"}]"#).unwrap();
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn too_many_racks_fall_back_to_pool_grouping() {
+    fn tiles_are_grouped_by_pool_if_there_are_too_many_racks() {
         let fleet_cache = FleetCache::default();
         add(&fleet_cache, (0..=RACKS_MAX).map(|number| mk_racked(number, &format!("r{number}"), 1)));
         assert_eq!(picture(&fleet_cache).len(), 1);

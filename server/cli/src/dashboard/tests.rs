@@ -216,7 +216,7 @@ async fn machine_reported_text_is_escaped_on_every_page() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn ten_thousand_machines_render_and_search_within_budget() {
+async fn ten_thousand_machines_render_and_search_within_the_time_limit() {
     let pages = mk_open().await;
     add(&pages.fleet_cache, (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" })));
     let started_at = ThreadTime::now();
@@ -246,7 +246,7 @@ async fn ten_thousand_machines_render_and_search_within_budget() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn duplicate_hardware_approval_requires_explicit_choice() {
+async fn approving_a_machine_with_duplicate_hardware_ids_requires_an_explicit_choice() {
     let pages = mk_open().await;
     let known = Node { previous_name: "w-1".into(), has_duplicate_hardware: true, ..mk_node(2, "PendingApproval") };
     add(
@@ -319,7 +319,7 @@ async fn machines_needing_attention_are_listed_first() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn unchanged_page_returns_not_modified() {
+async fn request_for_an_unchanged_page_returns_304_not_modified() {
     let pages = mk_open().await;
     add(&pages.fleet_cache, [Node { phase_since: Some(muster_proto::Timestamp::default()), ..mk_node(1, "Ready") }]);
     let ask = async |shown: &str| {
@@ -387,7 +387,7 @@ async fn machine_page_loads_when_log_request_times_out() {
 }
 
 #[tokio::test]
-async fn removed_node_is_hidden_until_put_again() {
+async fn removed_node_leaves_the_cache_until_the_watch_reports_it_again() {
     let fleet_cache = FleetCache::default();
     let put = || Update::Put("000001".into(), Box::new(Item::Node(mk_node(1, "Ready"))));
     fleet_cache.change(|records| records.update(put()));

@@ -1,6 +1,6 @@
-//! The model of the timeline chart: one row per machine and one bar per phase. It shows which steps
-//! ran in parallel and which delayed the rest. During maintenance and for a day afterwards, it
-//! shows the maintenance instead of earlier joins.
+//! The model of the timeline chart: one row per machine and one bar per phase. The chart shows
+//! which phases ran in parallel and which delayed the rest. During an upgrade, reboot or drain, and
+//! for a day afterwards, it shows that operation instead of the machines' earlier joins.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,8 @@ use super::machines::{display_name, now_ms};
 use crate::maintenance::timeline;
 use crate::show;
 
-/// If machines started further apart than this, each row is aligned to its own start time.
+/// Maximum spread of the machines' start times, in milliseconds, for which rows share a wall-clock
+/// axis. Beyond it, each row is aligned to its own start time.
 const COMMON_AXIS_MAX_MS: u64 = 6 * 3600 * 1000;
 
 /// A timeline chart of several machines on a common scale.
@@ -39,7 +40,8 @@ pub(crate) struct Timeline {
 pub(crate) enum Part {
     /// A phase of a join.
     Phase(Phase),
-    /// An upgrade stage or a maintenance step: its name, and the phase whose colour it uses.
+    /// An upgrade stage or a maintenance step. Contains its name, and the join phase whose colour
+    /// its bar borrows.
     Work(&'static str, Phase),
 }
 
@@ -58,7 +60,7 @@ impl Part {
     }
 }
 
-/// A part with its start and end times, in Unix milliseconds.
+/// One bar of the timeline chart: an activity with its start and end times, in Unix milliseconds.
 pub(crate) struct Bar {
     pub(crate) part: Part,
     pub(crate) from: u64,
@@ -148,7 +150,8 @@ impl TimelineChart {
         }
     }
 
-    /// Returns the distinct parts in the chart, in order of first appearance.
+    /// Returns the distinct activities that the chart's bars represent, in order of first
+    /// appearance.
     pub(super) fn parts(&self) -> Vec<Part> {
         let mut seen: Vec<Part> = Vec::new();
         for part in self.rows.iter().flat_map(|row| &row.bars).map(|bar| bar.part) {

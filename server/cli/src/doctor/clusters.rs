@@ -29,7 +29,8 @@ impl Fleet {
         findings
     }
 
-    /// Checks whether the cluster's machines reach an endpoint that this host has no route to.
+    /// Checks whether the cluster's `EndpointReady` condition is true for a non-loopback
+    /// `endpoint`. If so, the endpoint works even if this host cannot reach it.
     fn is_ready_elsewhere(&self, endpoint: &Endpoint) -> bool {
         let cluster = self.clusters.iter().find(|cluster| cluster_name(cluster) == endpoint.cluster);
         let condition = cluster.and_then(|it| find_condition(&it.conditions, ClusterCondition::EndpointReady));
@@ -41,8 +42,8 @@ impl Fleet {
         at.map(|at| at.seconds - self.now.as_second())
     }
 
-    /// Returns a finding if one of Muster's own CAs expires soon. Cluster CAs are covered by the
-    /// verdict.
+    /// Returns a finding if one of Muster's own CAs expires soon. The CAs of Kubernetes clusters
+    /// are checked in the `verdict` module.
     fn ca(&self, end: &CertificateExpiry) -> Option<Finding> {
         let left = self.left_s(end.not_after.as_ref()).filter(|left| *left < CA_SOON_S)?;
         let why = "the servers should have renewed it a year before expiry; once it expires, the certificates it signed \

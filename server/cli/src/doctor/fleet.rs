@@ -138,7 +138,8 @@ impl Fleet {
         Finding { severity, about, what: problem.what.clone(), why, fix: problem.next.clone() }
     }
 
-    /// Checks whether `list` (`clusters`, `machines` or `events`) was fetched.
+    /// Checks whether the resource list named `list` (`clusters`, `machines` or `events`) was
+    /// fetched from the fleet.
     pub(crate) fn has(&self, list: &str) -> bool {
         self.status.is_some() && self.skipped.iter().all(|skipped| skipped.about != list)
     }
@@ -164,7 +165,8 @@ impl Fleet {
         self.probed.iter().find(|probed| server.user_urls.iter().any(|url| is_same(url, &probed.url)))
     }
 
-    /// Returns a finding for a server, if it has a problem that the verdict does not cover.
+    /// Returns a finding if `server` has a problem that the shared health evaluation (the `verdict`
+    /// module) does not already report.
     fn server(&self, server: &Server) -> Option<Finding> {
         let (id, probed) = (server.id, self.probe_of(server));
         let name = format!("server {id} ({})", server.address);

@@ -25,8 +25,8 @@ pub const RUN_AS_ROOT_HINT: &str = "run this as root: sudo muster doctor";
 /// The result of inspecting this host.
 #[derive(Debug, Clone)]
 pub enum HostInspection {
-    /// The host has a context but no server data, so it is a client machine regardless of the
-    /// installed packages.
+    /// The host has a client context but no server data. It is treated as a client machine, even if
+    /// the server package is installed.
     NoServer,
     /// The server settings are invalid. Contains the error message.
     BadSettings(String),

@@ -42,8 +42,8 @@ pub(crate) struct Measurements {
 #[derive(Debug)]
 pub(crate) struct NoContext {
     pub(crate) failure: Failure,
-    /// Whether a configuration file exists or a flag requires one, meaning that the context is
-    /// broken rather than absent.
+    /// Whether a configuration file exists or a flag asks for a context. If so, the context is
+    /// reported as broken rather than absent.
     pub(crate) is_expected: bool,
 }
 

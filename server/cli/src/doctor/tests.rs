@@ -79,7 +79,7 @@ fn healthy_fleet_has_no_findings() {
 }
 
 #[test]
-fn failed_list_request_is_reported_as_skipped() {
+fn check_is_reported_as_skipped_if_its_list_request_fails() {
     let mut fleet = mk_fleet();
     let mut of_all = Diagnosis::default();
     fleet.diagnose(&mut of_all);
@@ -131,7 +131,7 @@ fn unreachable_server_is_reported_with_fix() {
 }
 
 #[test]
-fn sealed_skewed_and_pending_servers_are_reported() {
+fn servers_that_are_sealed_have_clock_skew_or_await_approval_are_reported() {
     let sealed =
         |fleet: &mut Fleet| fleet.probed[2].answer = Err(Failure::sealed("the server is sealed: no key".into()));
     check(
@@ -218,7 +218,7 @@ fn expiring_certificates_are_reported_in_advance() {
 }
 
 #[test]
-fn cluster_endpoint_must_resolve_and_respond_once_initialized() {
+fn cluster_endpoint_must_resolve_and_must_respond_after_the_cluster_is_initialized() {
     let endpoint = |initialised, connection: Connection, address: &str| {
         let addresses = if address.is_empty() { Vec::new() } else { vec![address.parse().unwrap()] };
         let reached = Reachability { addresses, connection };
@@ -347,7 +347,7 @@ fn missing_context_is_tolerated_only_on_server_host() {
 }
 
 #[tokio::test]
-async fn unusable_client_credentials_are_not_blamed_on_servers() {
+async fn unusable_client_credentials_are_not_reported_as_a_server_failure() {
     let directory = tempfile::tempdir().unwrap();
     let config = directory.path().join("config.toml");
     let context = "[contexts.a]\nservers = [\"https://127.0.0.1:1\"]\nca_hash = \"PIN\"\ncertificate = \"a.crt\"\nkey = \"a.key\"\n";

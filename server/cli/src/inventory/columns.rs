@@ -15,17 +15,19 @@ pub(super) enum ColumnKind {
     Address,
     ProviderId,
     Mac,
-    /// A selector key whose value is spelled the same in firmware and in inventories.
+    /// A hardware identifier that firmware and inventories spell the same way. Contains its key in
+    /// a machine selector.
     Identifier(&'static str),
-    /// A selector key whose value other tools may spell differently, such as `Dell` for `Dell
-    /// Inc.`.
+    /// A hardware attribute that inventories may spell differently from the firmware, such as
+    /// `Dell` for `Dell Inc.`. Contains its key in a machine selector.
     Detail(&'static str),
     /// A `label.NAME` column.
     Label,
 }
 
-/// Known column names for each meaning, normalised by [`normalise_key`]. The first is Muster's own name.
-/// If a machine has several of these columns, the earliest in the list wins.
+/// The column names recognised for each [`ColumnKind`], normalised by [`normalise_key`]. The first
+/// name in each list is Muster's own. If a machine has several columns of one kind, the one that is
+/// earliest in the list is used.
 const NAMES: [(ColumnKind, &str); 11] = [
     (
         ColumnKind::Name,

@@ -82,7 +82,8 @@ impl<'a> Reader<'a> {
         Ok(rows)
     }
 
-    /// Parses the best-ranked cells with the given meaning, and marks their keys as used.
+    /// Parses a record's cells of the given column kind, using only the columns with the highest
+    /// precedence, and marks those columns as used.
     fn take<T>(
         &mut self,
         cells: &Cells<'a>,
@@ -127,8 +128,9 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Returns the machine's selector terms as `KEY=VALUE`. All terms must match, so a third-party
-    /// file contributes only its hardware identifiers if it has any.
+    /// Returns the `KEY=VALUE` selector terms that identify the machine. A machine must match every
+    /// term, so if a third-party file has hardware identifiers, its less reliable columns are
+    /// ignored.
     fn terms(&mut self, cells: &Cells<'a>) -> Result<Vec<String>, String> {
         let macs: BTreeSet<String> =
             self.take(cells, (ColumnKind::Mac, "mac"), values::macs)?.into_iter().flatten().collect();

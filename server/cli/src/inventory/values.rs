@@ -23,8 +23,8 @@ pub(super) fn name(cell: &str) -> Result<NodeName, String> {
     NodeName::parse(&cell.trim_end_matches('.').to_ascii_lowercase())
 }
 
-/// Rejects a long digit string that a spreadsheet converted to scientific notation, such as
-/// `5.254E+11`.
+/// Rejects a cell in scientific notation, such as `5.254E+11`, which results when a spreadsheet
+/// converts a long string of digits to a number.
 pub(super) fn check_intact(cell: &str) -> Result<(), String> {
     if cell.to_ascii_lowercase().contains("e+") && cell.replace(',', ".").parse::<f64>().is_ok() {
         return Err(format!(

@@ -34,7 +34,8 @@ const RETRY_DELAY_S: i64 = 60;
 /// A cached certificate and its key. Times are Unix timestamps in seconds.
 #[derive(Serialize, Deserialize)]
 struct CachedCredential {
-    /// Fingerprint of the user's key. A different key may have a different role.
+    /// Fingerprint of the Muster user key that requested this certificate. The cache is not reused
+    /// with another key, which may have a different role.
     user: String,
     /// The requested lifetime in seconds, or 0 for the default.
     ttl_s: u32,
@@ -167,8 +168,9 @@ impl Source<'_> {
         }
     }
 
-    /// Serialises concurrent calls until the result is dropped, so that only one contacts the
-    /// fleet. Locks the user's key file, because the cache file is replaced on write.
+    /// Takes a file lock that is held until the result is dropped, so that only one of several
+    /// concurrent kubectl calls contacts the fleet. The lock is on the user's key file, because the
+    /// cache file is replaced on every write.
     fn lock(&self) -> Option<File> {
         File::open(&self.context.key).ok().filter(|file| file.lock().is_ok())
     }

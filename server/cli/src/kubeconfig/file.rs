@@ -131,7 +131,7 @@ contexts:
     }
 
     #[test]
-    fn merge_preserves_other_entries_and_symlink() {
+    fn merge_preserves_other_kubeconfig_entries_and_does_not_replace_a_symlink() {
         let directory = tempfile::tempdir().unwrap();
         let [file, link] = ["file", "link"].map(|name| directory.path().join(name));
         fs::write(&file, EXISTING_KUBECONFIG).unwrap();

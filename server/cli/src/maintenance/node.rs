@@ -144,8 +144,8 @@ async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut
     Ok(())
 }
 
-/// Returns the outcome for a node, or `None` while it is in progress. A lagging server may still
-/// report the node's earlier state, `was`.
+/// Returns the outcome of `action` on `node`, or `None` while it is in progress. `was` is the
+/// node's state before the request, which a lagging server may still report.
 fn node_outcome(action: Action, was: &Node, node: &Node) -> Option<Result<&'static str, Failure>> {
     let has_moved = node.maintenance != was.maintenance;
     let is_after_reboot = node.maintenance.as_ref().is_some_and(|it| it.purpose == "reboot");

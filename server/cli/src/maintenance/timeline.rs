@@ -9,7 +9,8 @@ use crate::dashboard::machines::now_ms;
 use crate::dashboard::timeline::{Bar, Part, Timeline};
 use crate::show;
 
-/// How long after it ends maintenance is still shown instead of earlier joins.
+/// How long the timeline keeps showing a finished maintenance operation instead of earlier joins,
+/// in milliseconds.
 const MAX_AGE_MS: u64 = 24 * 3600 * 1000;
 
 const STAGES: [Part; 7] = [
@@ -26,8 +27,8 @@ fn ms(at: &Timestamp) -> u64 {
     u64::try_from(at.seconds).unwrap_or(0).saturating_mul(1000) + u64::try_from(at.nanos / 1_000_000).unwrap_or(0)
 }
 
-/// Returns the end time, or the current time if still running. Returns `None` if it ended more than
-/// `MAX_AGE_MS` ago.
+/// Returns when a maintenance operation ended, or the current time if it is still running. Returns
+/// `None` if it ended more than `MAX_AGE_MS` ago.
 fn end(ended: Option<&Timestamp>) -> Option<u64> {
     Some(ended.map_or_else(now_ms, ms)).filter(|end| now_ms().saturating_sub(*end) < MAX_AGE_MS)
 }
@@ -43,8 +44,8 @@ pub(crate) fn of_cluster(cluster: &Cluster) -> Option<Timeline> {
     Some(Timeline { name: plain(&format!("{} to {}", show::cluster_name(cluster), upgrade.to)), bars: bars.collect() })
 }
 
-/// Builds the bars for a machine's drain and the work that followed it. Time spent only cordoned is
-/// omitted, because it can last weeks.
+/// Builds the timeline bars for a machine's drain and the upgrade or reboot that followed it. Time
+/// during which the machine was cordoned but idle is omitted, because it can last weeks.
 pub(crate) fn of_node(node: &Node) -> Vec<Bar> {
     let bars = node.maintenance.as_ref().and_then(|node_maintenance| {
         let is_held = matches!(node_maintenance.step(), Step::Drained | Step::Queued);

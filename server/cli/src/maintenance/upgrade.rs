@@ -114,7 +114,7 @@ async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Cons
     plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server closed the stream without sending a plan"))
 }
 
-/// A change to a cluster's maintenance as a whole.
+/// An action that applies to all maintenance in a cluster, rather than to one node.
 #[derive(Clone, Copy)]
 pub(crate) enum Action {
     Pause,
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn files_provide_intermediate_versions_and_must_cover_target() {
+    fn intermediate_versions_default_to_those_in_the_files_list_which_must_include_the_target() {
         let files = ["v1.32.9", "v1.33.4", "v1.33.10", "v1.34.3", "v1.35.0"];
         let files: Files = files.into_iter().map(|it| (it.to_owned(), vec![NamedFile::default()])).collect();
         let versions = |via: &[String], to: &str| {

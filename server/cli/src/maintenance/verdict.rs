@@ -1,5 +1,5 @@
-//! Problems for stalled upgrades, reboots and drains, and the disruption that is expected while
-//! they run.
+//! Reports stalled upgrades, reboots and drains as health problems, and recognises the disruption
+//! that is normal while they run.
 
 use muster_cluster::release::VersionNumbers;
 use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
@@ -10,7 +10,8 @@ use crate::verdict::{FleetView, Kind, Problem, Severity, duration_suffix};
 /// Seconds without progress after which maintenance needs attention.
 const STALL_THRESHOLD_S: i64 = 30 * 60;
 
-/// Returns one problem for each safety pause that Muster has placed on the cluster.
+/// Returns a problem for each safety pause of the cluster. Muster pauses a cluster automatically
+/// when its own records or clock may be wrong.
 pub(crate) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> {
     let name = cluster_name(cluster);
     cluster.maintenance.iter().flat_map(|maintenance| &maintenance.safety_pauses).map(move |pause| {
@@ -45,8 +46,8 @@ pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
     maintenance.paused.then_some(Problem { severity: Severity::Notice, ..paused })
 }
 
-/// Returns the target version of a cancelled upgrade that may have reached only some control
-/// planes.
+/// Returns the target version of a cancelled upgrade, if the cancellation may have left only some
+/// of the control planes upgraded.
 fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String> {
     let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref().filter(|upgrade| upgrade.cancelled)?;
     let version = &upgrade.stages.iter().rfind(|stage| stage.name == "control-planes")?.version;

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn role_resolves_only_to_unique_pool() {
+    fn role_resolves_to_a_pool_only_if_exactly_one_pool_has_that_role() {
         let cluster = mk_cluster(&[("cp", Role::ControlPlane), ("w1", Role::Worker), ("w2", Role::Worker)]);
         assert_eq!(pool_of_role(&cluster, "control-plane"), Ok("cp".to_owned()));
         let failure = pool_of_role(&cluster, "worker").unwrap_err();

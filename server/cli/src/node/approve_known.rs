@@ -1,5 +1,5 @@
-//! `muster node approve --matching` and `--returned`: approves all pending machines that the fleet
-//! recognises, after a single confirmation.
+//! `muster node approve --matching` and `--returned`: after a single confirmation, approves all
+//! pending machines that are listed in a cluster file or are former workers.
 
 use std::path::Path;
 
@@ -68,8 +68,9 @@ pub(crate) async fn run(
     approve_each(&approvals, excluded, advice, session, console).await
 }
 
-/// Sends all approval requests. Afterwards, fails with the hint `advice` if any was rejected or
-/// `excluded` is nonzero.
+/// Sends all approval requests, then fails with the hint `advice` if any machine was not approved.
+/// `excluded` is the number of machines that the caller already left out, which also count as not
+/// approved.
 pub(super) async fn approve_each(
     approvals: &[ApproveNodeRequest],
     excluded: usize,

@@ -101,8 +101,9 @@ async fn candidates(args: &ApproveArgs, session: &Session, cluster: Option<&str>
 }
 
 impl Candidate {
-    /// Creates a candidate and chooses its name. With `yes`, nobody reviews the name, so a
-    /// self-reported name is used only if the pool's naming pattern calls for it.
+    /// Creates an approval candidate and chooses its node name. If `yes` skips the prompt, nobody
+    /// reviews the name, so a name that the machine reported is used only if the pool's naming
+    /// pattern requires it.
     fn new(machine: Node, to: TargetPool, yes: bool) -> Self {
         let offer = machine.offer.clone().unwrap_or_default();
         let (name, mut note) = (offer.name, offer.note);
@@ -156,8 +157,9 @@ impl Candidate {
     }
 }
 
-/// Resolves name conflicts: machines that claim the same name all get generated names. If the
-/// cluster file lists that name, one of them is an impostor, so all are excluded.
+/// Gives generated node names to machines that would otherwise get the same name. If the cluster
+/// file lists that name, at least one of the machines is an impostor, so all of them are excluded
+/// from approval instead.
 fn resolve_name_conflicts(all: &mut [Candidate]) {
     let name_key = |one: &Candidate| (one.to.cluster.clone(), one.name.clone());
     let mut claims: BTreeMap<(String, String), usize> = BTreeMap::new();

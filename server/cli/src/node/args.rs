@@ -40,7 +40,7 @@ pub enum NodeCommand {
     Skip(crate::args::MaintainedNodes),
     /// Remove nodes and invalidate their certificates, or clear the approval queue
     Remove(RemoveNodeArgs),
-    /// Lock a node so that it receives no instructions or secrets until unlocked
+    /// Quarantine a node so that it receives no work or secrets until unlocked
     Lock(NodeArgs),
     /// Unlock a locked node
     Unlock(NodeArgs),
@@ -68,15 +68,16 @@ pub struct ApproveArgs {
     /// Like --all, but only for machines that report these labels, e.g. rack=r7
     #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with_all = ["nodes", "matching", "returned"])]
     pub selector: Option<LabelQuery>,
-    /// Approve all pending machines that match a named node in the cluster file
+    /// Approve all pending machines that match a node listed in the cluster file
     ///
     /// Lists the machines and how each differs from the file.
     #[arg(long, conflicts_with_all = ["nodes", "fingerprint", "role", "pool", "name", "replace", "alongside"])]
     pub matching: bool,
-    /// Approve all returning workers that lost their keys, as their former nodes
+    /// Approve all workers that re-enrolled after losing their keys
     ///
-    /// Use this for diskless machines after a power outage, or for a reinstalled rack. Lists the
-    /// machines and how each differs from its former node.
+    /// Each machine takes over its former node. Use this for diskless machines after a power
+    /// outage, or for a reinstalled rack. Lists the machines and how each differs from its former
+    /// node.
     #[arg(long, conflicts_with_all = ["matching", "nodes", "fingerprint", "role", "pool", "name", "replace", "alongside"])]
     pub returned: bool,
     /// Full key fingerprint from the machine's console; replaces the prompt
@@ -84,9 +85,9 @@ pub struct ApproveArgs {
     pub fingerprint: Option<String>,
     /// File of `NAME sha256:HEX` lines, read from the machines' consoles
     ///
-    /// A control plane that is not named on the command line is approved only if this file lists it
-    /// or it used a token bound to its name. If you pass this file with --all or -l, the same
-    /// applies to workers.
+    /// A control plane that is not named on the command line is approved only if it is listed in
+    /// this file or enrolled with a token bound to its node name. If you pass this file with --all
+    /// or -l, the same applies to workers.
     #[arg(long, value_name = "FILE")]
     pub fingerprints: Option<PathBuf>,
     /// Assign the cluster's only pool with this role
@@ -101,7 +102,7 @@ pub struct ApproveArgs {
     /// name comes from the pool's `names:` pattern, or else from the pool name and node ID.
     #[arg(long)]
     pub name: Option<String>,
-    /// Replace the keys of the node with the same hardware, after a re-image
+    /// Let a re-imaged machine take over the existing node with the same hardware
     #[arg(long)]
     pub replace: bool,
     /// Approve as a separate node, although another node reports the same hardware
@@ -113,7 +114,7 @@ pub struct ApproveArgs {
     /// Restore an unchanged machine that was removed by mistake, without rejoining
     #[arg(long, conflicts_with_all = ["matching", "returned", "replace", "alongside"])]
     pub undo: bool,
-    /// Replace a node even if it still responds; the working machine is displaced
+    /// Replace a node even if its current machine still responds
     #[arg(long, conflicts_with_all = ["matching", "returned", "undo"])]
     pub force: bool,
     /// Approve without comparing the fingerprint

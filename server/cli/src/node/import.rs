@@ -1,4 +1,4 @@
-//! `muster node import`: adds the machines of an inventory to a cluster's pools as named nodes.
+//! `muster node import`: adds the machines of an inventory to the node lists of a cluster's pools.
 
 use muster_proto::admin::v1::ApplyClusterRequest;
 

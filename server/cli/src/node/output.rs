@@ -101,8 +101,8 @@ pub(crate) fn node_name(node: &Node) -> String {
     format!("node/{}", node.id)
 }
 
-/// Formats the phase, marking simulated results that could be mistaken for real ones. For a
-/// disconnected machine, shows the last known phase.
+/// Formats a node's phase, marking a simulated machine that has joined so that it is not mistaken
+/// for a real one. For a disconnected machine, shows the last known phase.
 pub(crate) fn shown_phase(node: &Node) -> String {
     if node.disconnected.is_some() {
         return format!("Disconnected (was {})", node.phase().as_str_name());
@@ -178,8 +178,8 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
     fields
 }
 
-/// Adds a section with the node's certificate requests, each with its bootstrap token and the
-/// decision on it.
+/// Adds a section that lists the node's CSRs, each with the bootstrap token that it used and its
+/// approval decision.
 fn requests(fields: &mut Fields, node: &Node) {
     if node.requests.is_empty() {
         return;

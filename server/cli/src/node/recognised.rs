@@ -1,5 +1,5 @@
-//! Finds the pending machines that the fleet recognises and decides which can be approved as a
-//! batch. Used by the CLI and the web dashboard.
+//! Finds the pending machines that are former workers or are listed in a cluster file, and decides
+//! which can be approved as a batch. Used by the CLI and the web dashboard.
 
 use std::collections::BTreeMap;
 
@@ -21,13 +21,14 @@ pub(crate) struct RecognisedMachine<'a> {
     pub(crate) replaces: bool,
     /// How the machine differs from its expected facts; empty if it matches.
     pub(crate) differs: String,
-    /// The evidence of the machine's identity, or `None` if there are only self-reported facts.
+    /// A description of what proves the machine's identity, or `None` if it is identified only by
+    /// self-reported facts.
     pub(crate) proof: Option<&'static str>,
     /// The reason for excluding the machine from the batch, if any.
     pub(crate) excluded: Option<String>,
 }
 
-/// Returns the pending machines that are returning workers or named in a cluster file, sorted by
+/// Returns the pending machines that are former workers or are listed in a cluster file, sorted by
 /// cluster and name.
 pub(crate) fn recognised_machines<'a>(
     nodes: impl Iterator<Item = &'a Node> + Clone,
@@ -65,8 +66,8 @@ pub(crate) fn recognised_machines<'a>(
     by_name.into_values().flatten().collect()
 }
 
-/// Returns the pending machines that partially match the hardware identifiers of a missing named
-/// node, as (ID, explanation) pairs.
+/// Finds pending machines that match only some hardware identifiers of a node that is listed in a
+/// cluster file but has not enrolled. Returns (ID, explanation) pairs.
 pub(super) fn partial_matches<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> Vec<(&'a str, String)> {
     let mut found = Vec::new();
     for machine in nodes.iter().filter(|node| !node.from.is_empty() && node.suggested_name.is_empty()) {
@@ -79,8 +80,8 @@ pub(super) fn partial_matches<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> V
     found
 }
 
-/// Excludes machines that claim the same name. If exactly one of them has proof of identity, that
-/// one is kept.
+/// Excludes machines that would get the same node name from batch approval. If exactly one of them
+/// has proof of identity, that one is kept.
 fn exclude_name_conflicts(contenders: &mut [RecognisedMachine<'_>]) {
     let is_proved = |contender: &RecognisedMachine<'_>| contender.proof.is_some() && contender.excluded.is_none();
     let (all, proved) = (contenders.len(), contenders.iter().filter(|contender| is_proved(contender)).count());
@@ -153,8 +154,8 @@ fn diff_from_cluster_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> 
     (!all.is_empty()).then(|| all.join("; "))
 }
 
-/// Describes how the machine's hardware identifiers differ from the former node's. They are
-/// self-reported, and an impostor may know only some of them.
+/// Describes how a machine's hardware identifiers differ from those of the node that it would
+/// replace. A difference can reveal an impostor that knows only some of them.
 fn diff_from_former_node(was: &Facts, is: &Facts) -> String {
     let (was_macs, is_macs) = (was.macs.join("+"), is.macs.join("+"));
     let identifiers = [

@@ -89,7 +89,7 @@ pub struct JoinServerArgs {
     /// Not required when resuming an interrupted join.
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// Discard the fleet that this host created on its own, if it was never used
+    /// Discard this host's own fleet, created at its first start, if never used
     #[arg(long)]
     pub discard_fleet: bool,
     /// Do nothing if this host is already a server; for use in pre-start hooks
@@ -162,7 +162,7 @@ pub struct RemoveServerArgs {
     /// Reason to record in the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Remove even if quorum may be lost, or if you use that host's user account
+    /// Remove even if quorum may be lost or your own Muster user would be revoked
     #[arg(long)]
     pub force: bool,
     /// Skip the confirmation prompt
@@ -189,7 +189,7 @@ pub struct FinishServerUpgradeArgs {
 /// Subcommands of `muster seal`.
 #[derive(Debug, Clone, Copy, Subcommand)]
 pub enum SealCommand {
-    /// List the data keys, how many secrets each seals, and which servers hold it
+    /// List the data keys with their secret counts and the servers that hold them
     Status,
     /// Create a new data key, re-encrypt all secrets, then delete the old keys
     Rotate,

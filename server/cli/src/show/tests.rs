@@ -107,7 +107,7 @@ fn cluster_description_includes_pins_warnings_and_pools() {
 }
 
 #[test]
-fn pools_inherit_admission_and_unsafe_discovery_is_red() {
+fn pool_table_inherits_cluster_admission_and_highlights_unsafe_discovery_in_red() {
     let items = PoolItem::of_clusters(&[mk_cluster()]);
     assert_eq!(items[1].name(), "pool/prod/w");
     assert!(pool_table(&items, false).render(true).contains("\u{1b}[31mw\u{1b}[0m"));
@@ -147,7 +147,7 @@ fn token_table_shows_time_left_without_secrets() {
 }
 
 #[test]
-fn lock_table_shows_holder_and_waiting_count() {
+fn lock_table_shows_the_holder_and_the_number_of_waiting_nodes() {
     let held = ClusterLock {
         cluster: "prod".into(),
         kind: "etcd-join".into(),
@@ -231,7 +231,7 @@ fn status_output_matches_expected_layout() {
 }
 
 #[test]
-fn status_exit_code_reflects_seal_and_leader() {
+fn status_exit_code_reports_a_sealed_server_or_a_missing_leader() {
     assert_eq!(status_exit(&mk_status(), &crate::verdict::Verdict::default()), Exit::Done);
     assert_eq!(
         status_exit(&Status { leader_id: 0, ..mk_status() }, &crate::verdict::Verdict::default()),

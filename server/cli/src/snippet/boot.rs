@@ -1,6 +1,7 @@
 //! Snippets for boot loaders. The agent is loaded as an extra initramfs, so it works with any
-//! image. `KERNEL`, `IMAGE` and `ARGUMENTS` are placeholders for the user's own values. Files
-//! without a digest use the release `current`, so these snippets still work after an upgrade.
+//! image. `KERNEL`, `IMAGE` and `ARGUMENTS` are placeholders for the user's own values. URLs that
+//! are not paired with a digest refer to the agent release `current`, so they still work after
+//! Muster is upgraded.
 
 use muster_common::boot::archive;
 use serde_json::json;
@@ -18,8 +19,8 @@ pub(super) fn ipxe(inputs: &SnippetInputs<'_>) -> String {
     muster_common::boot::ipxe("KERNEL", "IMAGE", &arguments, &inputs.endpoint.boot().urls)
 }
 
-/// Renders the GRUB snippet. It uses only one server, because GRUB boots without an archive that it
-/// cannot fetch.
+/// Renders the GRUB snippet. It loads the agent's initramfs from the first server only, because
+/// GRUB continues to boot after a failed download instead of trying another server.
 pub(super) fn grub(inputs: &SnippetInputs<'_>) -> String {
     let first = first_archive(inputs, "${grub_cpu}");
     let grub_path =
@@ -39,9 +40,10 @@ pub(super) fn terraform(inputs: &SnippetInputs<'_>) -> String {
     format!("locals {{\n  muster_args   = [{}]\n  muster_initrd = {archive:?}\n}}", args.join(", "))
 }
 
-/// Renders commands that build an initramfs with the agent and its arguments. The result stays on
-/// disk, so the download is verified. All commands share one subshell, because a shell ignores `set
-/// -e` in a subshell that is followed by `&&`.
+/// Renders shell commands that build an initramfs containing the agent and its arguments. The
+/// downloaded agent is verified, because it ends up stored on disk. All commands run in one
+/// subshell instead of several joined by `&&`, because a shell ignores `set -e` in a subshell that
+/// is followed by `&&`.
 pub(super) fn dracut(inputs: &SnippetInputs<'_>) -> String {
     format!(
         "(set -e; mkdir -p /run/muster/root; cd /run/muster; {}; cd root; zcat ../$(uname -m).cpio.gz | cpio -idu\n\

@@ -27,9 +27,9 @@ fn install(inputs: &SnippetInputs<'_>) -> Vec<String> {
     words
 }
 
-/// Returns a POSIX shell command that downloads a file of this release into the current directory
-/// and verifies it. The file name is `before`, the architecture, then `after`. The digests are
-/// embedded in the snippet instead of being downloaded with the file.
+/// Returns a POSIX shell command that downloads a file of the agent release into the current
+/// directory and verifies its digest. The file name is `{before}{architecture}{after}`. The
+/// expected digests are embedded in the command instead of being downloaded with the file.
 pub(super) fn fetch(inputs: &SnippetInputs<'_>, before: &str, after: &str) -> String {
     let boot = inputs.endpoint.boot();
     let from = |url| format!("curl -fsSgO --connect-timeout 20 {url}/boot/{}/{before}$(uname -m){after}", boot.release);

@@ -42,7 +42,7 @@ fn kernel_args_include_servers_and_pin() {
 }
 
 #[test]
-fn boot_loaders_load_current_agent_as_extra_initramfs() {
+fn boot_loaders_load_the_current_agent_release_as_an_extra_initramfs() {
     assert_eq!(
         text(SnippetKind::Ipxe, None),
         format!(
@@ -173,7 +173,7 @@ fn dracut_snippet_verifies_download() {
 }
 
 #[test]
-fn only_argument_snippets_work_without_boot_files() {
+fn only_snippets_that_just_pass_agent_settings_work_without_boot_files() {
     let endpoint = mk_endpoint(&["https://192.0.2.1:9443"]);
     let inputs = SnippetInputs { endpoint: &endpoint, token: None, role: None };
     assert!(inputs.text(SnippetKind::KernelArgs).is_ok() && inputs.text(SnippetKind::Credentials).is_ok());
@@ -182,7 +182,7 @@ fn only_argument_snippets_work_without_boot_files() {
 }
 
 #[test]
-fn token_argument_is_rejected() {
+fn token_passed_as_a_command_line_argument_is_rejected() {
     let args = SnippetArgs { kind: SnippetKind::CloudInit, token_file: None, token: Some("mst-x".into()), role: None };
     let failure = validate_args(&args).unwrap_err();
     assert_eq!(failure.exit, Exit::Usage);

@@ -83,7 +83,8 @@ impl Anonymizer {
         }
     }
 
-    /// Registers the values of a selector, whose machine may not have enrolled yet.
+    /// Registers the values in a machine selector as private. They may identify a machine that has
+    /// not enrolled yet and so appears nowhere else.
     fn add_selector(&mut self, selector: &Selector) {
         let Selector { hostname, uuid, serial, board_serial, asset, labels, .. } = selector.clone();
         self.add_claims(Facts { hostname, uuid, serial, board_serial, asset, labels, ..Facts::default() }.identities());
@@ -187,8 +188,9 @@ impl Anonymizer {
         out
     }
 
-    /// Returns the pseudonym and length of the longest known name at the start of `text`, or `None`
-    /// and the length of the first word.
+    /// Looks for the longest registered name at the start of `text`, and returns its pseudonym and
+    /// the name's length. If there is no such name, returns `None` and the length of the first
+    /// word.
     fn longest(&mut self, text: &str) -> (Option<String>, usize) {
         let mut ends = Vec::new();
         let mut inside = false;
@@ -332,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn unusual_host_name_does_not_expose_other_names() {
+    fn host_name_with_special_characters_does_not_prevent_anonymizing_other_names() {
         let named = |name: &str, hostname: &str| Node {
             name: name.into(),
             facts: Some(Facts { hostname: hostname.into(), ..Facts::default() }.into()),

@@ -115,8 +115,8 @@ fn journal() -> Result<String, String> {
     Ok(text)
 }
 
-/// Collects the fleet's data. Returns the lists that could not be fetched, whose entries are
-/// therefore missing from `names`.
+/// Adds the fleet's data to the bundle. Returns the resource lists that could not be fetched; the
+/// names in those lists are not registered in `names`, so they cannot be anonymized.
 pub(super) async fn fleet(
     measured: &Measurements,
     bundle: &mut Bundle,
@@ -193,7 +193,7 @@ async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
     }
 }
 
-/// Adds the lists that the diagnosis has already fetched.
+/// Adds the resource lists that the `muster doctor` checks have already fetched to the bundle.
 fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     if fleet.status.is_none() {
         return Ok(());
@@ -228,7 +228,8 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Adds the lists that the diagnosis does not fetch. Returns the users, if they could be fetched.
+/// Fetches the resource lists that the `muster doctor` checks do not need, and adds them to the
+/// bundle. Returns the users, if they could be fetched.
 async fn more_lists(
     session: &Session,
     fleet: &Fleet,

@@ -61,8 +61,8 @@ pub(super) fn redact(text: &str) -> String {
     text
 }
 
-/// If `from` starts with the letter of a backslash escape, splits it into that letter and the rest,
-/// where a new word begins.
+/// Splits `from` after its first character if `before` ends with an unescaped backslash. This keeps
+/// the `n` of `\n` from being treated as part of the next word.
 pub(super) fn escape<'a>(before: &str, from: &'a str) -> Option<(&'a str, &'a str)> {
     let backslashes = before.bytes().rev().take_while(|byte| *byte == b'\\').count();
     let letter = from.chars().next().map_or(0, char::len_utf8);
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_redacted_and_public_parts_kept() {
+    fn secrets_are_redacted_but_their_public_parts_are_kept() {
         let token = format!("mst-abcdefgh-{}", "k7".repeat(20));
         for (text, left) in [
             (format!("used {token}."), "used mst-abcdefgh-(left out)".to_owned()),
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn text_resembling_secrets_is_kept() {
+    fn text_that_only_resembles_a_secret_is_not_redacted() {
         for text in [
             "docker-pullable://registry.example:5000/etcd@sha256:0011",
             "https://[2001:db8::1]:9445/ and ann@example.org",

@@ -17,7 +17,7 @@ async fn make(args: &SupportArgs) -> (Result<Exit, Failure>, String, String) {
 }
 
 #[tokio::test]
-async fn bundle_without_fleet_lists_missing_parts() {
+async fn bundle_lists_the_missing_parts_when_no_fleet_is_available() {
     let directory = tempfile::tempdir().unwrap();
     let log = directory.path().join("log");
     std::fs::write(&log, format!("token mst-abcdefgh-{}\n", "k".repeat(43))).unwrap();
@@ -42,7 +42,7 @@ async fn bundle_without_fleet_lists_missing_parts() {
 }
 
 #[tokio::test]
-async fn anonymous_bundle_warns_when_names_are_unavailable() {
+async fn anonymous_bundle_warns_if_the_names_to_hide_could_not_be_fetched() {
     let directory = tempfile::tempdir().unwrap();
     let args = SupportArgs { anonymous: true, ..mk_args(directory.path().join("a.tar.gz")) };
     let (outcome, printed, stderr) = make(&args).await;

@@ -60,7 +60,8 @@ fn highlight(token: &Token) -> Option<CellColour> {
     }
 }
 
-/// Highlights a token whose state in the cluster differs from Muster's record.
+/// Returns red if the bootstrap token's state in the Kubernetes cluster differs from Muster's
+/// record, for example because it is missing there.
 fn store_highlight(token: &Token) -> Option<CellColour> {
     ["missing", "foreign", "unsigned", "unreadable"].contains(&token.in_cluster.as_str()).then_some(CellColour::Bad)
 }

@@ -1,4 +1,4 @@
-//! Descriptions and fixes for each reason of a cluster condition. See
+//! The description and suggested fix for each `reason` value of a cluster condition. See
 //! `docs/reference/conditions.md` for details.
 
 use muster_cluster::claim;

@@ -1,4 +1,5 @@
-//! Cluster problems that are not unhealthy conditions: manifests, keys and maintenance.
+//! Detects cluster problems that no unhealthy condition reports, in the areas of manifests, PKI
+//! keys and maintenance.
 
 use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as Manifests};
@@ -7,8 +8,8 @@ use super::{FleetView, Kind, Problem, Severity, advice};
 use crate::maintenance;
 use crate::show::{self, cluster_name};
 
-/// Seconds for which failed manifests are only a notice. A retry may succeed, for example once a
-/// webhook has started.
+/// Seconds for which a failure to apply manifests is reported only as a notice. A retry may
+/// succeed, for example once a webhook has started.
 const MANIFESTS_GRACE_S: i64 = 60;
 
 pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
@@ -33,8 +34,8 @@ fn manifests(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     Some(Problem { severity, ..Problem::new(Kind::ManifestsFailed, &name, &what, &failed.message, next) })
 }
 
-/// Returns a notice for certificates that are valid but whose renewal is held or whose CA expires
-/// soon.
+/// Returns a notice if a cluster's certificates are still valid, but their renewal is blocked or
+/// their CA expires soon.
 fn certificates(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     let kind = ClusterCondition::CertificatesValid;
     let condition = show::find_condition(&cluster.conditions, kind).filter(|it| show::is_healthy(it))?;

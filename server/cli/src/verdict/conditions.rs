@@ -12,8 +12,8 @@ use super::{FleetView, Kind, Problem, Severity, advice};
 use crate::maintenance;
 use crate::show::{self, cluster_name};
 
-/// Seconds for which an `Unknown` condition is only a notice. A new leader has observed the cluster
-/// by then.
+/// Seconds for which an `Unknown` condition is reported only as a notice. This gives a newly
+/// elected Muster leader time to inspect the cluster.
 const UNKNOWN_GRACE_S: i64 = 20;
 /// How long a control plane that has joined may take to start its components, in seconds.
 const START_GRACE_S: i64 = 60;
@@ -36,8 +36,9 @@ struct Subject<'a> {
     planes: Vec<&'a Node>,
 }
 
-/// Returns the condition problems of all clusters. A condition caused by a machine is instead added
-/// to that machine's problem in `of_machines`, whose severity is raised to match.
+/// Returns the problems for the unhealthy conditions of all clusters. If a machine's problem in
+/// `of_machines` causes a condition, the condition is added to that problem instead, and the
+/// problem's severity is raised to the condition's.
 pub(super) fn problems(known: &FleetView<'_>, of_machines: &mut [Problem]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for cluster in &known.clusters {
@@ -76,8 +77,8 @@ impl Subject<'_> {
         problems
     }
 
-    /// Returns whether the condition concerns only Nodes of Muster's machines, which are evaluated
-    /// individually.
+    /// Returns whether this is a `NodesReady` condition that lists only Nodes managed by Muster.
+    /// Their problems are reported per machine, so the condition need not be reported too.
     fn is_about_machines(&self, (kind, condition): Unhealthy<'_>) -> bool {
         // A machine keeps its phase if its Node was deleted before the leader first observed it.
         let is_covered = |node: &Node| condition.reason != "NodeMissing" || node.phase() != Phase::Ready;
@@ -85,7 +86,8 @@ impl Subject<'_> {
         kind == Type::NodesReady && !condition.nodes.is_empty() && condition.nodes.iter().all(is_machine)
     }
 
-    /// Follows [`Self::explains`], which has no cycles, to the root cause of `effect`.
+    /// Returns the condition in `all` that is the root cause of `effect`, by repeatedly applying
+    /// [`Self::explains`]. That relation has no cycles, so the search ends.
     fn root_cause<'a>(&self, all: &[Unhealthy<'a>], effect: Unhealthy<'a>) -> Unhealthy<'a> {
         let cause = all.iter().find(|cause| cause.0 != effect.0 && self.explains(**cause, effect));
         cause.map_or(effect, |cause| self.root_cause(all, *cause))
@@ -203,7 +205,8 @@ impl Subject<'_> {
             || is_joining(self.known, node)
     }
 
-    /// Returns a problem for a static Pod failure that so far only the agent has reported.
+    /// Returns a problem if the node's agent reports a failed static Pod. Used until a cluster
+    /// condition reflects the failure.
     fn static_pods(&self, node: &Node) -> Option<Problem> {
         let condition = show::find_condition(&node.conditions, NodeCondition::StaticPodsReady)?;
         let what = format!("on {}, {}", node.name, condition.message);

@@ -1,4 +1,5 @@
-//! Problems for machines whose agent is disconnected: one per machine, or one for their pool.
+//! Reports machines whose agent is disconnected, as one problem per machine or as a single problem
+//! for their pool.
 
 use muster_proto::admin::v1::{Node, disconnection::Cause as DisconnectCause};
 
@@ -9,11 +10,13 @@ use crate::show::label;
 
 /// Seconds after which a disconnected machine needs attention. A reboot takes less time.
 const DISCONNECT_GRACE_S: i64 = 5 * 60;
-/// A pool needs attention immediately if at least 1 in this many of its machines is disconnected.
+/// A pool needs attention immediately if at least `1 / POOL_SHARE` of its machines are
+/// disconnected.
 const POOL_SHARE: usize = 10;
 /// Seconds that an agent needs to reconnect, as it does after each certificate renewal.
 const RECONNECTS_WITHIN_S: i64 = 2;
-/// Seconds that an agent needs to find a server after losing its own. Its backoff is at most 30 s.
+/// Seconds that an agent needs to connect to another server after losing its connection. Its retry
+/// backoff is at most 30 s.
 const RETURNS_WITHIN_S: i64 = 60;
 /// Machines that stopped responding within this many seconds of each other are considered to have
 /// failed together.
@@ -21,7 +24,7 @@ const SIMULTANEOUS_WINDOW_S: i64 = 60;
 /// Seconds after which a disconnected machine is more likely decommissioned than broken.
 const GONE_S: i64 = 7 * 86_400;
 
-/// A disconnected machine, with how and for how many seconds it has been disconnected.
+/// A machine whose agent is disconnected, with the cause and the duration in seconds.
 #[derive(Clone, Copy)]
 struct Disconnected<'a> {
     node: &'a Node,

@@ -103,8 +103,8 @@ fn is_node_deleted(node: &Node) -> bool {
     show::find_condition(&node.conditions, NodeCondition::NodeReady).is_some_and(|it| it.reason == "NodeMissing")
 }
 
-/// Returns the clusters that can expect a network plugin soon: those with manifests that have not
-/// failed, or with a Ready node.
+/// Returns the clusters in which a network plugin is expected to start soon on new nodes: those
+/// that have manifests that have not failed to apply, and those that already have a Ready node.
 fn clusters_expecting_plugin(known: &FleetView<'_>) -> BTreeSet<String> {
     let clusters = known.clusters.iter().filter(|cluster| {
         let are_coming = cluster.manifests.as_ref().is_some_and(|manifests| manifests.state() != Manifests::Failed);

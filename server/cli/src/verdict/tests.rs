@@ -93,7 +93,7 @@ fn fleet_without_leader_is_not_reported_healthy() {
 }
 
 #[test]
-fn tenth_of_pool_disconnected_is_one_immediate_problem() {
+fn disconnection_of_a_tenth_of_a_pool_is_reported_immediately_as_one_problem() {
     assert!(summary(41, &[(DisconnectCause::Silent, 120); 4]).starts_with("No action needed yet, but 4 machines"));
     assert_eq!(
         summary(40, &[(DisconnectCause::Silent, 120); 4]),
@@ -106,7 +106,7 @@ fn tenth_of_pool_disconnected_is_one_immediate_problem() {
 }
 
 #[test]
-fn rejoining_machines_are_grouped_apart_from_pending_approval() {
+fn automatically_rejoining_machines_are_reported_separately_from_those_awaiting_approval() {
     let mut nodes = mk_pool(40, &[]);
     let phases = [Phase::PendingApproval, Phase::WaitingForToken, Phase::Joining];
     for (node, phase) in nodes.iter_mut().zip(phases.into_iter().cycle()) {
@@ -132,7 +132,7 @@ fn disconnects_after_server_restart_get_grace_period() {
 }
 
 #[test]
-fn long_disconnected_machine_suggests_removal_first() {
+fn advice_for_a_long_disconnected_machine_suggests_removing_it_first() {
     let next =
         |seconds| evaluate(&mk_pool(1, &[(DisconnectCause::Silent, seconds)]), &mk_status()).problems.remove(0).next;
     assert!(next(300 * 86_400).starts_with("if it is gone for good: muster node remove w0"));
@@ -142,7 +142,7 @@ fn long_disconnected_machine_suggests_removal_first() {
 }
 
 #[test]
-fn missing_network_plugin_gets_grace_only_if_expected() {
+fn missing_network_plugin_gets_a_grace_period_only_if_a_plugin_is_expected_to_start() {
     let summarize = |manifests: Option<Manifests>, seconds| {
         let mut node = Node { phase_since: ago(seconds), ..mk_pool(1, &[]).remove(0) };
         (node.phase, node.health_problem) = (Phase::WaitingForNodeReady.into(), HealthProblem::NoNetworkPlugin.into());
@@ -178,7 +178,7 @@ fn failed_manifests_need_attention_after_one_minute() {
 }
 
 #[test]
-fn stale_keys_in_latest_snapshot_are_reported() {
+fn outdated_pki_keys_are_reported_only_for_the_latest_etcd_snapshot() {
     use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshots};
     let stale = EtcdSnapshot { stale_pki: vec!["sa.pub".into()], ..EtcdSnapshot::default() };
     let summarize = |items: [&EtcdSnapshot; 2]| {
@@ -193,14 +193,14 @@ fn stale_keys_in_latest_snapshot_are_reported() {
 }
 
 #[test]
-fn lost_quorum_suppresses_other_problems() {
+fn other_problems_are_not_reported_while_the_fleet_has_no_quorum() {
     let verdict = evaluate(&mk_pool(1, &[(DisconnectCause::Silent, 900)]), &Status { stale: true, ..mk_status() });
     assert_eq!(verdict.sentence, "1 problem: the servers have no quorum.");
     assert_eq!(verdict.servers, "no quorum: changes are refused");
 }
 
 #[test]
-fn pending_machines_are_one_problem_and_denied_are_ignored() {
+fn pending_machines_are_reported_as_one_problem_and_denied_machines_are_ignored() {
     let mut nodes = mk_pool(41, &[]);
     nodes.iter_mut().for_each(|node| node.set_phase(Phase::PendingApproval));
     nodes[0].set_phase(Phase::Denied);
@@ -226,7 +226,7 @@ fn notices_are_marked_and_not_counted_in_summary() {
 }
 
 #[test]
-fn problem_reason_omits_trailing_command() {
+fn suggested_command_is_stripped_from_the_end_of_a_problem_reason() {
     let mut nodes = mk_pool(1, &[]);
     nodes[0].set_phase(Phase::Locked);
     nodes[0].message = "a new disk; see `muster describe node`, then `muster node unlock id-0`".into();

@@ -50,7 +50,7 @@ fn proposals_are_accepted_in_any_order() {
 }
 
 #[test]
-fn abandoned_proposal_is_never_applied_late() {
+fn proposal_abandoned_by_its_sender_is_not_applied_when_it_arrives_late() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 5, 4), Ok(vec![1]));
     assert_eq!(table.take(1, 3, 1), Err("dead"));
@@ -59,7 +59,7 @@ fn abandoned_proposal_is_never_applied_late() {
 }
 
 #[test]
-fn restart_resets_sequence_and_rejects_older_generation() {
+fn restart_resets_sequence_numbers_and_proposals_from_before_it_are_rejected() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 1, 1), Ok(vec![1]));
     assert_eq!(table.take(2, 1, 1), Ok(vec![2]));
@@ -69,7 +69,7 @@ fn restart_resets_sequence_and_rejects_older_generation() {
 }
 
 #[test]
-fn fenced_proposal_applies_only_in_its_term() {
+fn proposal_fenced_to_a_term_is_applied_only_in_that_term() {
     let mut table = Table::default();
     let header = |sequence| ProposalHeader {
         id: ProposalId { server: 2, generation: 1, sequence, first_pending: 1 },
@@ -93,7 +93,7 @@ fn removed_member_loses_session_and_is_rejected() {
 }
 
 #[test]
-fn stored_replies_are_bounded_by_window() {
+fn number_of_stored_replies_per_server_is_bounded() {
     let mut table = Table::default();
     for sequence in 1..=3 * WINDOW {
         assert!(table.take(1, sequence, 1).is_ok());

@@ -15,11 +15,11 @@ const CORRECTION_MAX_MS: u64 = 1_000;
 /// How long a clock must be stable after a jump before fleet time follows it.
 const JUMP_SETTLE_MS: u64 = 10_000;
 
-/// If the clock at startup is further than this ahead of the last entry, it is treated as having
-/// jumped: a fleet is rarely shut down for a year.
+/// Maximum plausible downtime of a fleet. If at startup the clock is further than this ahead of the
+/// last log entry's timestamp, the clock is treated as having jumped.
 const DOWNTIME_MAX_MS: u64 = 366 * 24 * 3600 * 1000;
 
-/// A clock's reading at monotonic time 0, in milliseconds since the Unix epoch.
+/// A clock's origin: its reading at monotonic time 0, in milliseconds since the Unix epoch.
 type Origin = i64;
 
 fn origin(at: u64, shown_ms: u64) -> Origin {
@@ -37,10 +37,12 @@ fn signed(ms: u64) -> i64 {
 /// A clock with jumps filtered out. A jump is accepted once the clock has stayed stable after it.
 #[derive(Debug)]
 struct FilteredClock {
-    /// The origin according to the latest reading, including jumps.
+    /// The clock's offset from monotonic time according to its latest reading, without filtering
+    /// out jumps.
     shown: Origin,
     origin: Origin,
-    /// A jump that is not accepted yet: the new origin, and when it was first seen.
+    /// A jump that is not accepted yet: the clock's new offset from monotonic time, and when that
+    /// offset was first seen.
     leapt: Option<(Origin, u64)>,
 }
 
@@ -81,7 +83,8 @@ pub(super) struct ClockEstimate {
 }
 
 impl ClockEstimate {
-    /// Starts at `at` = 0. `latest_ms` is the latest time in the state, or 0 if the state is empty.
+    /// Creates the estimate at monotonic time 0. `shown_ms` is the local clock's reading.
+    /// `latest_ms` is the latest timestamp in the replicated state, or 0 if the state is empty.
     pub(super) fn new(id: ServerId, shown_ms: u64, latest_ms: u64) -> Self {
         let (shown, latest) = (signed(shown_ms), signed(latest_ms));
         let is_empty = latest_ms == 0;
@@ -116,8 +119,8 @@ impl ClockEstimate {
         self.right = self.corrected(shown, |clock| clock.shown, voters).unwrap_or(shown);
     }
 
-    /// Clamps `clock` to the range supported by a quorum of the voters' clocks. Returns `None` if
-    /// too few clocks are known.
+    /// Adjusts `clock` just enough that no quorum of the voters' clocks is entirely ahead of it or
+    /// entirely behind it. Returns `None` if too few clocks are known.
     fn corrected(
         &self,
         clock: Origin,
@@ -131,9 +134,9 @@ impl ClockEstimate {
         Some(clock.clamp(clocks[least], clocks[quorum - 1]))
     }
 
-    /// Returns the lower bound for timestamps. Time in the state never goes back, and never stops,
-    /// because deadlines must expire. If it is ahead of the clocks, it runs at half speed until
-    /// they catch up.
+    /// Returns the lower bound for new timestamps. Timestamps must never go back, and must keep
+    /// advancing so that deadlines expire. The bound therefore advances from the latest timestamp
+    /// at half speed, which lets clocks that are behind it catch up.
     fn floor(&self, at: u64) -> u64 {
         let (latest_ms, since) = self.latest;
         latest_ms.saturating_add(at.saturating_sub(since) / 2)

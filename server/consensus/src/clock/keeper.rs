@@ -25,8 +25,8 @@ const LOCAL_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// has to notice jumps.
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The query interval until the clocks of a quorum of voters are known. It is shorter than an
-/// election, so a new leader usually has the readings already.
+/// How often other servers' clocks are queried until those of a quorum of voters are known. This is
+/// shorter than an election, so a new leader usually knows the clocks already.
 const INITIAL_QUERY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Timeout of a query. The error of a clock reading is at most half of it.

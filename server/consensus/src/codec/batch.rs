@@ -55,7 +55,8 @@ pub fn pack<M: Machine>(id: ProposalId, rendered: Vec<Rendered<M>>) -> Proposal<
     Proposal { id, commands: rendered.into_iter().map(|one| one.command).collect(), json: json.into() }
 }
 
-/// Combines proposals, each with its optional fence term, into one batch.
+/// Combines proposals into one batch. Each comes with the only Raft term in which it may be
+/// applied, if it has such a restriction.
 #[must_use]
 pub fn batch<M: Machine>(stamp: Stamp, proposals: &[(Option<u64>, Proposal<M>)]) -> Batch<M> {
     let bytes: usize = proposals.iter().map(|(_, proposal)| proposal.bytes() + 1).sum();

@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_proposal_is_rejected_without_quoting_it() {
+    fn invalid_proposal_is_rejected_and_the_error_does_not_leak_its_content() {
         let whole = render_proposal(&mk_proposal(&["hunter2", "b"]));
         let first_ends = 33 + r#"{"text":"hunter2"}"#.len();
         for length in (0..whole.len()).filter(|length| *length != first_ends) {

@@ -108,7 +108,7 @@ fn stored_records_round_trip() {
 }
 
 #[test]
-fn unknown_data_is_rejected_without_quoting_it() {
+fn unknown_data_is_rejected_and_the_error_does_not_leak_its_content() {
     let secret = "hunter2";
     let head = |format: u8, kind: u8| [vec![format, kind], vec![0; 8]].concat();
     let unknown_command = format!(r#"{{"now_ms":1,"commands":[{{"brew":"{secret}"}}]}}"#);

@@ -5,7 +5,7 @@ use crate::types::Vote;
 use crate::{PeerError, Role, Sender};
 
 #[tokio::test(start_paused = true)]
-async fn leader_is_lost_only_until_its_next_message() {
+async fn silent_leader_is_reported_as_lost_until_its_next_message_arrives() {
     let (contact, started) = (LeaderContact::new(), Instant::now());
     let lost = contact.leader_lost();
     assert!(contact.mark_lost_if_silent(started) && *lost.borrow());
@@ -17,7 +17,7 @@ async fn leader_is_lost_only_until_its_next_message() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn pre_vote_accepts_only_voters_and_changes_no_vote() {
+async fn pre_vote_is_granted_only_to_voters_and_does_not_change_the_stored_vote() {
     let group = Group::with_voters(&[1, 2, 3], 1_000_000).await;
     let (leader, follower) = (group.server(1), group.server(2));
     write(&leader, "before").await.unwrap();
@@ -44,7 +44,7 @@ async fn pre_vote_accepts_only_voters_and_changes_no_vote() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn leader_without_quorum_releases_its_followers_to_candidate() {
+async fn candidate_is_elected_with_the_votes_of_a_leader_that_lost_quorum_and_its_follower() {
     let group = Group::with_voters(&[1, 2, 3, 4, 5], 1_000_000).await;
     write(&group.server(1), "before").await.unwrap();
     group.wait_converged(&[1, 2, 3, 4, 5]).await;
@@ -73,7 +73,7 @@ async fn restarted_leader_does_not_resume_leadership() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn competing_candidates_elect_longer_log_within_few_terms() {
+async fn candidate_with_the_longer_log_wins_a_contested_election_within_a_few_terms() {
     let mut group = Group::with_voters(&[1, 2, 3], 1_000_000).await;
     for _ in 0..5 {
         let leader = group.leader().await;

@@ -100,7 +100,7 @@ async fn second_server_on_same_directory_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn concurrent_commands_share_entries_and_fsyncs() {
+async fn concurrent_commands_are_batched_into_shared_log_entries_and_fsyncs() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let before = consensus.status();
@@ -124,7 +124,7 @@ async fn concurrent_commands_share_entries_and_fsyncs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn command_size_limit_is_exact() {
+async fn command_at_the_size_limit_is_accepted_and_a_larger_one_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let quotes = r#"{"text":""}"#.len() + 1;
@@ -230,7 +230,7 @@ async fn generation_increases_with_every_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fenced_proposal_from_earlier_term_is_rejected() {
+async fn proposal_fenced_to_an_earlier_term_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let term = consensus.leadership().wait_for(Option::is_some).await.unwrap().unwrap();

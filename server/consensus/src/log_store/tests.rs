@@ -180,7 +180,7 @@ async fn replication_message_size_is_bounded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn log_newer_than_stored_vote_is_rejected() {
+async fn log_with_a_later_term_than_the_stored_vote_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     with_log(&home, async |log| {
         log.save_vote(&mk_vote(1)).await.unwrap();

@@ -41,7 +41,7 @@ async fn killed_leader_is_replaced_and_rejoins_as_follower() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn late_learner_gets_snapshot_and_can_be_promoted() {
+async fn learner_added_later_gets_a_snapshot_and_can_be_promoted() {
     let mut group = Group::with_voters(&[1, 2], 10).await;
     let leader = group.server(1);
     for number in 0..60 {
@@ -97,7 +97,7 @@ async fn transfer_to_unreachable_voter_fails_without_election() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn leader_keeps_acting_until_transfer_completes() {
+async fn old_leader_keeps_acting_as_leader_until_the_transfer_completes() {
     let group = Group::with_voters(&[1, 2, 3, 4, 5], MANY).await;
     let leader = group.server(1);
     until(|| (leader.status().members[&2].lag_entries == Some(0)).then_some(())).await;
@@ -185,7 +185,7 @@ async fn invalid_membership_changes_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn next_leader_finishes_joint_configuration() {
+async fn new_leader_completes_a_voter_change_left_in_joint_configuration() {
     let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     group.start(4).await;
@@ -221,7 +221,7 @@ async fn until_refused(ask: impl AsyncFn() -> bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn removed_server_is_rejected_and_empty_server_never_votes() {
+async fn removed_server_is_rejected_and_server_with_empty_log_grants_no_vote() {
     let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.server(1).remove(3).await.unwrap();
     let peer = group.server(2).peer();
@@ -246,7 +246,7 @@ async fn removed_server_is_rejected_and_empty_server_never_votes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unknown_certified_voter_is_accepted_until_removed() {
+async fn unknown_server_with_a_voter_certificate_is_accepted_unless_it_was_removed() {
     let mut group = Group::with_voters(&[1, 2, 9], MANY).await;
     let second = group.server(2).peer();
     let ballot = || VoteRequest::new(openraft::Vote::new(0, 8), None);
@@ -282,7 +282,7 @@ async fn uncommitted_membership_change_is_reported_as_busy() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn stale_leader_does_not_confirm_membership() {
+async fn deposed_leader_does_not_report_a_membership_change_as_already_done() {
     let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let former = group.server(1);
     group.start(4).await;
@@ -301,7 +301,7 @@ async fn stale_leader_does_not_confirm_membership() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn partitioned_server_catches_up_from_unknown_leader() {
+async fn partitioned_server_catches_up_from_a_leader_that_joined_during_the_partition() {
     let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.mesh.isolate(3);
     let leader = group.server(1);

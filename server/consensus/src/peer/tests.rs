@@ -46,7 +46,7 @@ async fn entries_with_gap_are_rejected_without_stopping_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn newly_promoted_voter_is_accepted_by_certificate() {
+async fn voter_whose_promotion_is_not_in_the_local_log_is_accepted_by_its_certificate() {
     let mut group = Group::with_voters(&[1, 2], 1_000_000).await;
     group.start(3).await;
     group.server(1).add_learner(3, peer(3)).await.unwrap();
@@ -67,7 +67,7 @@ async fn newly_promoted_voter_is_accepted_by_certificate() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn hung_disk_does_not_accumulate_resent_appends() {
+async fn resent_append_requests_do_not_pile_up_while_the_disk_hangs() {
     let disk = Memory::default();
     let group = Group::with_disks(BTreeMap::from([(2, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
     let peer = group.server(2).peer();
@@ -101,7 +101,7 @@ async fn hung_disk_does_not_accumulate_resent_appends() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn learner_with_hung_disk_catches_up_afterwards() {
+async fn learner_catches_up_after_its_hung_disk_recovers() {
     let disk = Memory::default();
     let mut group = Group::with_disks(BTreeMap::from([(2, disk.watcher())]), &[1], 1_000_000).await;
     let (leader, learner) = (group.server(1), group.start(2).await);

@@ -34,7 +34,7 @@ fn each_caller_gets_its_own_reply() {
 }
 
 #[test]
-fn first_pending_is_lowest_incomplete_sequence() {
+fn proposal_carries_the_lowest_sequence_number_that_still_awaits_a_reply() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let numbers: Vec<_> = (0..3)
         .map(|_| {
@@ -97,7 +97,7 @@ fn proposal_with_unknown_outcome_is_resent_while_caller_waits() {
 }
 
 #[test]
-fn window_limits_pending_sequence_numbers() {
+fn range_of_pending_sequence_numbers_is_bounded() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let mut answers = Vec::new();
     while pending.has_room() {
@@ -131,7 +131,7 @@ fn installed_snapshot_completes_pending_proposals() {
 }
 
 #[test]
-fn rejected_outcome_is_returned_to_caller() {
+fn caller_gets_an_error_when_the_state_machine_does_not_apply_its_proposal() {
     for (outcome, error) in [(Outcome::Fenced, ProposeError::Fenced), (Outcome::Dead, ProposeError::Unavailable)] {
         let pending = PendingProposals::<TestMachine>::new(1, 1);
         let (waiting, mut answer, _) = mk_waiting("a");
@@ -159,7 +159,7 @@ fn shutdown_reports_in_flight_proposals_as_timed_out() {
 }
 
 #[test]
-fn rejection_after_resend_is_reported_as_timeout() {
+fn proposal_rejected_after_a_resend_is_reported_as_timed_out() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     for (attempts, expected) in [(1, ProposeError::Malformed), (2, ProposeError::TimedOut)] {
         let (waiting, mut answer, _) = mk_waiting("a");

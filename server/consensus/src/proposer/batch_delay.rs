@@ -1,38 +1,40 @@
-//! Decides how long the first commands of an entry wait for more.
+//! Decides how long queued commands wait for more to join them in one log entry.
 //!
-//! An entry costs the same messages, fsyncs and wake-ups on every server, however many commands it
-//! holds. Callers tend to send their next command right after a reply, so the proposer briefly
-//! waits for as many commands as the previous entry had. A single caller never waits.
+//! An entry costs the same messages, fsyncs and wake-ups however many commands it holds. Callers
+//! tend to send their next command right after a reply, so the proposer briefly waits for as many
+//! commands as the previous entry had. A single caller never waits.
 //!
-//! Connecting agents do not wait for each other's replies, so their commands arrive one by one.
-//! During a burst of only such commands, batches are sent tens of milliseconds apart, on a follower
-//! and again on the leader.
+//! When many agents connect at once, their commands arrive independently and can tolerate a delay.
+//! During such a burst, batches are sent tens of milliseconds apart, both by followers and by the
+//! leader.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The interval between batches in a burst, per command of the previous batch. There is no interval
-/// after a batch of 1 command.
+/// During a burst of delayable commands, each command in a batch adds this much to the pause before
+/// the next batch. There is no pause after a batch of 1 command.
 const BURST_FOR_EACH: Duration = Duration::from_millis(2);
 
-/// The bounds of the interval between batches in a burst.
+/// The bounds of the pause between batches during a burst of delayable commands.
 const BURST_MIN: Duration = Duration::from_millis(25);
 const BURST_MAX: Duration = Duration::from_millis(60);
 
-/// The wait for more commands, per command of the previous batch.
+/// Each command in the previous batch adds this much to the time that the next batch waits to fill
+/// up.
 const WAIT_FOR_EACH: Duration = Duration::from_micros(250);
 
-/// The bounds of the wait for more commands.
+/// The bounds of the time that a batch waits for more commands.
 const WAIT_MIN: Duration = Duration::from_millis(2);
 const WAIT_MAX: Duration = Duration::from_millis(8);
 
-/// A wait for more commands.
+/// A period during which queued commands are held back so that more can join their batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Delay {
     /// When the commands are sent, even if no more arrive.
     pub(super) until: Instant,
-    /// Whether this is a burst delay, which further delayable commands do not end.
+    /// Whether this is the longer pause used during a burst of delayable commands. The arrival of
+    /// more such commands does not end it early.
     pub(super) is_burst: bool,
 }
 
@@ -76,7 +78,7 @@ mod tests {
     use crate::batcher::ENTRY_COMMANDS_MAX;
 
     #[test]
-    fn single_command_is_immediate_and_batches_wait_briefly() {
+    fn single_command_is_sent_immediately_and_batches_wait_briefly_for_more() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         assert_eq!(batch_delay.next_delay(1, false, now), None);
         batch_delay.record_sent(1, now);
@@ -102,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn burst_delay_never_holds_up_urgent_commands() {
+    fn urgent_commands_skip_the_longer_delay_used_during_bursts() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         batch_delay.record_sent(1, now);
         assert_eq!(batch_delay.next_delay(1, true, now), None, "there is no burst");
@@ -113,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn burst_interval_grows_with_batch_size_up_to_limit() {
+    fn pause_between_batches_in_a_burst_grows_with_batch_size_up_to_a_limit() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         for (last, interval) in [(20, 20 * BURST_FOR_EACH), (ENTRY_COMMANDS_MAX, BURST_MAX)] {
             batch_delay.record_sent(last, now);

@@ -13,7 +13,8 @@ use crate::proposal::Forwarded;
 use crate::transport::{TransportError, with_timeout};
 use crate::types::{Peer, ServerId, ServerMetricsReceiver};
 
-/// Timeout of a forwarded proposal, after which it is sent again. A lost leader is noticed sooner.
+/// Timeout of a forwarded proposal, after which it is sent again. If the leader changes, the
+/// proposal is resent without waiting this long.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Pause after the leader was unreachable or overloaded.

@@ -1,5 +1,6 @@
-//! Tracks entries that were submitted to openraft and are not yet applied. When one ends, local
-//! proposals that may have been lost are resent, and other servers receive the outcome of theirs.
+//! Tracks log entries that were submitted to openraft and are not yet applied. When an entry is
+//! applied, rejected or times out, this server resends its own proposals that may have been lost,
+//! and reports the outcome of forwarded proposals to their senders.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,9 +15,8 @@ use crate::machine::Machine;
 use crate::proposal::Forwarded;
 use crate::types::{ServerId, WriteAnswer};
 
-/// How long to wait for an entry in flight before continuing without it. openraft would wait
-/// forever, and a leader in a minority keeps accepting entries. Callers have their own, shorter,
-/// deadlines.
+/// Timeout for a submitted entry to be applied, after which the proposer moves on. Without it, a
+/// leader that has lost its quorum would wait forever. Callers have their own, shorter, deadlines.
 pub(super) const ENTRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An entry that was submitted to openraft and is not yet applied.

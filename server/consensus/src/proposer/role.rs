@@ -27,13 +27,14 @@ impl<M: Machine> ProposerState<M> {
         self.role == KnownLeader::Nobody || nothing_waits && self.entries.is_empty()
     }
 
-    /// Drops abandoned commands while there is no leader, to free queue capacity.
+    /// Drops commands whose callers have stopped waiting, to free queue capacity while there is no
+    /// leader.
     fn drop_abandoned(&mut self) {
         self.take_queued();
         self.queued.retain(|waiting| !waiting.caller.reply.is_closed());
     }
 
-    /// Stops accepting proposals from other servers, so that this one can drain its queue. They
+    /// Stops accepting forwarded proposals, so that this server can drain its queue. The senders
     /// will retry.
     fn close_to_others(&mut self) {
         self.parts.arrived.close();

@@ -32,7 +32,7 @@ async fn every_server_accepts_writes_and_reads_them_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn concurrent_commands_on_all_servers_share_entries() {
+async fn concurrent_commands_from_all_servers_are_batched_into_shared_log_entries() {
     let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let before = group.server(1).status().last_log_index.unwrap();
     let tasks: Vec<_> = (0..900)
@@ -165,7 +165,7 @@ async fn leader_failover_applies_each_command_exactly_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn command_rejected_without_leader_is_never_applied() {
+async fn command_rejected_for_lack_of_a_leader_is_never_applied() {
     let group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.mesh.isolate(3);
     let alone = group.server(3);
@@ -180,7 +180,7 @@ async fn command_rejected_without_leader_is_never_applied() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn partitioned_leader_cannot_apply_fenced_command() {
+async fn partitioned_leader_cannot_apply_a_command_fenced_to_its_term() {
     let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let old = group.server(1);
     let mut leadership = old.leadership();

@@ -5,7 +5,7 @@ use crate::mesh::{Group, LONG, texts, until, write};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn forced_single_member_keeps_data_and_ignores_former_peers() {
+async fn server_forced_to_be_the_only_member_keeps_its_data_and_ignores_former_peers() {
     let mut group = Group::with_voters(&[1, 2, 3], 10).await;
     for number in 0..25 {
         write(&group.server(1), &number.to_string()).await.unwrap();

@@ -46,9 +46,9 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
     }
 }
 
-/// Saves a snapshot. It is durable on return; only then may openraft purge the log. A disk error
-/// ends the process at once. Returning the error to openraft would end it too, but more writes
-/// could be acknowledged meanwhile.
+/// Saves a snapshot durably; only afterwards may openraft purge the log. A disk error aborts the
+/// process at once instead of being returned, so that no more writes are acknowledged while
+/// openraft shuts down.
 pub(super) fn save(
     snapshots: Snapshots,
     meta: &SnapshotMeta,

@@ -55,7 +55,7 @@ fn nested_read_panics_in_debug_builds() {
 }
 
 #[tokio::test]
-async fn batch_without_session_is_applied_in_full() {
+async fn batch_that_belongs_to_no_client_session_is_applied_in_full() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply_entries([mk_entry(1, &["a", "b"]), mk_entry(2, &["c"])]).await;
@@ -81,7 +81,7 @@ async fn duplicate_proposal_is_applied_once_across_snapshots() {
 }
 
 #[tokio::test]
-async fn non_member_and_fenced_proposals_are_not_applied() {
+async fn proposals_from_non_members_or_fenced_to_another_term_are_not_applied() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply_entries([mk_members(1, &[1]), mk_sent(2, 1, None, &["stranger"])]).await;
@@ -172,7 +172,7 @@ async fn watcher_receives_only_matching_entries() {
 }
 
 #[tokio::test]
-async fn slow_watcher_receives_resync() {
+async fn slow_watcher_is_told_to_read_the_state_again() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     let mut watcher = machine.shared.watch(|_| true);

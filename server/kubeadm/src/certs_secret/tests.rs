@@ -79,7 +79,7 @@ fn wrong_key_missing_entry_and_garbage_give_distinct_errors() {
 }
 
 #[test]
-fn uploads_never_reuse_nonces() {
+fn nonces_are_never_reused_across_generated_secrets() {
     let upload = || generate_manifest(EtcdTopology::Stacked, &pki(), &key(), None).unwrap();
     let mut nonces = std::collections::BTreeSet::new();
     for secret in [upload(), upload()] {

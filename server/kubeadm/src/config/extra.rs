@@ -39,7 +39,8 @@ pub fn certificate_lifetime(fields: &KubeadmFields) -> Option<Duration> {
 /// The controller manager's default for `--cluster-signing-duration`.
 const SIGNING_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// Returns the lifetime of the certificates that the controller manager signs with these fields.
+/// Returns the lifetime of the certificates that the controller manager signs: its
+/// `--cluster-signing-duration` in `fields`, or the default.
 #[must_use]
 pub fn signing_duration(fields: &KubeadmFields) -> Duration {
     let value = flag(&fields.cluster["controllerManager"]["extraArgs"], "cluster-signing-duration");
@@ -167,7 +168,8 @@ impl Check<'_> {
         }
     }
 
-    /// Returns an error message if the field exists only in other versions than the target.
+    /// Returns an error message if the field does not exist in the target kubeadm API version or
+    /// Kubernetes version.
     fn availability(&self, field: &Field) -> Option<String> {
         let target = format!("{} (Kubernetes {})", self.api.api_version(), self.version);
         if matches!(field.shape, Shape::Owned(_)) {
@@ -309,8 +311,8 @@ pub(crate) struct Arg {
 }
 
 impl Arg {
-    /// Checks whether this is `--node-ip` with an unspecified address, which only selects the
-    /// address family. Any other address belongs to a single node.
+    /// Checks whether this flag is `--node-ip` with an unspecified address (`0.0.0.0` or `::`).
+    /// That value only selects the address family, so it is valid for all nodes.
     fn is_for_all_nodes(&self) -> bool {
         self.name == NODE_IP && self.value.parse().is_ok_and(|address: IpAddr| address.is_unspecified())
     }

@@ -61,8 +61,8 @@ pub(super) fn merge(base: &mut Map<String, Value>, overrides: &Value, fields: &'
     }
 }
 
-/// Returns the union of both lists, with `base` first. If it contains `all`, only that entry is
-/// kept, because kubeadm rejects `all` combined with other names.
+/// Returns the union of both lists, with `base` first. If the union contains the entry `all`, only
+/// that entry is kept, because kubeadm rejects `all` combined with other names.
 fn union_lists(base: Option<&Value>, overrides: &Value) -> Value {
     let lists = [base, Some(overrides)];
     let mut united: Vec<Value> = Vec::new();
@@ -78,8 +78,8 @@ fn union_lists(base: Option<&Value>, overrides: &Value) -> Value {
     }
 }
 
-/// Merges arguments by name, with `overrides` taking precedence. If both set a list argument, its
-/// entries are combined.
+/// Merges arguments by name, with `overrides` taking precedence. If both set an argument in
+/// `LIST_ARGS`, the entries of both values are combined.
 fn merge_args(base: Vec<Arg>, overrides: Vec<Arg>) -> Vec<Arg> {
     let mut merged = Vec::new();
     let mut overrides = overrides;
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_merge_and_cluster_file_scalars_win() {
+    fn objects_are_merged_and_scalars_from_the_cluster_file_take_precedence() {
         assert_eq!(
             merged(
                 json!({ "networking": { "podSubnet": "a", "dnsDomain": "b" } }),
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_combined_and_all_replaces_other_entries() {
+    fn lists_are_combined_unless_one_contains_the_keyword_all() {
         let base =
             json!({ "skipPhases": ["preflight", "addon"], "nodeRegistration": { "ignorePreflightErrors": ["Swap"] } });
         let overrides =
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn muster_managed_fields_are_never_merged() {
+    fn cluster_file_cannot_override_fields_that_muster_manages() {
         let base = json!({ "clusterName": "ours" });
         assert_eq!(merged(base.clone(), json!({ "clusterName": "theirs" }), schema::CLUSTER), base);
     }

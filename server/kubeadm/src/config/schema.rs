@@ -95,7 +95,8 @@ const IMAGE_REPOSITORY: Field = f(
 
 const API_VERSION: Field = f("apiVersion", Owned("it is derived from the cluster's Kubernetes version"));
 const KIND: Field = f("kind", Owned("it is derived from the section of the cluster file"));
-/// A dry run exits with 0 without doing anything, which Muster would mistake for a successful join.
+/// The `dryRun` field, which a cluster file may not set. A dry run exits with status 0, so Muster
+/// would mistake it for a successful join.
 const DRY_RUN: Field =
     f("dryRun", Owned("Muster would mistake a dry run for a real one (use a simulation)")).from(V1Beta4);
 

@@ -16,7 +16,7 @@ fn documents(rendered: &Rendered) -> Vec<Value> {
 }
 
 #[test]
-fn masked_copy_differs_only_in_tokens_and_keys() {
+fn redacted_copy_differs_from_the_real_config_only_in_tokens_and_keys() {
     let inputs = init("v1.36.2");
     let rendered = render_init(&inputs).unwrap();
     let secrets = [inputs.tokens[0].token.expose(), inputs.certificate_key.unwrap().expose()];

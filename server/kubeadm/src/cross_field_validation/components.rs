@@ -14,8 +14,8 @@ use crate::{
 };
 
 /// Removed flags that prevent a component from starting, as (components, first minor version
-/// without the flags, flags). The versions come from the changelogs. It was verified that 1.33 has
-/// none of these flags.
+/// without the flags, flags). The versions come from the Kubernetes changelogs, and the absence of
+/// the flags was verified with 1.33.
 const REMOVED: [(&[&str], u32, &[&str]); 9] = [
     (&[API_SERVER], 24, &["address", "insecure-bind-address", "insecure-port", "port"]),
     (&[API_SERVER], 25, &["basic-auth-file", "kubelet-https", "service-account-api-audiences"]),

@@ -1,5 +1,5 @@
-//! Checks the subnets against each other, the endpoint, and the flags that duplicate or divide
-//! them.
+//! Checks the Pod and Service subnets against each other, the control-plane endpoint, and the flags
+//! that repeat a subnet or set the node CIDR size.
 
 use std::net::IpAddr;
 

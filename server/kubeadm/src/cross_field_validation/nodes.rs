@@ -1,4 +1,5 @@
-//! Checks pools and named nodes against each other, the subnets and the endpoint.
+//! Checks the pools and nodes listed in a cluster file against each other, the subnets and the
+//! control-plane endpoint.
 
 use std::{collections::BTreeSet, net::IpAddr};
 

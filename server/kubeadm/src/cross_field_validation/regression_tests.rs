@@ -211,7 +211,7 @@ fn consistent_settings_produce_no_warnings() {
 }
 
 #[test]
-fn node_specific_addresses_are_rejected_and_local_ones_accepted() {
+fn node_specific_addresses_are_rejected_but_addresses_valid_on_every_node_are_accepted() {
     let locations = [
         ("cluster.apiServer.extraArgs.advertise-address", "HOST"),
         ("cluster.apiServer.extraArgs.bind-address", "HOST"),
@@ -242,7 +242,7 @@ fn node_specific_addresses_are_rejected_and_local_ones_accepted() {
 }
 
 #[test]
-fn running_cluster_is_rejected_only_for_new_errors() {
+fn spec_change_for_a_running_cluster_is_rejected_only_if_it_adds_errors() {
     let old = networks("10.0.0.0/8", "") + ", " + &flags("apiServer", "bind-address: 192.0.2.11");
     let running = spec(&old);
     assert_eq!(refusals(&running, None).len(), 2);
@@ -253,7 +253,7 @@ fn running_cluster_is_rejected_only_for_new_errors() {
 }
 
 #[test]
-fn control_plane_family_mismatch_error_names_address_and_subnet() {
+fn error_for_control_plane_in_the_wrong_ip_family_mentions_its_address_and_the_subnet() {
     let yaml = networks("", "fd00::/112") + ", " + &control_planes("{ name: a, address: 192.0.2.11 }");
     let expected = format!("{:?}", refusals(&spec(&yaml), None));
     assert!(expected.contains("a has 192.0.2.11") && expected.contains("service subnet, fd00::/112"), "{expected}");
@@ -274,7 +274,7 @@ fn network_plugin_with_different_pod_subnet_warns() {
 }
 
 #[test]
-fn node_capacity_follows_node_cidr_flags() {
+fn maximum_node_count_is_derived_from_the_node_cidr_flags() {
     let expected = |own| subnets::node_cidr_shortage(&spec(&manager(V4, "", own)), 100).unwrap_or_default();
     assert!(expected("node-cidr-mask-size: 22").contains("for 64 nodes"));
     assert!(expected("node-cidr-mask-size-ipv4: 22").contains("for 64 nodes"));
@@ -310,7 +310,7 @@ fn malformed_flag_values_are_rejected() {
 }
 
 #[test]
-fn settings_that_fail_after_startup_warn_with_value() {
+fn settings_that_fail_only_after_startup_cause_a_warning_that_quotes_the_value() {
     for (yaml, value) in [
         (flags("apiServer", "authorization-mode: RBAC"), "RBAC"),
         (flags("apiServer", "bind-address: 127.0.0.1"), "127.0.0.1"),

@@ -40,7 +40,7 @@ const KUBEADM_FLAG_PREFIXES: [&str; 20] = [
     "tls-private-key-file",
 ];
 
-/// kubeadm's defaults for those of its flags that are often edited by hand.
+/// The API server flags that are often edited by hand, each with the value that kubeadm sets.
 const KUBEADM_FLAG_DEFAULTS: [(&str, &str); 3] = [
     ("authorization-mode", "Node,RBAC"),
     ("enable-admission-plugins", "NodeRestriction"),

@@ -1,5 +1,5 @@
-//! The kubeadm fields that Muster copies from an imported cluster: those that affect how it joins
-//! nodes or validates a cluster file.
+//! The kubeadm fields that Muster copies from an imported cluster: those that affect how Muster
+//! joins nodes or validates a cluster file.
 
 use std::path::Path;
 
@@ -74,9 +74,9 @@ impl Survey {
     }
 }
 
-/// Copies the imported settings from `known` to `own`, without overwriting fields that `own` sets.
-/// Skips feature gates that `version` no longer has, and fields that can't be set because `own` is
-/// malformed, which validation rejects later.
+/// Copies an imported cluster's settings (`known`) into the cluster file's fields (`own`), without
+/// overwriting fields that are already set. Skips feature gates that `version` no longer has, and
+/// fields whose parent in `own` is malformed.
 pub fn merge_imported_fields(own: &mut KubeadmFields, known: &KubeadmFields, version: &str) {
     if own.cluster["etcd"].is_null() {
         copy(own, known, "cluster.etcd.external");
@@ -113,8 +113,8 @@ pub fn merge_imported_fields(own: &mut KubeadmFields, known: &KubeadmFields, ver
     }
 }
 
-/// Checks whether an API server file is in a volume that these fields or kubeadm mount. Volumes
-/// added by patches are not considered.
+/// Checks whether `file` is in a volume that is mounted into the API server, either by kubeadm or
+/// through `fields`. Volumes added by patches are not considered.
 fn is_mounted(fields: &KubeadmFields, file: &str) -> bool {
     let volumes = at(fields, API_SERVER)["extraVolumes"].as_array().into_iter().flatten();
     let directories = volumes.filter_map(|volume| volume["mountPath"].as_str());

@@ -1,6 +1,6 @@
-//! Checks the join prerequisites of a cluster other than its settings: kubeadm's roles, a
-//! controller manager that signs certificates, and an etcd cluster that can add a member. All of
-//! these can be fixed after the import.
+//! Checks that an imported cluster has what a join needs: kubeadm's roles, a controller manager
+//! that signs certificates, and an etcd cluster that can add a member. Any problem found here can
+//! be fixed after the import.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_cluster::{KubeadmFields, claim::word};

@@ -69,7 +69,7 @@ fn cluster_matching_its_configuration_has_no_findings() {
 }
 
 #[test]
-fn non_kubeadm_distribution_is_rejected_by_name() {
+fn non_kubeadm_distribution_is_rejected_and_named_in_the_error() {
     let label = |key: &str| json!({ "metadata": { "labels": { key: "" } } });
     for (version, node, name) in [
         ("v1.34.3+k3s1", Value::Null, "k3s"),
@@ -91,7 +91,7 @@ fn non_kubeadm_distribution_is_rejected_by_name() {
 }
 
 #[test]
-fn control_plane_drift_restricts_cluster_to_workers() {
+fn only_workers_can_be_added_if_new_control_planes_would_not_match_the_running_ones() {
     let cluster_api = json!({ "metadata": { "annotations": { "cluster.x-k8s.io/machine": "m1" } } });
     for (survey, why) in [
         (written("controlPlaneEndpoint", "other"), "no controlPlaneEndpoint"),
@@ -190,7 +190,7 @@ fn pki_mismatch_with_api_servers_is_detected() {
 }
 
 #[test]
-fn join_blockers_are_reported_with_fix() {
+fn problems_that_block_a_join_are_reported_with_a_suggested_fix() {
     let down = json!({ "conditions": [{ "type": "Ready", "status": "Unknown" }] });
     let healthy = || {
         let pod = |name: &str| json!({ "metadata": { "name": name, "labels": { "component": name } } });
@@ -236,7 +236,7 @@ fn join_blockers_are_reported_with_fix() {
 }
 
 #[test]
-fn cluster_info_supplies_endpoint_port_and_ca_is_compared() {
+fn cluster_info_supplies_a_missing_port_and_its_ca_is_compared_with_the_imported_ca() {
     let bare = Survey { cluster_info: kubeconfig("k8s.site.example:8443"), ..written(":6443", "") };
     assert_eq!(
         (bare.endpoint().unwrap().as_str(), bare.verdict(true)),
@@ -251,7 +251,7 @@ fn cluster_info_supplies_endpoint_port_and_ca_is_compared() {
 }
 
 #[test]
-fn api_server_files_are_required_on_new_control_planes() {
+fn files_that_the_api_server_reads_are_required_on_new_control_plane_nodes() {
     let survey = with(
         "apiServer:
   extraArgs: { encryption-provider-config: /in/keys.yaml, audit-policy-file: /by/a/patch.yaml }

@@ -57,7 +57,7 @@ fn old_versions_are_rejected_and_untested_ones_warn() {
 }
 
 #[test]
-fn config_api_follows_minor_version() {
+fn kubeadm_api_version_is_chosen_by_kubernetes_minor_version() {
     for (minors, api) in [(20..=21, ConfigApi::V1Beta2), (22..=30, ConfigApi::V1Beta3), (31..=40, ConfigApi::V1Beta4)] {
         assert_eq!(*minors.start(), api.first_minor());
         for minor in minors {
@@ -93,7 +93,7 @@ fn kubelet_may_be_three_minors_older_than_kubeadm() {
 }
 
 #[test]
-fn kubeadm_allows_one_older_minor_and_warns_on_newer_cluster() {
+fn cluster_may_be_one_minor_older_than_kubeadm_and_a_newer_cluster_causes_a_warning() {
     assert_eq!(check_skew(&v("v1.35.0"), &v("v1.36.0"), &v("v1.35.0")), Ok(None));
     let (control_plane, kubeadm) = (v("v1.34.0"), v("v1.36.0"));
     assert_eq!(

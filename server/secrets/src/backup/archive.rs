@@ -46,9 +46,9 @@ pub struct SnapshotInput {
     pub key: SecretBytes,
 }
 
-/// A backup that is encrypted on demand. The backup file is the concatenated output of
-/// [`Archive::next_chunk`] until it returns `None`, [`Archive::push_snapshot`] for the bytes of all
-/// etcd snapshots, and [`Archive::finish`].
+/// A backup that is encrypted incrementally. To produce the backup file, concatenate the output of
+/// these calls: [`Archive::next_chunk`] until it returns `None`, then [`Archive::push_snapshot`]
+/// with the bytes of each etcd snapshot, then [`Archive::finish`].
 pub struct Archive {
     encryptor: Encryptor,
     /// The tar entries that precede the etcd snapshots.

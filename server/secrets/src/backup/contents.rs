@@ -77,7 +77,8 @@ impl Contents {
     }
 }
 
-/// Parses lines of the form `EPOCH HEXADECIMAL-KEY`.
+/// Parses data keys from lines of the form `EPOCH HEXADECIMAL-KEY`, where the epoch is the key's
+/// version number.
 fn parse_data_keys(text: &[u8]) -> Option<Vec<DataKey>> {
     let parse = |line: &str| {
         let ((epoch, digits), mut key) = (line.split_once(' ')?, Zeroizing::new([0; 32]));

@@ -23,7 +23,8 @@ pub enum BackupError {
     /// The file ends in the age header or between two chunks.
     #[error("the file is truncated; use another copy")]
     Truncated,
-    /// The age header or a chunk fails authentication. A partial chunk looks like a modified one.
+    /// The age header or a chunk fails authentication. The file was modified or was truncated
+    /// within a chunk; the two cases cannot be told apart.
     #[error("the file is damaged or truncated; use another copy")]
     Damaged,
     /// The state and audit log exceed the maximum size.

@@ -19,7 +19,7 @@ const AGE_MAGIC: &[u8] = b"age-encryption.org/v1\n";
 /// The maximum size of a file that is read before the signature is verified, in bytes.
 const MANIFEST_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
-/// The signer that a backup must have.
+/// Specifies who must have signed a backup for it to be accepted.
 #[derive(Clone, Copy, Debug)]
 pub enum ExpectedSigner {
     /// The root CA with this pin. The pin must not come from the backup or its storage location.
@@ -44,8 +44,9 @@ pub struct EmbeddedEtcdSnapshot {
 }
 
 impl EmbeddedEtcdSnapshot {
-    /// Calls `read` with the snapshot as the servers store it. This reads the backup file again, so
-    /// the caller must check [`Self::sha256`].
+    /// Calls `read` with a reader for the snapshot, in the form in which servers store it. The
+    /// bytes are read from the backup file again and are not verified, so the caller must compare
+    /// them with [`Self::sha256`].
     ///
     /// # Errors
     /// Returns the error of `read`, or any error from seeking in the backup file.

@@ -22,7 +22,8 @@ use crate::seal::{
 
 /// The base-2 logarithm of scrypt's cost, as in the `age` binary: about 1 s and 256 MiB.
 const WORK_FACTOR: u8 = 18;
-/// The highest cost accepted from a file. It limits memory use to 1 GiB.
+/// The base-2 logarithm of the highest scrypt cost accepted from a file. It limits memory use to 1
+/// GiB.
 const WORK_FACTOR_MAX: u8 = 20;
 
 /// An age recipient (`age1…`): the public half of a key file.
@@ -203,7 +204,8 @@ impl BackupKey {
     }
 }
 
-/// Derives a snapshot's age identity, so that age and the upload's HPKE do not share a key.
+/// Derives an etcd snapshot's age identity from the snapshot's key. The derivation avoids using the
+/// same key for age and for the HPKE encryption of the snapshot's upload.
 pub(super) fn snapshot_identity(key: &[u8]) -> x25519::Identity {
     let secret = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), b"muster/etcd-snapshot-identity/v1");
     let text = bech32::encode_upper::<bech32::Bech32>(bech32::Hrp::parse_unchecked("AGE-SECRET-KEY-"), secret.as_ref());

@@ -20,7 +20,8 @@ pub(super) const AUDIT_LOG: &str = "audit.jsonl";
 /// The file name of an etcd snapshot in its cluster's directory.
 pub(super) const SNAPSHOT: &str = "snapshot.tar.age";
 
-/// The maximum total size of the files that are held in memory, like the limit for a Raft snapshot.
+/// The maximum total size in bytes of the backup files that are held in memory. Raft snapshots have
+/// the same limit.
 pub(super) const IN_MEMORY_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
 /// The metadata of a backup.
@@ -62,7 +63,8 @@ struct FormatOnly {
 impl Manifest {
     /// Signs the manifest with the root CA's PKCS#8 key. Returns the [`SIGNED_MANIFEST`] files.
     ///
-    /// The key otherwise signs only DER certificates, which cannot be mistaken for a JSON object.
+    /// Reusing the CA key is safe: everything else that it signs is a DER certificate, which cannot
+    /// be mistaken for the JSON manifest.
     pub(super) fn sign(&self, root_key: &[u8]) -> Result<[Vec<u8>; 3], BackupError> {
         let key = PrivatePkcs8KeyDer::from(root_key);
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &rcgen::PKCS_ECDSA_P256_SHA256);

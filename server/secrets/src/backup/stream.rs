@@ -16,7 +16,8 @@ pub(super) const CHUNK_BYTES: usize = 64 * 1024;
 /// The maximum size of an age header, in bytes. The age crate has no limit of its own.
 pub(super) const HEADER_BYTES_MAX: usize = 16 * 1024;
 
-/// A ciphertext buffer that is shared with age's reader or writer, which own their stream.
+/// A shared ciphertext buffer. It lets the caller add or take bytes although age's reader or writer
+/// owns the stream.
 #[derive(Clone, Default)]
 struct Pipe(Arc<Mutex<PipeState>>);
 

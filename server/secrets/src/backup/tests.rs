@@ -156,7 +156,7 @@ fn corruption_at_any_offset_is_rejected() {
 }
 
 #[test]
-fn foreign_files_and_newer_formats_are_rejected() {
+fn files_that_are_not_backups_or_have_a_newer_format_are_rejected() {
     let key = BackupKey::generate();
     for foreign in [Vec::new(), b"PK\x03\x04".to_vec(), encrypt(&key, b"text"), encrypt(&key, &[b'x'; 2048])] {
         assert!(matches!(open(&foreign, &key), Err(BackupError::NotABackup)));

@@ -9,14 +9,14 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::error::PkiError;
 
-/// The backdating of certificates, in milliseconds. As in kubeadm, it tolerates machines with slow
-/// clocks.
+/// The time by which a certificate's `notBefore` is backdated, in milliseconds. As in kubeadm, this
+/// lets machines with slow clocks accept a new certificate.
 pub(super) const BACKDATE_MS: u64 = 5 * 60 * 1000;
 /// The CA lifetime: 10 years of 365 days, as in kubeadm.
 pub(super) const CA_LIFETIME_MS: u64 = 10 * 365 * 24 * 3600 * 1000;
 
-/// The remaining validity below which a CA certificate is renewed. No leaf certificate has a longer
-/// lifetime.
+/// The remaining validity below which a CA certificate is renewed, in milliseconds. It exceeds the
+/// lifetime of every leaf certificate.
 const RENEW_BEFORE_MS: u64 = 366 * 24 * 3600 * 1000;
 
 /// Checks whether a CA certificate needs renewal: it is not valid at `now_ms` (because it has

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn link_certificate_has_one_group_client_usage_and_hour_lifetime() {
+    fn leader_client_certificate_has_one_group_allows_only_client_auth_and_lasts_an_hour() {
         for algorithm in [KeyAlgorithm::EcdsaP256, KeyAlgorithm::Rsa2048] {
             let (ca, key) = mk_pki(algorithm);
             let identity = issue_for_link(&ca, key.as_bytes(), TERMS, NOW_MS).unwrap();
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn issuer_name_keeps_repeated_ca_attributes() {
+    fn issuer_name_keeps_attributes_that_are_repeated_in_the_ca_name() {
         let directory =
             std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/ca/domain-components");
         let [ca, key] = ["ca.crt", "ca.key"].map(|name| std::fs::read_to_string(directory.join(name)).unwrap());

@@ -110,9 +110,9 @@ pub struct FleetPki {
 pub struct Successor {
     /// The new root and intermediates, with new keys.
     pub fleet: NewFleet,
-    /// Cross-signed certificates: the new server intermediate and the new root's key, both signed
-    /// by the old root. Servers present them, followed by the old root, so that clients that know
-    /// only the old root can verify them and learn the new one.
+    /// The new server intermediate and the new root's public key, both cross-signed by the old
+    /// root. Servers present these certificates, followed by the old root. A client that trusts
+    /// only the old root can then verify the server and learn the new root.
     pub crossing: Vec<CertificateDer<'static>>,
 }
 
@@ -129,8 +129,8 @@ impl FleetPki {
         Ok(NewFleet { pki: Self::with_existing_root(&root, fleet, now_ms)?, root_key: root.key() })
     }
 
-    /// Creates new intermediates under an existing root, for a restored fleet whose machines pin
-    /// that root. Certificates from the old intermediates do not belong to this fleet.
+    /// Creates new intermediate CAs under an existing root, for a restored fleet whose machines pin
+    /// that root. The restored fleet rejects certificates issued by the old intermediates.
     ///
     /// # Errors
     /// Returns an error if the fleet ID is not valid in a SPIFFE ID, or if the random number

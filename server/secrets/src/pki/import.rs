@@ -158,8 +158,8 @@ impl Importer<'_> {
         Ok(())
     }
 
-    /// Imports the etcd client certificate if etcd is external, which is assumed if the etcd CA has
-    /// no key. All control-plane nodes then share that certificate.
+    /// Imports the etcd client certificate if etcd is external, because all control-plane nodes
+    /// then share that certificate. etcd is assumed to be external if the etcd CA has no key.
     fn etcd_client(&mut self) -> Result<(), FileProblem> {
         let is_external =
             self.accepted.contains_key(file::ETCD_CA_CRT) && !self.accepted.contains_key(file::ETCD_CA_KEY);
@@ -202,7 +202,7 @@ impl Importer<'_> {
     }
 }
 
-/// The certificates of one CA file. kubeadm signs with the key of the first.
+/// The certificates in one CA file. kubeadm signs with the key of the first certificate.
 #[derive(Default)]
 struct Bundle {
     signing_key: Vec<u8>,
@@ -305,8 +305,9 @@ fn private_key(bytes: &[u8]) -> Result<ParsedKey, Problem> {
     Ok(ParsedKey { pair, file })
 }
 
-/// Reads all keys in the file. During a key rotation the API server accepts tokens of both the new
-/// and the old key (`--service-account-key-file`).
+/// Reads all public keys in a service account key file. The file has several during a key rotation,
+/// when the API server accepts tokens signed by the new or the old key
+/// (`--service-account-key-file`).
 fn public_keys(bytes: &[u8]) -> Result<Vec<Vec<u8>>, Problem> {
     check_length(bytes)?;
     let keys = SubjectPublicKeyInfoDer::pem_slice_iter(bytes).map(|key| Ok(key?.as_ref().to_vec()));

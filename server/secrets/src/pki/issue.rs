@@ -20,8 +20,7 @@ pub const NODE_LIFETIME_MS: u64 = 24 * HOUR_MS;
 /// thirds of that time. Clients that are unaware of a server's removal trust it for at most this
 /// long.
 pub const SERVER_LIFETIME_MS: u64 = 24 * HOUR_MS;
-/// The lifetime of the first user's certificate in milliseconds: 1 year. That certificate is issued
-/// on the server's own machine.
+/// The lifetime of a user certificate in milliseconds: 1 year.
 pub const USER_LIFETIME_MS: u64 = 365 * 24 * HOUR_MS;
 
 /// The parameters of a leaf certificate to be issued by a fleet CA.
@@ -33,8 +32,8 @@ pub struct LeafParams {
     pub id: String,
     /// The DNS names and IP addresses to include. Only server certificates may have them.
     pub names: Vec<String>,
-    /// Whether the certificate marks its server as a voter. Servers whose log does not contain the
-    /// promotion yet then accept it as one.
+    /// Whether the certificate marks its server as a voter. This lets other servers accept it as a
+    /// voter before its promotion reaches their Raft logs.
     pub votes: bool,
     /// The lifetime from the time of issue, in milliseconds. It is capped at the expiry of the
     /// issuing CA.

@@ -1,7 +1,7 @@
-//! The kubeconfig of an imported cluster: one server, its CA and one user, all inline.
+//! The kubeconfig of an imported cluster: one API server, its CA and one user, all inline.
 //!
-//! A fleet server must not run commands from a kubeconfig (`exec`), read files that it references,
-//! or be redirected by it. Such fields are rejected with an error that names them. The stored
+//! A kubeconfig must not make a Muster server run commands (`exec`), read local files or redirect
+//! its requests. Fields that would do so are rejected with an error that names them. The stored
 //! kubeconfig is rendered from the parsed fields, so other contexts and other users' credentials
 //! are never kept.
 
@@ -24,7 +24,8 @@ use document::{Cluster, Document, User};
 pub const BYTES_MAX: usize = 256 * 1024;
 /// The default HTTPS port, used if the server URL has none.
 const HTTPS: u16 = 443;
-/// The start of `apiVersion` in base64, used to detect a base64-encoded kubeconfig.
+/// The base64 encoding of the first characters of `apiVersion`, used to detect a base64-encoded
+/// kubeconfig.
 const IN_BASE64: &str = "YXBpVmVyc2lv";
 /// Advice for a kubeconfig that refers to files.
 const FLATTEN_HINT: &str = "use the output of `kubectl config view --raw --minify --flatten`, which inlines the data";

@@ -12,7 +12,8 @@ use x509_parser::prelude::{FromDer, X509Extension};
 /// The maximum size of a CSR in bytes. A minimal P-256 request is about 200 bytes.
 const REQUEST_BYTES_MAX: usize = 4096;
 
-/// A CSR whose signature, key and contents have been validated. It requests at most an identity.
+/// A CSR whose signature, key and contents have been validated. Apart from the public key, it may
+/// contain only a common name and a URI SAN.
 #[derive(Debug, Clone)]
 pub struct CertificateRequest {
     spki_der: Vec<u8>,

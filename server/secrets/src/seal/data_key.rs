@@ -1,5 +1,6 @@
-//! Data keys. The fleet has one per epoch, shared by all voters. At rest, each voter stores them
-//! encrypted with its own key.
+//! Data keys, which encrypt the fleet's secrets and are shared by all voters. Each has a version
+//! number, called its epoch. At rest, each voter stores the data keys encrypted with its own seal
+//! key.
 
 use std::fmt;
 
@@ -12,7 +13,8 @@ use super::wrapping;
 
 const DOMAIN: &str = "muster/data-key/v1";
 
-/// The key that seals the secrets of one epoch. A new epoch starts when a server is removed.
+/// A key that encrypts the fleet's secrets, with its version number (epoch). A new version is
+/// generated when a server is removed.
 #[derive(Clone)]
 pub struct DataKey {
     epoch: u32,
@@ -20,7 +22,7 @@ pub struct DataKey {
 }
 
 impl DataKey {
-    /// Generates a random key for `epoch`.
+    /// Generates a random data key with the version number `epoch`.
     ///
     /// # Errors
     /// Returns [`SealError::Randomness`] if the random number generator fails.
@@ -29,8 +31,8 @@ impl DataKey {
         Ok(Self { epoch, key })
     }
 
-    /// Creates the key of `epoch` from the output of [`DataKey::expose`]. Returns `None` unless
-    /// `bytes` is 32 bytes long.
+    /// Creates a data key with the version number `epoch` from the output of [`DataKey::expose`].
+    /// Returns `None` unless `bytes` is 32 bytes long.
     pub fn from_bytes(epoch: u32, bytes: &[u8]) -> Option<Self> {
         let mut key = Zeroizing::new([0; KEY_BYTES]);
         if bytes.len() != KEY_BYTES {
@@ -40,7 +42,7 @@ impl DataKey {
         Some(Self { epoch, key })
     }
 
-    /// Returns the key's epoch.
+    /// Returns the key's version number.
     pub const fn epoch(&self) -> u32 {
         self.epoch
     }
@@ -64,12 +66,12 @@ impl DataKey {
         Ok(WrappedDataKey { bytes: wrapping::wrap(seal_key, aad, self.key.as_slice())? })
     }
 
-    /// Decrypts the output of [`DataKey::wrap`] for the same server, fleet and epoch. With a
-    /// passphrase, the first call blocks the thread for about 0.3 s.
+    /// Decrypts the output of [`DataKey::wrap`] for the same server, fleet and key version
+    /// (`epoch`). With a passphrase, the first call blocks the thread for about 0.3 s.
     ///
     /// # Errors
-    /// Returns [`UnwrapError::WrongKey`] if `seal_key` is not the key that wrapped it, or another
-    /// [`UnwrapError`] if the key kind, context or data does not match.
+    /// Returns [`UnwrapError::WrongKey`] if the data key was wrapped with a different seal key, or
+    /// another [`UnwrapError`] if the key kind, context or data does not match.
     pub fn unwrap(
         seal_key: &SealKey,
         context: &WrapContext<'_>,
@@ -127,7 +129,7 @@ pub enum UnwrapError {
          correct key (nothing was changed)"
     )]
     OtherKind,
-    /// The wrapped key is corrupt, or belongs to another fleet, server or epoch.
+    /// The wrapped key is corrupt, or belongs to another fleet, server or data key version.
     #[error("the wrapped data key is damaged, or belongs to another fleet, server or epoch")]
     Altered,
     /// The wrapped key has an unknown format.

@@ -23,8 +23,8 @@ pub fn seal_for_voter(
 /// Decrypts a data key that [`seal_for_voter`] encrypted for this server.
 ///
 /// # Errors
-/// Returns [`UnwrapError::Altered`] if it was encrypted for another server, fleet or epoch, or was
-/// modified.
+/// Returns [`UnwrapError::Altered`] if the data key was modified, or was encrypted for another
+/// server, fleet or key version.
 pub fn receive(
     sealed: &SealedToNode,
     own: &WrapContext<'_>,
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn transfer_is_bound_to_server_fleet_epoch_and_key() {
+    fn transferred_key_opens_only_with_the_same_server_fleet_key_version_and_private_key() {
         let key = DataKey::generate(3).unwrap();
         let private = SealingPrivateKey::generate().unwrap();
         let sealed = seal_for_voter(&key, &TO, &private.public()).unwrap();

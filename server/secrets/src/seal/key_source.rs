@@ -46,8 +46,8 @@ pub enum PassphraseSource {
     StandardInput,
 }
 
-/// The process's environment and standard input, passed in so that only the composition root
-/// accesses them.
+/// The process's environment variables and standard input. The caller passes them in, so this crate
+/// does not access them directly.
 pub struct ProcessEnvironment<'a> {
     /// A function that looks up an environment variable.
     pub environment: &'a dyn Fn(&str) -> Option<String>,

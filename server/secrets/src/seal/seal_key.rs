@@ -61,8 +61,8 @@ impl SealKey {
         Ok(Self(Kind::Passphrase { passphrase, last: Mutex::new(None) }))
     }
 
-    /// Returns the derivation parameters for a new record. The most recent ones are reused, so that
-    /// opening all records needs only one derivation.
+    /// Returns the key derivation parameters for wrapping a new secret. The most recent parameters
+    /// are reused, so that unwrapping all of a server's secrets needs only one slow derivation.
     pub(super) fn derivation(&self) -> Result<Derivation, aead::Failed> {
         match &self.0 {
             Kind::Bytes(_) => Ok(Derivation::None),
@@ -107,8 +107,9 @@ pub(crate) fn check_passphrase(passphrase: &SecretText) -> Result<(), SealKeyErr
     if characters < PASSPHRASE_CHARACTERS_MIN { Err(SealKeyError::ShortPassphrase { characters }) } else { Ok(()) }
 }
 
-/// Returns a short key ID, used to distinguish a wrong key from a corrupt record. It reveals
-/// nothing about a random key, and helps to guess a passphrase no more than the ciphertext does.
+/// Returns a short key ID, used to distinguish a wrong key from a corrupt record. The ID reveals
+/// nothing about a random key, and does not make a passphrase easier to guess than the ciphertext
+/// already does.
 pub(super) fn key_id(key: &Key) -> [u8; KEY_ID_BYTES] {
     let key = hmac::Key::new(hmac::HMAC_SHA256, key.as_slice());
     let tag = hmac::sign(&key, b"muster/seal-key-id/v1");

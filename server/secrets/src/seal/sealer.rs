@@ -41,11 +41,11 @@ pub struct Sealer {
 }
 
 impl Sealer {
-    /// Creates a sealer that seals with the newest of `keys` and opens with any of them.
+    /// Creates a keyring that encrypts with the newest of `keys` and decrypts with any of them.
     ///
     /// # Errors
     /// Returns [`SealError::NoDataKey`] if `keys` is empty, or [`SealError::EpochTaken`] if two
-    /// keys have the same epoch.
+    /// keys have the same version number.
     pub fn new(fleet: &str, keys: impl IntoIterator<Item = DataKey>) -> Result<Self, SealError> {
         let mut by_epoch = BTreeMap::new();
         for key in keys {
@@ -58,26 +58,26 @@ impl Sealer {
         Ok(Self { fleet: fleet.to_owned(), keys: by_epoch, current })
     }
 
-    /// Returns the current epoch, whose key seals new secrets.
+    /// Returns the version number of the data key that seals new secrets.
     pub const fn epoch(&self) -> u32 {
         self.current
     }
 
-    /// Returns the data key of `epoch`, for wrapping or for transfer to another voter.
+    /// Returns the data key with the version number `epoch`, for wrapping or for transfer to
+    /// another voter.
     pub fn data_key(&self, epoch: u32) -> Option<&DataKey> {
         self.keys.get(&epoch)
     }
 
-    /// Returns the epochs that this sealer has keys for, in ascending order.
+    /// Returns the version numbers of all data keys in this keyring, in ascending order.
     pub fn epochs(&self) -> impl Iterator<Item = u32> + '_ {
         self.keys.keys().copied()
     }
 
-    /// Adds a data key. If its epoch is the newest, new secrets are sealed with it.
+    /// Adds a data key. If the key has the highest version number, it seals all new secrets.
     ///
     /// # Errors
-    /// Returns [`SealError::EpochTaken`] if the epoch already has a key, because an epoch's key
-    /// never changes.
+    /// Returns [`SealError::EpochTaken`] if the keyring already has a key with that version number.
     pub fn add(&mut self, key: DataKey) -> Result<(), SealError> {
         let epoch = key.epoch();
         if self.keys.contains_key(&epoch) {
@@ -88,11 +88,11 @@ impl Sealer {
         Ok(())
     }
 
-    /// Removes the key of an old epoch. This sealer can no longer open secrets that were sealed
-    /// with it.
+    /// Removes the old data key with the version number `epoch`. Secrets that were sealed with that
+    /// key can no longer be opened.
     ///
     /// # Errors
-    /// Returns [`SealError::CurrentEpoch`] if `epoch` is the current epoch.
+    /// Returns [`SealError::CurrentEpoch`] if that key is the current data key.
     pub fn forget(&mut self, epoch: u32) -> Result<(), SealError> {
         if epoch == self.current {
             return Err(SealError::CurrentEpoch { epoch });
@@ -123,7 +123,8 @@ impl Sealer {
     ///
     /// # Errors
     /// Returns [`OpenError::Altered`] if the context, the fleet or the ciphertext differs from when
-    /// it was sealed, or another [`OpenError`] if its epoch or format is unknown.
+    /// the secret was sealed, or another [`OpenError`] if its data key version or format is
+    /// unknown.
     pub fn open(&self, context: &SecretContext<'_>, sealed: &Sealed) -> Result<Zeroizing<Vec<u8>>, OpenError> {
         if sealed.format != FORMAT {
             return Err(OpenError::Format { format: sealed.format });
@@ -161,16 +162,16 @@ pub enum SealError {
     /// No data key is available.
     #[error("there is no data key to seal with")]
     NoDataKey,
-    /// The epoch already has a data key.
+    /// A data key with this version number already exists.
     #[error("a data key for epoch {epoch} already exists")]
     EpochTaken {
-        /// The duplicate epoch.
+        /// The duplicate version number.
         epoch: u32,
     },
-    /// The key of the current epoch cannot be removed.
+    /// The current data key cannot be removed.
     #[error("cannot remove the data key of the current epoch {epoch}")]
     CurrentEpoch {
-        /// The current epoch.
+        /// The version number of the current data key.
         epoch: u32,
     },
     /// The secret exceeds [`SECRET_BYTES_MAX`].
@@ -190,10 +191,10 @@ pub enum SealError {
 /// An error opening a sealed secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// This server does not have the data key of the secret's epoch.
+    /// This server does not have the data key that the secret was sealed with.
     #[error("the secret is sealed with the data key of epoch {epoch}, which this server does not have")]
     Epoch {
-        /// The secret's epoch.
+        /// The version number of the missing data key.
         epoch: u32,
     },
     /// The secret's format is unknown, probably from a later version.

@@ -19,9 +19,10 @@ const ENCAPSULATED_BYTES: usize = 32;
 pub struct OwnKeys {
     /// The seal key, loaded from the server's key source.
     pub seal: SealKey,
-    /// The previous seal key, while its data is being re-wrapped with the current one.
+    /// The previous seal key, kept until everything that it wrapped has been re-wrapped with the
+    /// current seal key.
     pub before: Option<SealKey>,
-    /// The private key whose public key other voters encrypt data keys to.
+    /// The private key that decrypts data keys transferred from other voters.
     pub sealing: SealingPrivateKey,
 }
 
@@ -62,8 +63,8 @@ impl StoredDataKey {
     /// s.
     ///
     /// # Errors
-    /// Returns an [`UnwrapError`] if it was stored for another server, fleet or epoch, or if `keys`
-    /// does not match.
+    /// Returns an [`UnwrapError`] if the data key was stored for another server, fleet or key
+    /// version, or if `keys` cannot decrypt it.
     pub fn open(&self, keys: &OwnKeys, own: &WrapContext<'_>, epoch: u32) -> Result<DataKey, UnwrapError> {
         match self {
             Self::Wrapped(wrapped) => match (DataKey::unwrap(&keys.seal, own, epoch, wrapped), &keys.before) {
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn both_variants_round_trip_and_open_to_same_key() {
+    fn wrapped_and_transferred_keys_round_trip_and_decrypt_to_the_same_data_key() {
         let (key, own) = (DataKey::generate(3).unwrap(), mk_keys());
         let wrapped = StoredDataKey::Wrapped(key.wrap(&own.seal, &OWN).unwrap());
         let handed = StoredDataKey::HandedOver(seal_for_voter(&key, &OWN, &own.sealing.public()).unwrap());
@@ -132,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_server_epoch_or_malformed_bytes_are_rejected() {
+    fn stored_key_is_rejected_for_the_wrong_server_or_key_version_or_if_malformed() {
         let (key, own) = (DataKey::generate(3).unwrap(), mk_keys());
         let handed = StoredDataKey::HandedOver(seal_for_voter(&key, &OWN, &own.sealing.public()).unwrap());
         assert_eq!(handed.open(&own, &OWN, 4).unwrap_err(), UnwrapError::Altered);

@@ -81,8 +81,8 @@ pub(crate) fn role<T>(server: &Server, request: &Request<T>) -> UserRole {
     role.unwrap_or(UserRole::Viewer)
 }
 
-/// Checks whether the caller lacks the administrator role, and so may not approve or unlock a
-/// control-plane node.
+/// Checks whether the caller is restricted to worker nodes. Only an administrator may approve or
+/// unlock a control-plane node.
 pub(crate) fn workers_only<T>(server: &Server, request: &Request<T>) -> bool {
     role(server, request) < UserRole::Admin
 }
@@ -93,8 +93,8 @@ pub(crate) fn read_request<T>(request: Request<T>) -> Result<T, Status> {
     Ok(request.into_inner())
 }
 
-/// Returns the idempotency key and body of a mutating RPC. A server that is still being promoted
-/// rejects the call, because the leader would reject its commands.
+/// Returns the idempotency key and body of a mutating RPC. Fails if this server is not a voter yet,
+/// because the leader would reject its Raft proposals.
 pub(crate) fn read_mutation<T: MutatingRequest>(
     server: &Server,
     request: Request<T>,
@@ -127,8 +127,8 @@ fn idempotency_key<T: MutatingRequest>(caller: String, body: &T) -> Result<State
     Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()) })
 }
 
-/// Counts an audited call that every role may make against the caller's rate limit. Administrators
-/// have no limit.
+/// Charges the call to the caller's rate limit. Used for RPCs that any role may call and that write
+/// an audit record. Administrators have no limit.
 pub(crate) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Result<(), Status> {
     if !workers_only(server, request) {
         return Ok(());

@@ -14,8 +14,8 @@ use crate::{
     context::{OperationError, Server},
 };
 
-/// The number of events scanned per read. Reads block the state machine, so a page is sized to take
-/// well under 1 ms.
+/// The number of events scanned in one read of the state. Reads block the state machine, so a page
+/// is sized to take well under 1 ms.
 const PAGE_SIZE: usize = 256;
 
 pub(crate) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {

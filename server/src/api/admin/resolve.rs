@@ -9,8 +9,9 @@ use crate::context::OperationError;
 
 /// The maximum number of candidates listed in an ambiguity error.
 const LISTED_CANDIDATES_MAX: usize = 8;
-/// The minimum length of an id prefix. Names such as `a1` or `db01` are also hexadecimal and must
-/// not match the id of another node or cluster. The CLI repeats this length in `client/find.rs`.
+/// The minimum length of an id prefix. Without a minimum, a short name such as `a1` or `db01` could
+/// match the hexadecimal id of another node or cluster. The CLI repeats this length in
+/// `client/find.rs`.
 const PREFIX_MIN: usize = 8;
 
 /// Finds a cluster by name, id or unique id prefix. Returns `None` if nothing matches.
@@ -47,8 +48,8 @@ pub(crate) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&
 
 /// Resolves non-empty `text` to a cluster id.
 ///
-/// A full id is accepted even if the cluster does not exist, because the request may be a retry
-/// whose reply is still in the state store.
+/// A full id is accepted even if the cluster no longer exists, so that a retried request, such as a
+/// deletion, can still get its stored reply.
 pub(crate) fn cluster_id(state: &State, field: &str, text: &str) -> Result<ClusterId, OperationError> {
     if text.is_empty() {
         return Err(OperationError::invalid(field, "is required: a cluster's name or id"));
@@ -93,8 +94,8 @@ pub(crate) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a 
 
 /// Resolves `text` to the id of exactly one node.
 ///
-/// A full id is accepted even if the node does not exist, because the request may be a retry whose
-/// reply is still in the state store.
+/// A full id is accepted even if the node no longer exists, so that a retried request, such as a
+/// removal, can still get its stored reply.
 pub(crate) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, OperationError> {
     match node(state, field, text) {
         Ok(node) => Ok(node.id.clone()),

@@ -1,10 +1,10 @@
 //! The `Watch` RPC, which streams the fleet's current state and then its changes.
 //! `docs/reference/api.md` describes the contract.
 //!
-//! A watch runs in rounds. Each round first checks the objects named in the journal. This tracks
-//! nodes, and finds the removals that a resuming client missed. Views of the other kinds also
-//! depend on the time or on other records, so each round rescans those kinds and sends the objects
-//! that differ from the last version sent.
+//! A watch runs in rounds. Each round first checks the objects listed in the state store's journal
+//! of recent changes. This finds changed nodes, and removals that a resuming client missed. Objects
+//! of other kinds can change without a journal entry, for example as time passes, so each round
+//! also rescans those kinds and sends the objects that differ from the last version sent.
 //!
 //! Updates are not queued per client: an object is rendered just before it is sent.
 
@@ -43,15 +43,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long to wait for a quorum to confirm the state before reporting it as stale. A failover
 /// takes about 1 s.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
-/// The interval at which an idle watch repeats `Synced`.
+/// The interval at which an idle watch resends the `Synced` message as a heartbeat.
 const HEARTBEAT: Duration = Duration::from_secs(2);
-/// The pause after a full scan of a kind, as a multiple of the scan's duration. A long list
-/// therefore uses about 5% of a core, and a short one is tracked without delay.
+/// The pause after a watch has scanned all objects of one kind, as a multiple of the scan's
+/// duration. This limits scanning to about 5% of a core, while short lists are rescanned almost
+/// immediately.
 const SCAN_PAUSE_FACTOR: u32 = 20;
 /// The maximum pause between full scans of a kind.
 const SCAN_PAUSE_MAX: Duration = Duration::from_secs(5);
-/// The maximum number of removed objects that a watch remembers to avoid reporting them twice. They
-/// take a few MiB.
+/// The maximum number of removed objects that a watch remembers, so that it does not report a
+/// removal twice. This many entries take a few MiB.
 const REMOVED_MAX: usize = 50_000;
 
 pub(crate) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResult<ResponseStream<WatchResponse>> {
@@ -102,17 +103,18 @@ async fn feed(
 struct Feed {
     scope: Scope,
     reader: StreamSender<WatchResponse>,
-    /// The journal revision up to which the client has all changes.
+    /// The revision of the state's change journal up to which the client has been sent all changes.
     revision: Option<Revision>,
-    /// A digest of the last version sent of each object. Storing 10,000 nodes in full would take 30
-    /// MiB.
+    /// A digest of the last version sent of each object. Digests save memory: 10,000 full nodes
+    /// would take 30 MiB.
     sent: BTreeMap<(Kind, String), [u8; 32]>,
     /// The objects that the client is known not to have. Set only for a resumed watch, whose client
     /// may hold objects that this watch never sent.
     known_absent: Option<BTreeSet<(Kind, String)>>,
     /// The earliest time of the next full scan of each kind.
     next_scan: BTreeMap<Kind, Instant>,
-    /// When `Synced` was last sent, or `None` if a change has been sent since.
+    /// When the `Synced` message was last sent to the client, or `None` if a change has been sent
+    /// since.
     synced: Option<Instant>,
 }
 
@@ -169,7 +171,7 @@ impl Feed {
         Ok(())
     }
 
-    /// Sends the update or removal of one object, unless the client already has it.
+    /// Sends the update or removal of one object, unless the client is already up to date.
     async fn sync_object(&mut self, key: (Kind, String), group: &Group) -> Result<(), StreamClosed> {
         // Yield periodically: 10,000 checks that send nothing must not block the thread.
         tokio::task::coop::consume_budget().await;

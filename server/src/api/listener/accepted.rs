@@ -26,7 +26,8 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     stream: Box<S>,
     connection: Connection,
     idle_timeout: Option<IdleTimeout>,
-    /// Completes when the connection must be closed. Set only for users and servers.
+    /// Completes when the connection must be closed. Set only for connections from users and other
+    /// servers.
     close_signal: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     _close_guard: DropGuard,
     _slot: Option<ConnectionSlot>,
@@ -56,7 +57,8 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
         }
     }
 
-    /// Attaches the connection's slots, which are held until it is dropped, and its idle timeout.
+    /// Adds an idle timeout and the slots that count this connection against the listener's limits.
+    /// The slots are released when the connection is dropped.
     pub(super) fn limited(
         self,
         idle_timeout: Option<IdleTimeout>,

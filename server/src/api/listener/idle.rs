@@ -66,7 +66,7 @@ impl Drop for Call {
 pub(super) struct IdleTimeout {
     calls: Calls,
     limit: Duration,
-    /// Triggers the idle check. It is reset if there has been activity.
+    /// The timer for the next idle check. It is reset if the connection has been active.
     timer: Pin<Box<Sleep>>,
 }
 
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn until_none_waits_for_last_call() {
+    async fn wait_idle_returns_only_after_the_last_call_ends() {
         let calls = Calls::new_idle();
         calls.wait_idle().await;
         let (one, other) = (calls.begin(), calls.begin());

@@ -1,6 +1,6 @@
-//! Worst-case memory estimate for all listeners. `tests/tests/faults/floods.rs` compares the total
-//! with the memory limits of the systemd unit and the StatefulSet, and the figure per unapproved
-//! machine with a running server.
+//! Worst-case memory estimate for all listeners. `tests/tests/faults/floods.rs` checks that the
+//! total fits the memory limits of the systemd unit and the StatefulSet. It also checks the
+//! estimate per unapproved machine against a running server.
 //!
 //! The estimate excludes kernel socket buffers and malicious users or servers.
 

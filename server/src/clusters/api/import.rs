@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn import_limits_file_count_size_and_names() {
+    fn import_enforces_limits_on_the_number_size_and_names_of_pki_files() {
         assert!(pki_files(vec![mk_file("ca.crt", PKI_FILE_MAX), mk_file("ca.key", 1)]).is_ok());
         assert!(refusal(vec![mk_file("ca.crt", PKI_FILE_MAX + 1)]).contains("longer than"));
         assert!(refusal(vec![mk_file("", 1)]).contains("name"));

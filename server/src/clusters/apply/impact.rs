@@ -1,5 +1,5 @@
-//! Builds notes on how a changed cluster file affects, or fails to update, existing tokens and
-//! nodes.
+//! Builds notes for the user on how a changed cluster file affects existing tokens and nodes, and
+//! on which changes do not apply to them.
 
 use std::collections::BTreeMap;
 

@@ -9,12 +9,14 @@ use muster_state::{
 use super::impact::format_names;
 use crate::{context::OperationError, maintenance::cluster_version};
 
-/// Validates the change to `new`, and returns notes on the settings that take effect only later.
-/// `already_applied` means that the user has reconfigured the cluster by hand.
+/// Checks that the cluster's spec can be changed to `new`, and returns notes on the settings that
+/// take effect only later. `already_applied` means that the user has reconfigured the cluster by
+/// hand.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] for a change that cannot be rolled out, and
-/// [`OperationError::FailedPrecondition`] for one that a running `kubeadm init` would miss.
+/// [`OperationError::FailedPrecondition`] for one that comes too late for a `kubeadm init` in
+/// progress.
 pub(super) fn check(
     state: &State,
     cluster: &Cluster,
@@ -65,7 +67,7 @@ mod tests {
     use muster_state::testing;
 
     #[test]
-    fn settings_are_frozen_during_init_until_it_fails() {
+    fn kubeadm_settings_cannot_change_while_init_is_pending_but_can_after_it_fails() {
         let mut state = mk_state();
         let id = testing::control_plane(&mut state, "c0", "cp0");
         let cluster = state.clusters[&CLUSTER.into()].clone();

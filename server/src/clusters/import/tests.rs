@@ -82,7 +82,7 @@ fn supported_feature_gates_are_merged_into_spec() {
 }
 
 #[test]
-fn conflicting_field_is_rejected_with_both_values() {
+fn spec_field_that_contradicts_the_cluster_is_rejected_and_the_error_shows_both_values() {
     let found = mk_found("192.0.2.11:6443");
     for spec in [
         with(|own| own.version = "v1.35.0".into()),
@@ -122,7 +122,7 @@ pub(super) fn roles(spec: &ClusterSpec) -> Vec<Role> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn kubeconfig_only_import_allows_only_workers() {
+async fn cluster_imported_with_only_a_kubeconfig_allows_only_workers_to_join() {
     let pki = mk_pki();
     let (test_server, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
     let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
@@ -161,7 +161,7 @@ async fn adding_control_planes_requires_pki_and_stable_endpoint() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replacement_credentials_must_match_cluster() {
+async fn replacement_kubeconfig_is_rejected_if_it_belongs_to_another_cluster() {
     let pki = mk_pki();
     let (test_server, id) = import(None, mk_kubeconfig(&pki, "old"), mk_found("192.0.2.11:6443")).await.unwrap();
     let request = |id: &str| Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
@@ -203,7 +203,7 @@ async fn apply_inherits_settings_found_at_import() {
 }
 
 #[test]
-fn incomplete_pki_allows_only_workers() {
+fn cluster_imported_with_an_incomplete_pki_allows_only_workers_to_join() {
     let (pki, found) = (mk_pki(), Survey::from(mk_found("192.0.2.11:6443")));
     let is_for_workers =
         |files: &PkiFiles| !assess_control_plane_support(files, &found, &bare()).workers_only.is_empty();

@@ -1,8 +1,8 @@
 //! Renders the conditions of clusters and nodes, and derives `CertificatesValid` and
 //! `SnapshotRecent`.
 //!
-//! Watches render each cluster periodically and send it if it has changed. Messages therefore
-//! contain dates, never ages.
+//! Condition messages contain dates, never ages. A watch resends a cluster whenever its rendered
+//! form changes, and an age would change constantly.
 
 use muster_cluster::condition::{
     ClusterCondition,
@@ -23,13 +23,14 @@ use crate::api::wire::time::{millis, timestamp};
 use crate::certificate_renewal;
 
 const DAY_MS: u64 = 86_400_000;
-/// How long before a CA expires the condition starts to mention it. A CA rotation takes planning.
+/// How long before a CA's expiry the `CertificatesValid` condition starts to mention it. The notice
+/// is long because a CA rotation takes planning.
 const CA_NOTICE_MS: u64 = 2 * 365 * DAY_MS;
-/// How long before a CA expires the condition becomes `False`.
+/// How long before a CA's expiry the `CertificatesValid` condition becomes `False`.
 const CA_URGENT_MS: u64 = 90 * DAY_MS;
-/// How long a due renewal may be blocked, for example by another control plane's reboot, before it
-/// is overdue. For short-lived certificates the limit is 10% of the lifetime left when the renewal
-/// became due.
+/// How long a certificate renewal may be delayed, for example by another control plane's reboot,
+/// before it is reported as overdue. For short-lived certificates, the limit is 10% of the lifetime
+/// that remained when the renewal became due.
 const RENEWAL_GRACE_MAX_MS: u64 = 15 * 60_000;
 /// The age at which the latest etcd snapshot is too old: 2 hourly snapshots have been missed.
 const SNAPSHOT_AGE_MAX_MS: u64 = 3 * 3_600_000;
@@ -210,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn unobserved_conditions_are_unknown_since_first_join() {
+    fn conditions_not_yet_observed_are_unknown_with_the_first_join_as_transition_time() {
         assert_eq!(rendered(&testing::mk_state(), NOW_MS), []);
         let all = rendered(&mk_state(), NOW_MS + 5_000);
         assert!(all.iter().map(|it| it.r#type.as_str()).eq(ClusterCondition::VARIANTS.iter().map(<&str>::from)));
@@ -220,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn snapshot_condition_is_stable_and_fails_after_3_hours() {
+    fn snapshot_condition_does_not_change_until_it_becomes_false_after_3_hours() {
         let state = mk_state();
         assert_eq!(rendered(&state, NOW_MS), rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS - 1));
         let late = rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS);
@@ -238,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn failed_or_overdue_renewal_makes_condition_false() {
+    fn failed_or_overdue_renewal_makes_the_certificates_valid_condition_false() {
         for (renewal, late_s, days, expected) in [
             (Renewal::Running, 60, 89, ""),
             (Renewal::Held, 60, 89, "True RenewalHeld"),
@@ -252,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn expiring_ca_and_external_certificates_are_reported_early() {
+    fn ca_and_externally_managed_certificates_are_reported_before_they_expire() {
         let external =
             |due_ms| Plane { first_external: expiring(90), external_due: timestamp(due_ms), ..Plane::default() };
         assert_eq!([NOW_MS + 1, NOW_MS - 1].map(|it| evaluated(external(it), 3000)), ["", "False ManualRenewalDue"]);

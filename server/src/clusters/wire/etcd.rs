@@ -20,8 +20,8 @@ pub fn render(view: &EtcdView) -> Wire {
     }
 }
 
-/// Returns the newest known etcd member list, from the leader's own observation or from the
-/// evidence of a control-plane job. Job evidence does not include member health.
+/// Returns the newest known etcd member list, as observed by the Muster leader or as reported by a
+/// job on a control-plane node. A list from a job does not include member health.
 pub fn last_seen(state: &State, cluster: &Cluster) -> Option<Wire> {
     let own = cluster.etcd.as_ref().filter(|view| !view.members.is_empty());
     let jobs = state.nodes_of(&cluster.id).flat_map(|node| node.steps.iter().chain(&node.jobs));
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn members_render_role_removal_and_problem() {
+    fn rendered_etcd_shows_member_roles_pending_removals_and_the_observation_error() {
         let view = EtcdView {
             members: vec![mk_member("a", "cp1", false, true), mk_member("f", "", true, false)],
             since_ms: 1_000,
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn member_list_falls_back_to_newest_job_evidence() {
+    fn member_list_falls_back_to_the_newest_one_reported_by_a_job() {
         use muster_state::record::{Job, JobKind};
         let mut state = testing::mk_state();
         let (node, id) =

@@ -4,7 +4,7 @@ use muster_state::testing::{CLUSTER, NOW_MS, control_plane, mk_spec, mk_state, w
 use super::*;
 
 #[test]
-fn credentials_show_expiry_and_warn_before_it() {
+fn imported_credentials_show_their_expiry_and_cause_a_warning_before_they_expire() {
     let (mut state, day_ms) = (mk_state(), 86_400_000);
     let mut render_with = |left_ms: Option<u64>| {
         let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
@@ -64,7 +64,7 @@ fn cluster_view_has_ca_pins_and_node_counts() {
 }
 
 #[test]
-fn named_nodes_raise_desired_count() {
+fn desired_count_is_at_least_the_number_of_nodes_listed_by_name() {
     let mut spec = mk_spec();
     let named = |n: u32| NamedNode::new(muster_state::NodeName::parse(&format!("w{n}")).unwrap());
     spec.pools[1].nodes = (0..5).map(named).collect();
@@ -89,7 +89,7 @@ fn done(kind: muster_state::record::JobKind) -> muster_state::record::Job {
 }
 
 #[test]
-fn non_mapping_kubeadm_fields_are_rejected() {
+fn kubeadm_settings_that_must_be_mappings_are_rejected_if_they_are_not() {
     for fields in [serde_json::json!("text"), serde_json::json!({ "featureGates": [] })] {
         let mut spec = muster_state::testing::mk_spec();
         spec.kubeadm.cluster = fields;

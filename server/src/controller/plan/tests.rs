@@ -288,7 +288,7 @@ fn fleet_becomes_ready_with_single_init_and_serial_etcd_joins() {
 }
 
 #[test]
-fn init_moves_to_another_node_after_clean_failure() {
+fn init_moves_to_another_node_after_a_failure_that_left_nothing_behind() {
     let mut world = World::new("v1.36.2", 2, 0);
     world.fails.insert((NodeId::from("id-cp0"), "init"), true);
     world.run(30);
@@ -298,7 +298,7 @@ fn init_moves_to_another_node_after_clean_failure() {
 }
 
 #[test]
-fn init_resumes_on_same_node_after_unclean_failure() {
+fn init_is_retried_on_the_same_node_after_a_failure_that_left_partial_state() {
     let mut world = World::new("v1.36.2", 2, 1);
     for _ in 0..120 {
         world.fails.insert((NodeId::from("id-cp0"), "init"), false);
@@ -315,7 +315,7 @@ fn init_resumes_on_same_node_after_unclean_failure() {
 }
 
 #[test]
-fn worker_retries_with_new_token_after_clean_failure() {
+fn worker_retries_its_join_with_a_new_token_after_a_failure_that_left_nothing_behind() {
     let mut world = World::new("v1.36.2", 1, 1);
     world.fails.insert((NodeId::from("id-w0"), "join"), true);
     world.run(30);
@@ -367,7 +367,7 @@ fn failure_after_init_is_retried_without_second_init() {
 }
 
 #[test]
-fn unverified_nodes_get_no_actions_after_restore() {
+fn no_work_is_planned_for_nodes_whose_identity_is_unverified_after_a_restore() {
     for rounds in 0..12 {
         let mut world = World::new("v1.36.2", 3, 2);
         world.fails.insert((NodeId::from("id-w0"), "join"), true);

@@ -14,7 +14,7 @@ use crate::{enrolment, servers::admit};
 
 type JoinServerSender = mpsc::Sender<Result<JoinServerResponse, Status>>;
 
-/// Runs the join exchange and returns its final response.
+/// Handles another server's request to join the fleet, and returns the final response.
 pub(super) async fn run_join(
     server: &Server,
     unapproved_limits: &UnapprovedLimits,
@@ -38,7 +38,8 @@ pub(super) async fn run_join(
     }
     let certificate = admit::certificate(server, id).await?;
     server.store.read(|state| {
-        let fleet = state.fleet.as_ref().ok_or_else(|| EnrolError::Failed(Status::internal("no fleet")))?;
+        let fleet =
+            state.fleet.as_ref().ok_or_else(|| EnrolError::Failed(Status::internal("the state contains no fleet")))?;
         Ok(answer(ResponseMessage::Admitted(enrolment::wire::admitted(state, fleet, id, certificate))))
     })
 }

@@ -23,15 +23,18 @@ use crate::{
     web::connection_limits::{ConnectionSlot, ConnectionSlots},
 };
 
-/// The KiB of statements that one network may send in a burst. A typical statement is under 1 KiB,
-/// so each machine that may be pending from that network can send 4.
+/// The total size of signed enrolment requests that one client network may send in a burst, in KiB.
+/// A typical request is under 1 KiB, so this allows 4 requests for each machine that the network
+/// may have awaiting approval.
 const BURST_KIB: u32 = 2_048;
-/// The time to refill 1 KiB. At this rate, an emptied approval queue can fill again in 1 minute.
+/// The time in which a network's rate limit regains 1 KiB. At this rate, a network can refill its
+/// emptied approval queue in 1 minute.
 const REFILL_PER_KIB: Duration = Duration::from_millis(125);
-/// The maximum number of networks with their own bucket. Additional networks share one bucket.
+/// The maximum number of client networks with their own rate-limit bucket. Additional networks
+/// share one bucket.
 const NETWORKS_MAX: usize = 4_096;
-/// The maximum number of streams per pending key: the current one, and a dead one that has not been
-/// detected yet.
+/// The maximum number of streams per key that is awaiting approval: the current stream, and a dead
+/// one that has not been detected yet.
 const STREAMS_PER_KEY_MAX: usize = 2;
 
 /// The rate and stream limits for unapproved clients.
@@ -49,11 +52,11 @@ impl Default for UnapprovedLimits {
 }
 
 impl UnapprovedLimits {
-    /// Applies [`Self::count`] unless the machine presents a valid token, or a node's identity key
-    /// or device key.
+    /// Rate-limits a machine's request with [`Self::count`], unless the machine presents a valid
+    /// token or the identity key or device key of an existing node.
     ///
-    /// A client that does not really hold that token or key fails the signature check before
-    /// anything is written.
+    /// This exemption is safe: a client that does not really hold that token or key fails the
+    /// signature check before anything is written.
     pub(super) fn count_machine(
         &self,
         server: &Server,
@@ -68,7 +71,8 @@ impl UnapprovedLimits {
         }
     }
 
-    /// Charges a statement to its network's rate limit. Fails if the limit is exhausted.
+    /// Charges a signed enrolment request to the rate limit of the sender's network. Fails if the
+    /// limit is exhausted.
     pub(super) fn count(&self, from: &str, proof: &Proof) -> Result<(), EnrolError> {
         let bytes = proof.statement.len() + proof.token.as_ref().map_or(0, |token| token.id.len());
         let mut rates = self.rates.lock();
@@ -134,7 +138,7 @@ struct Rates(HashMap<Option<IpAddr>, Instant>);
 impl Rates {
     /// Adds `bytes` to the network's bucket, or returns `false` if the bucket is full.
     ///
-    /// A bucket that is not full accepts a statement of any size, so that small statements cannot
+    /// A bucket that is not full accepts a request of any size, so that small requests cannot
     /// starve a large one.
     fn take(&mut self, network: Option<IpAddr>, bytes: usize, now: Instant) -> bool {
         if self.0.len() >= NETWORKS_MAX {
@@ -159,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn each_network_has_independent_burst_and_rate() {
+    fn each_client_network_is_rate_limited_independently() {
         let (mut rates, now) = (Rates::default(), Instant::now());
         assert_eq!(count_admitted(&mut rates, 1, 600, now), 2_048);
         assert_eq!(count_admitted(&mut rates, 2, 16_000, now), 128);
@@ -168,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_beyond_table_limit_share_one_bucket() {
+    fn networks_beyond_the_tracking_limit_share_one_rate_limit_bucket() {
         let (mut rates, now) = (Rates::default(), Instant::now());
         assert!((10_u32..).take(NETWORKS_MAX).all(|network| rates.take(Some(network.to_be_bytes().into()), 1, now)));
         assert_eq!([1, 2].map(|network| count_admitted(&mut rates, network, 16_000, now)), [128, 0]);

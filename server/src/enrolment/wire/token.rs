@@ -104,9 +104,10 @@ pub fn bounded_ttl(seconds: u64, default_ms: u64, max_ms: u64) -> Result<u64, Op
     match seconds.saturating_mul(1000) {
         0 => Ok(default_ms),
         ms if ms <= max_ms => Ok(ms),
-        _ => {
-            Err(OperationError::invalid("ttl_seconds", format!("is {seconds}; at most {} are allowed", max_ms / 1000)))
-        }
+        _ => Err(OperationError::invalid(
+            "ttl_seconds",
+            format!("is {seconds}; at most {} seconds are allowed", max_ms / 1000),
+        )),
     }
 }
 
@@ -185,7 +186,8 @@ pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
     }
 }
 
-/// Returns the token's state in the cluster, as last observed through the link.
+/// Returns the status of a bootstrap token in the Kubernetes cluster, as the leader last observed
+/// it through the cluster's API.
 fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) -> &'static str {
     let link = cluster.and_then(|cluster| cluster.link.as_ref());
     match (token.differs, link.map(|link| link.condition)) {
@@ -206,7 +208,8 @@ fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) ->
     }
 }
 
-/// Returns a bootstrap token's API state. A token that is not in the cluster yet has no expiry.
+/// Returns a bootstrap token's state for the admin API. A token that has not been created in the
+/// cluster yet has no expiry.
 fn bootstrap_state(token: &BootstrapToken, now_ms: u64) -> TokenState {
     let expired = token.expires_ms != 0 && now_ms >= token.expires_ms;
     match token.state {

@@ -1,5 +1,5 @@
-//! Distributes the data keys of all epochs to a server that is being promoted to voter. Each is
-//! sealed to the key that an administrator approved.
+//! Distributes every version of the data key to a server that is being promoted to voter. Each is
+//! encrypted with that server's public key, which an administrator approved.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub async fn run(server: &Server, to: u64) -> Result<(), OperationError> {
     let recipient = recipient(server, to)?;
     let mut sealed = BTreeMap::new();
     for epoch in keys.sealer.epochs() {
-        let key = keys.sealer.data_key(epoch).context("the sealer has no data key for one of its epochs")?;
+        let key = keys.sealer.data_key(epoch).context("this server is missing one version of the data key")?;
         sealed.insert(epoch, recipient.seal(server.fleet.as_str(), key)?);
     }
     server.store.propose(DistributeDataKeys { server: to, keys: sealed }).await?;

@@ -60,12 +60,12 @@ fn stale_secrets_batch(state: &State) -> Vec<(SecretName, SealedSecret)> {
     batch
 }
 
-/// Re-wraps this server's copies of the data keys if any still needs the previous seal key. Returns
-/// `true` once none does.
+/// Re-wraps this server's copies of the data keys with the current seal key, if any is still
+/// wrapped with the previous one. Returns `true` once all use the current seal key.
 ///
 /// # Errors
-/// Returns an error if the proposal fails, for example because the epochs changed concurrently. The
-/// call can be retried.
+/// Returns an error if the Raft proposal fails, for example because the data key was rotated
+/// concurrently. The call can be retried.
 pub async fn replace_copies(server: &Server) -> Result<bool, OperationError> {
     let own = server.keyring.own();
     let Some(fleet) = server.store.read(|state| state.fleet.clone()) else { return Ok(false) };

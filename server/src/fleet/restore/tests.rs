@@ -85,7 +85,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
 }
 
 #[test]
-fn restored_fleet_verifies_against_old_pin() {
+fn certificates_of_a_restored_fleet_verify_against_the_original_root_ca_pin() {
     let contents = mk_contents();
     let before = keyring::anchors(contents.state.fleet.as_ref().unwrap()).unwrap().pin().to_string();
     let restored = build(contents, &mk_seal_key(2), 1, LATER_MS).unwrap();
@@ -109,7 +109,7 @@ fn restore_keeps_root_ca_key() {
 }
 
 #[test]
-fn undecryptable_secret_fails_restore_and_is_named() {
+fn restore_fails_with_an_error_naming_the_secret_that_cannot_be_decrypted() {
     let mut contents = mk_contents();
     contents.keys = vec![DataKey::generate(1).unwrap()];
     let error = build(contents, &mk_seal_key(2), 1, LATER_MS).unwrap_err();

@@ -75,7 +75,7 @@ fn init_creates_key_once_and_waits_for_service() {
 }
 
 #[test]
-fn no_start_only_creates_unique_key() {
+fn init_with_no_start_creates_a_unique_seal_key_and_does_not_start_the_service() {
     let keys = [TestHost::new(), TestHost::new()].map(|host| {
         assert!(host.init(true, &[STOPPED]).unwrap().contains("muster-on-disk server join"));
         assert!(host.verbs.borrow().is_empty());
@@ -85,7 +85,7 @@ fn no_start_only_creates_unique_key() {
 }
 
 #[test]
-fn init_refuses_new_key_for_existing_data() {
+fn init_refuses_to_create_a_new_seal_key_if_server_data_exists() {
     let host = TestHost::new();
     host.add_data("log");
     for no_start in [false, true] {
@@ -97,7 +97,7 @@ fn init_refuses_new_key_for_existing_data() {
 }
 
 #[test]
-fn missing_prerequisite_changes_nothing() {
+fn init_changes_nothing_if_a_prerequisite_is_missing() {
     for (missing_program, states, fix) in [
         ("", &["LoadState=not-found"][..], "deb or rpm"),
         ("", &["LoadState=masked"], "unmask"),
@@ -112,7 +112,7 @@ fn missing_prerequisite_changes_nothing() {
 }
 
 #[test]
-fn failed_start_shows_current_log_and_fix() {
+fn failed_service_start_shows_the_log_of_that_start_and_suggests_a_fix() {
     let host = TestHost { timeout: Duration::ZERO, ..TestHost::new() };
     for (state, exit, fix) in [
         (CRASHED.to_owned(), Exit::Failed, "that the log names"),
@@ -128,7 +128,7 @@ fn failed_start_shows_current_log_and_fix() {
 }
 
 #[test]
-fn key_file_config_creates_no_credential() {
+fn init_creates_no_systemd_credential_if_the_seal_key_is_configured_as_a_file() {
     let mut host = TestHost::new();
     host.config.seal = config::Seal::default();
     let failure = host.init(false, &[STOPPED, &CRASHED.replace("=1", "=243")]).unwrap_err();

@@ -1,4 +1,5 @@
-//! Renders locks, which serialize steps in a cluster, with their holders and waiting nodes.
+//! Renders cluster locks for the admin API, with their holders and waiting nodes. A lock makes
+//! nodes run a disruptive operation one at a time.
 
 use muster_proto::admin::v1::ClusterLock as Wire;
 use muster_state::{

@@ -1,5 +1,5 @@
-//! Builds a node's instruction on a voter, including the payloads of its open steps, sealed to the
-//! node's key.
+//! Builds the message that tells a node's agent which jobs to run, including the payloads of
+//! runnable jobs, sealed to the node's key. Runs only on a voter.
 
 use muster_proto::join::v1::{Instruction as WireInstruction, Sealed};
 use muster_state::{Bytes, Digest, NodeId, State, command::Release};
@@ -13,15 +13,16 @@ use crate::{
 };
 use crate::{enrolment::signing, join};
 
-/// A node's current instruction, and the data needed to build its wire message.
+/// The jobs that a node's agent must currently run, and the data needed to build the message that
+/// carries them.
 pub(super) struct CurrentInstruction {
     pub(super) instruction: Instruction,
     revision: u64,
     sealing_key: Bytes,
 }
 
-/// Returns the node's current instruction, or `None` if `key` does not belong to the node or the
-/// node is not approved.
+/// Returns the jobs that the node's agent must currently run, or `None` if `key` does not belong to
+/// the node or the node is not approved.
 pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<CurrentInstruction> {
     // After a renewal, the old key no longer belongs to the node.
     let node = state.nodes.get(id).filter(|node| node.owns_key(key) && node.placement().is_some())?;
@@ -29,10 +30,10 @@ pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<Curren
     Some(CurrentInstruction { instruction: instruction::for_node(state, id)?, revision, sealing_key })
 }
 
-/// Builds the wire message for an instruction, with sealed payloads.
+/// Builds the message that tells an agent which jobs to run, with their sealed payloads.
 ///
-/// A step whose payload cannot be built has failed and is sent as closed. The other steps are still
-/// sent, and reports are still accepted.
+/// If a job's payload cannot be built, that job fails and is marked as not runnable. The other jobs
+/// are still sent.
 ///
 /// # Errors
 /// Returns [`SignError::Moved`] if the state changed in the meantime, or [`SignError::Unavailable`]
@@ -55,8 +56,8 @@ pub(super) async fn finish(
     Ok(message)
 }
 
-/// Commits the release of a step's payload, and only then decrypts the payload and seals it to the
-/// node's key.
+/// Records in the Raft log that a job's payload is being disclosed to the node, and only then
+/// decrypts the payload and seals it to the node's key.
 async fn release_payload(
     server: &Server,
     (node, key): (&NodeId, Digest),

@@ -1,4 +1,4 @@
-//! Serves one agent's stream: sends the node's latest instruction and records the agent's reports.
+//! Serves one agent's gRPC stream: sends the jobs that the agent must run and records its reports.
 
 mod safety;
 
@@ -38,8 +38,8 @@ use crate::{
     telemetry::metrics::{self, AuthenticationFailure},
 };
 
-/// The inactivity after which a broken stream is classified as silent instead of closed. The server
-/// waits twice as long for a ping response.
+/// If a stream breaks after this long without traffic, the agent is recorded as having gone silent
+/// instead of having closed the stream. The server's ping timeout is twice as long.
 const SILENT_AFTER: Duration = Duration::from_secs(5);
 
 /// The state of one agent's stream.
@@ -47,19 +47,19 @@ pub(super) struct NodeStream {
     pub(super) server: Arc<Server>,
     pub(super) node: NodeCaller,
     pub(super) session: Session,
-    /// The queue of the response stream, which an error ends. Messages are boxed because a channel
-    /// preallocates 32 slots.
+    /// The queue of messages to the agent. Sending an error ends the stream. Messages are boxed
+    /// because a channel preallocates 32 slots.
     pub(super) out: mpsc::Sender<Result<Box<ServerMessage>, Status>>,
     /// The id of this run of the agent process.
     pub(super) instance: u64,
     pub(super) last_activity: LastActivity,
-    /// The index of the last log position sent to the agent.
+    /// The index of the last Raft log position sent to the agent.
     pub(super) sent_index: AtomicU64,
 }
 
 impl NodeStream {
-    /// Confirms the agent's identity and records its hello in a single Raft command, which keeps a
-    /// mass reconnect at one command per agent.
+    /// Confirms the agent's identity and records its connection. Both happen in a single Raft
+    /// command, so a mass reconnect costs only one command per agent.
     async fn attach(&self, hello: Hello) -> Result<(), Status> {
         safety::check_position(self, &hello.log_position).await?;
         let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.hello_command(hello)? };
@@ -93,7 +93,8 @@ impl NodeStream {
         at == Some(self.attachment())
     }
 
-    /// Classifies a stream that ended without a goodbye or an error status.
+    /// Determines how a stream ended when the agent sent neither a `Goodbye` message nor an error
+    /// status.
     fn classify_disconnect(&self) -> StreamEnd {
         if self.last_activity.silence() >= SILENT_AFTER { StreamEnd::Silent } else { StreamEnd::Closed }
     }
@@ -108,13 +109,14 @@ impl NodeStream {
     }
 }
 
-/// The channel that reports whether the agent was attached.
+/// The sender that reports whether the agent's connection was accepted and recorded.
 type AttachResultSender = oneshot::Sender<Result<(), Status>>;
 
 /// Records the agent's connection, serves the stream until it ends, and records the disconnection.
-/// Sends the result of the first step to `attached_tx`.
+/// Sends the result of recording the connection to `attached_tx`.
 ///
-/// The futures that propose commands are boxed, so that an idle stream does not hold their memory.
+/// The futures that propose Raft commands are boxed, so that an idle stream does not hold their
+/// memory.
 pub(super) async fn run(
     stream: NodeStream,
     hello: Hello,
@@ -230,7 +232,7 @@ async fn welcome(stream: &NodeStream, welcome_hash: &mut Option<u64>) -> Result<
     stream.send(ToAgent::Welcome(Welcome { server_unix_ms, node_urls, enrolment_urls, root_pin })).await
 }
 
-/// Sends the current instruction if it differs from the one sent last.
+/// Sends the agent its current job list, if that differs from the one sent last.
 async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result<(), Status> {
     let NodeStream { server, node, .. } = stream;
     let found = server.store.read(|state| {
@@ -296,8 +298,9 @@ async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<()
     stream.server.store.propose(command).await.map_err(status::propose_status)
 }
 
-/// Records the connection again if the state has lost it. This happens when the hello of an earlier
-/// stream to another server is applied late, followed by that stream's end.
+/// Records the agent's connection again if the state wrongly shows the agent as disconnected. This
+/// happens when the connect and disconnect records of an earlier stream to another server are
+/// applied late.
 async fn reattach_if_lost(stream: &NodeStream) -> Result<(), Status> {
     let is_forgotten = stream.server.store.read(|state| {
         let node = state.nodes.get(&stream.node.id);
@@ -307,7 +310,8 @@ async fn reattach_if_lost(stream: &NodeStream) -> Result<(), Status> {
     stream.server.store.propose(known).await.map_err(status::propose_status)
 }
 
-/// Builds a hello command for this stream from the agent's last recorded hello.
+/// Builds a command that records this stream's connection, reusing the data from the agent's last
+/// recorded `Hello` message.
 fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
     stream.server.store.read(|state| {
         // Ignore a stream whose key was replaced when the machine re-enrolled.
@@ -327,10 +331,11 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
     })
 }
 
-/// Commits a report. A rejection is final, so the report is still acknowledged.
+/// Commits an agent's job report to the Raft log. A rejected report is still acknowledged, because
+/// resending it would not help.
 ///
-/// The exception is a locked node: the stream ends, and the agent keeps its report until the node
-/// is unlocked.
+/// If the node is quarantined (locked), the stream ends instead, and the agent keeps its report
+/// until the node is unlocked.
 async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Result<(), Status> {
     let report = report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
     let job = report.job.clone();

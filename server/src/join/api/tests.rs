@@ -110,7 +110,7 @@ async fn fleet_with_a_token() -> TestServer {
 }
 
 #[tokio::test]
-async fn token_proof_cannot_be_reused_by_another_machine() {
+async fn proof_of_enrolment_token_cannot_be_reused_by_another_machine() {
     let test_server = fleet_with_a_token().await;
     let (server, machine, own) = (&test_server.server, Machine::new(), Machine::new());
     let honest = machine.proof(server, |statement| TokenProof::new(TOKEN, Purpose::Machine, statement));

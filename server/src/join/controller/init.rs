@@ -28,11 +28,11 @@ pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedActi
     Some(PlannedAction::propose(Instruct { node: node.id.clone(), steps, token: None, certify_kubelet: false }))
 }
 
-/// Selects the first control-plane node.
+/// Selects the control-plane node that runs `kubeadm init`.
 ///
-/// If the cluster file names a node with the endpoint's address, waits for that node. Otherwise
-/// prefers a node that reports that address, and then the connected node with the lowest id, so
-/// that a freed lock does not return to a dead machine.
+/// If the cluster file lists a node with the endpoint's address, waits for that node. Otherwise
+/// prefers a node that reports that address, and then the lowest id among connected nodes, so that
+/// a dead machine is not selected again.
 fn candidate<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let ready = || view.state.control_planes(&cluster.id).filter(|node| node.may_begin());
     let named = |name: &muster_state::NodeName| {

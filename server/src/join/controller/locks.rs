@@ -1,5 +1,5 @@
-//! Grants the `etcd-join` lock to the next node. After a holder fails, a newer etcd member list
-//! is required first.
+//! Grants the `etcd-join` lock, which lets one node at a time join etcd. If the holder's join
+//! fails, etcd's members are listed again before the lock is granted to another node.
 
 use muster_cluster::Cause;
 use muster_state::{
@@ -30,8 +30,8 @@ pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedActi
     drop_learner(cluster, &lock).filter(|left| seen.removal(&left.member).is_none()).map(PlannedAction::propose)
 }
 
-/// Returns the command that removes an etcd learner which the holder left behind and which blocks
-/// the lock.
+/// Returns the command that removes an etcd learner left behind by the lock holder's failed join.
+/// The lock cannot pass to another node while that learner exists.
 fn drop_learner(cluster: &Cluster, lock: &ClusterLock) -> Option<DropEtcdLearner> {
     let left = &left_behind(cluster, lock)?.member;
     let peer_url = left.peer_urls.first()?.clone();
@@ -64,15 +64,16 @@ fn next_holder<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node
     waiting.min_by_key(priority)
 }
 
-/// Checks whether the node's current step is waiting for the `etcd-join` lock. A step that is
-/// still running after its lock was freed does not qualify.
+/// Checks whether the node's current join step is waiting for the `etcd-join` lock. Returns `false`
+/// for a step that is already running, even if its lock has been released.
 fn needs_lock(node: &Node) -> bool {
     let step = node.current_step().filter(|step| step.state == JobState::Waiting);
     step.is_some_and(|step| step.kind.lock() == Some(LockKind::EtcdJoin))
 }
 
-/// Fails each attempt whose lock a user freed while its step was running, because that step could
-/// never continue. The agent then resumes the join, or resets the machine if that is safe.
+/// Fails the join attempt of each node whose lock a user force-released during a running join step,
+/// because that step could never continue. The agent then resumes the join, or resets the machine
+/// if that is safe.
 pub(crate) fn fail_steps_without_lock(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
     // Only control planes hold locks.
     let control_planes = view.state.clusters.keys().flat_map(|cluster| view.state.control_planes(cluster));

@@ -1,6 +1,6 @@
-//! Join commands that embed a full kubeadm configuration. They are used for a node with settings
-//! that have no kubeadm flag, and for a cluster whose first control plane is not up yet. In that
-//! case the CA and token already exist, so a machine can run the command early and join when the
+//! Join commands that embed a full kubeadm configuration. They are used when a node has settings
+//! that have no kubeadm flag, or when the cluster's first control plane is not up yet. The CA and
+//! token exist before the cluster does, so a machine can run the command early and join when the
 //! cluster comes up.
 
 use std::time::Duration;
@@ -27,7 +27,7 @@ use crate::{
 /// assumes a running cluster.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
-/// Checks that the requested join command can wait for an uninitialised cluster.
+/// Checks that the requested join command can be issued before the cluster is initialised.
 pub(super) fn check(cluster: &Cluster, params: &JoinCommandParams) -> Result<(), OperationError> {
     let why = if params.node_name.is_none() {
         "a join command that waits for one must name its node: use --node-name"
@@ -44,8 +44,8 @@ pub(super) fn check(cluster: &Cluster, params: &JoinCommandParams) -> Result<(),
     )))
 }
 
-/// Returns the settings and role of a named join command's node. Its pool is the one that lists it,
-/// or else the only pool with its role.
+/// Returns the settings and role of the node that a join command is restricted to. The node's pool
+/// is the one that lists the node, or else the only pool with the node's role.
 fn node_settings<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSettings<'a>, Role)> {
     let spec = &cluster.spec;
     let (name, role) = record.purpose.join_command_name().zip(record.purpose.join_command_role())?;
@@ -72,8 +72,12 @@ pub(super) fn render(
 ) -> Result<SecretText, OperationError> {
     let spec = &cluster.spec;
     let (settings, role) = node_settings(cluster, record)
-        .ok_or_else(|| anyhow!("token {} does not belong to a named join command", record.id))?;
-    let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
+        .ok_or_else(|| anyhow!("token {} does not belong to a join command with a node name", record.id))?;
+    let ca = cluster
+        .certificates
+        .iter()
+        .find(|ca| ca.name == "ca.crt")
+        .ok_or_else(|| anyhow!("the cluster has no ca.crt"))?;
     let control_plane = match role {
         Role::ControlPlane => Some(JoinControlPlane {
             local_api: settings.local_api(),
@@ -86,7 +90,7 @@ pub(super) fn render(
         node: settings.node_inputs(),
         discovery: Found::Token {
             token: open_token(server, record)?,
-            endpoint: spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("stored endpoint: {err}"))?,
+            endpoint: spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("invalid stored endpoint: {err}"))?,
             pins: pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?,
             unsafe_skip: false,
         },

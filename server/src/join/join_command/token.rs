@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Timeout for the leader to create the token in the cluster. This normally takes 1 second,
-/// including the signature; a busy API server takes longer.
+/// including the signature in `cluster-info`, but longer with a busy API server.
 const TOKEN_READY_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Returns the active or pending tokens of join commands for the same node.
@@ -79,8 +79,8 @@ pub(super) async fn ensure_pending_token(
     }
 }
 
-/// Waits until `kubeadm-certs` has been uploaded. A control plane join token keeps it uploaded for
-/// the token's lifetime.
+/// Waits until the `kubeadm-certs` Secret has been uploaded. The leader keeps the Secret in the
+/// cluster for as long as a control plane join token is valid.
 async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
     let mut watch = server.store.watch(|_| true);
     let uploaded = timeout(TOKEN_READY_TIMEOUT, async {
@@ -96,7 +96,7 @@ async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), Operatio
     })
 }
 
-/// Checks that the link can create a token in the cluster now.
+/// Checks that the leader is connected to the cluster's API and can create a token there now.
 fn check_link(cluster: &Cluster) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     match &cluster.link {

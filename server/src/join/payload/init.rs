@@ -15,8 +15,8 @@ use super::{File, NodeSettings, Payload, Records, open_certificate_key, open_tok
 use crate::context::Server;
 
 const CONFIG: &str = "init.yaml";
-/// The `kubeadm init` phases to skip, because the leader uploads `kubeadm-certs` only while it is
-/// needed. kubeadm refuses to skip the first phase without the second.
+/// The `kubeadm init` phases to skip. `upload-certs` is skipped because the leader uploads
+/// `kubeadm-certs` itself when needed, and kubeadm then requires skipping `show-join-command` too.
 const SKIPPED_PHASES: [&str; 2] = ["upload-certs", "show-join-command"];
 
 pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Payload> {

@@ -71,10 +71,9 @@ impl NodeSettings<'_> {
         }
     }
 
-    /// Returns the node registration settings for a kubeadm run by the agent. A control plane with
-    /// several addresses also gets `node-ip` set to its API server's address, because the kubelet
-    /// might otherwise pick a virtual IP. This is only a default: a flag on the machine overrides
-    /// it.
+    /// Returns the node registration settings for when the agent runs kubeadm. On a control plane
+    /// with several addresses, `node-ip` defaults to the API server's address, because the kubelet
+    /// might otherwise pick a virtual IP. A kubelet flag on the machine overrides that default.
     pub(crate) fn own_inputs(&self) -> NodeInputs {
         let mut inputs = self.node_inputs();
         let fields = &self.spec.kubeadm;
@@ -106,8 +105,9 @@ impl NodeSettings<'_> {
         self.spec.named_node(self.name).map(|(_, node)| node)
     }
 
-    /// Returns the node's `providerID`: the value set for the node, or else according to its pool.
-    /// Muster's own uses the node ID, not the hardware UUID, which vendors sometimes reuse.
+    /// Returns the node's `providerID`: the value in the cluster file, or else `muster://<node ID>`
+    /// unless the pool or a cloud provider rules that out. The hardware UUID is not used, because
+    /// vendors sometimes reuse it.
     fn provider_id(&self) -> Option<String> {
         if let Some(named) = self.named().filter(|named| !named.provider_id.is_empty()) {
             return Some(named.provider_id.clone());

@@ -11,12 +11,12 @@ use zeroize::Zeroizing;
 use super::{File, NodeSettings, Payload, init, pki_files};
 use crate::{context::Server, maintenance::cluster_version};
 
-/// The `kubeadm init` phases to skip. Their objects are in the etcd snapshot, and may have been
-/// modified since the cluster was created.
+/// The `kubeadm init` phases to skip during a restore. The objects that they create are already in
+/// the etcd snapshot, and may have been modified since the cluster was created.
 const SKIPPED: [&str; 5] = ["upload-config", "upload-certs", "bootstrap-token", "addon", "show-join-command"];
 
 /// Returns the cluster's PKI and the kubeadm configuration for the control plane `name`. Call only
-/// after the release has been committed.
+/// after the disclosure of these secrets has been recorded in the Raft log.
 pub(crate) fn render(
     server: &Server,
     cluster: &Cluster,
@@ -32,8 +32,8 @@ pub(crate) fn render(
     Ok((pki_files::render(server, cluster)?, Zeroizing::new(rendered.file.expose().to_owned())))
 }
 
-/// Returns a payload with the CA certificate that an adopted control plane must have. The agent
-/// only compares it and writes nothing.
+/// Returns the payload for adopting an existing control plane: the cluster's CA certificate. The
+/// agent only compares it with the one on the machine and writes nothing.
 pub(super) fn adopt(cluster: &Cluster) -> Payload {
     let files = cluster.certificates.iter().filter(|ca| ca.name == CA_CRT).map(|ca| File {
         path: format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}"),

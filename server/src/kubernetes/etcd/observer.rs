@@ -95,8 +95,8 @@ impl<'a> Observer<'a> {
         Box::pin(self.complete(own, &seeds)).await
     }
 
-    /// Fills gaps in the leader's own observation with an agent's report. A member that the leader
-    /// cannot reach may still be healthy.
+    /// Adds a control plane agent's etcd report to what the leader observed directly, because an
+    /// etcd member that the leader cannot reach may still be healthy.
     async fn complete(&self, own: Result<EtcdReport, Vec<(String, ConnectError)>>, seeds: &[Destination]) -> Observed {
         let is_missing = |member: &MemberReport| member.status.is_none() && !member.name.is_empty();
         let mut agents = seeds.iter().filter(|seed| seed.tunnel.is_some());

@@ -172,7 +172,7 @@ fn mk_status(member_id: u64, leader: u64, errors: &[&str]) -> StatusResponse {
 }
 
 #[test]
-fn member_report_checks_id_leader_and_alarms() {
+fn member_status_is_ignored_for_a_wrong_id_unhealthy_without_a_leader_and_lists_alarms() {
     let report = |id, status: StatusResponse| Member { id, ..Member::default() }.into_report(Some(&status));
     let healthy = watched(report(26, mk_status(26, 1, &[])));
     assert!(healthy.healthy && healthy.member.id == "1a" && healthy.version == "3.6.5", "{healthy:?}");

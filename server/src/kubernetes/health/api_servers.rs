@@ -28,7 +28,8 @@ use crate::kubernetes::{
 };
 
 const COMPONENT: &str = "kube-apiserver";
-/// The name under which the version is recorded if no individual API server can be queried.
+/// The placeholder node name under which the Kubernetes version is recorded if no individual API
+/// server can be queried.
 const ANY_SERVER: &str = "endpoint";
 /// The maximum number of API servers to probe.
 const SERVERS_MAX: usize = limits::CONDITION_NODES_MAX;
@@ -42,7 +43,8 @@ pub(super) struct ApiServers {
     /// The round-robin index of the agent that probes the endpoint. It does not advance after a
     /// failure.
     agent_index: usize,
-    /// Whether the endpoint has ever been probed, so that no route to it is a failure.
+    /// Whether the cluster's endpoint has ever been probed with a definite result. If so, being
+    /// unable to reach it counts as a failure.
     had_endpoint: bool,
 }
 
@@ -117,8 +119,8 @@ impl ApiServers {
         Ok(access)
     }
 
-    /// Probes the endpoint over a new connection, as a kubelet would. Uses the agents in
-    /// round-robin order.
+    /// Probes the cluster's endpoint over a new connection, as a kubelet would. Connects through
+    /// the agents' tunnels in round-robin order.
     async fn probe_endpoint(&mut self, access: &Access, cluster: &Cluster, mut routes: Vec<Destination>) -> Condition {
         let endpoint = &cluster.spec.kubernetes.endpoint;
         let agents = routes.len().saturating_sub(1);
@@ -177,8 +179,8 @@ fn servers(state: &State, cluster: &Cluster, pods: &[StaticPod]) -> Vec<Destinat
     all
 }
 
-/// For each control plane that has an agent, by name: whether that agent is connected and reports
-/// the API server as not ready.
+/// Maps the name of each control plane that has an agent to `true` if that agent is connected and
+/// reports its API server as not ready.
 type AgentReports = BTreeMap<String, bool>;
 
 fn agent_reports(state: &State, cluster: &Cluster) -> AgentReports {

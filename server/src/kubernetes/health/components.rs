@@ -55,7 +55,8 @@ pub(super) struct StaticPod {
     pub(super) address: Option<IpAddr>,
     pub(super) is_ready: bool,
     pub(super) is_crash_looping: bool,
-    /// Whether the latest probe read this Pod. If not, its status is stale and must be ignored.
+    /// Whether the latest probe read this Pod. If not, the Pod's status is stale and must be
+    /// ignored.
     pub(super) is_current: bool,
     flags: BTreeMap<&'static str, String>,
 }
@@ -92,7 +93,8 @@ pub(super) struct Components {
     /// The most recently observed mirror Pods.
     pub(super) static_pods: Vec<StaticPod>,
     renewals: BTreeMap<ClusterCondition, Renewal>,
-    /// The last DNS condition that this leader has observed, or else the one that it has inherited.
+    /// The last DNS condition that this leader has observed, or else the one recorded by a previous
+    /// leader.
     dns: Option<Condition>,
 }
 

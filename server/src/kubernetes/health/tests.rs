@@ -26,7 +26,7 @@ pub(super) fn summary(condition: &Condition) -> String {
 }
 
 #[test]
-fn unhealthy_condition_is_debounced_and_healthy_is_immediate() {
+fn unhealthy_condition_is_recorded_after_a_delay_and_a_healthy_one_immediately() {
     let (mut recorder, start) = (Recorder::default(), Instant::now());
     let good = Condition::new(True, "Ready", "");
     let mut admits = |new: &Condition, recorded: &Condition, seconds| {

@@ -24,7 +24,7 @@ async fn probe(fake_api: &FakeApiServer, world: &World, rounds: u64) {
 }
 
 #[tokio::test]
-async fn healthy_cluster_produces_no_log_entries() {
+async fn healthy_cluster_produces_no_raft_log_entries() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     fake_api.put(NODES, node("cp1", "True"));
@@ -47,7 +47,7 @@ async fn healthy_cluster_produces_no_log_entries() {
 }
 
 #[tokio::test]
-async fn etcd_outage_marks_api_server_unready_without_link_flapping() {
+async fn etcd_outage_marks_the_api_server_unready_without_repeated_reconnects() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let (world, _) = start_behind_agent(&pki, &fake_api).await;

@@ -66,7 +66,7 @@ async fn learner_of_failed_join_is_removed_and_lock_released() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn replacement_machine_waits_for_old_member_removal() {
+async fn replacement_machine_waits_until_the_old_etcd_member_is_removed() {
     let (mut etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.len() == 3).await;
     etcd.kill(3);

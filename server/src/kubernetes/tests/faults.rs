@@ -21,7 +21,7 @@ use crate::{
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn link_reports_each_failure_and_catches_up_afterwards() {
+async fn api_connection_reports_each_failure_and_catches_up_on_missed_changes() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
@@ -45,7 +45,7 @@ async fn link_reports_each_failure_and_catches_up_afterwards() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn link_backs_off_on_errors_and_broken_watches() {
+async fn api_connection_backs_off_after_errors_and_broken_watches() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
@@ -131,7 +131,7 @@ mod field {
     use super::*;
 
     #[tokio::test]
-    async fn link_falls_back_to_next_endpoint_address() {
+    async fn api_connection_falls_back_to_the_next_endpoint_address() {
         let pki = mk_pki();
         let (fake_api, dead) = (FakeApiServer::start(&pki).await, BlackHole::at(([127, 0, 0, 1], 0).into()).unwrap());
         let endpoint = format!("k8s.site.example:{}", fake_api.port);

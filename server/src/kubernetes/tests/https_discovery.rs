@@ -164,7 +164,7 @@ async fn join_command_embeds_fleet_root_ca_when_needed() {
 }
 
 #[tokio::test]
-async fn discovery_file_contains_only_presented_token() {
+async fn discovery_file_contains_a_token_only_if_the_caller_presented_it() {
     let (_fake_api, world) = start().await;
     let served = Served::start(&world, world.server.clone()).await;
     let line = print(&with_discovery_url(&world, false), Discovery::HttpsEmbedded, Some("w9")).await.unwrap();
@@ -257,7 +257,7 @@ async fn discovery_serves_only_get_and_head_over_https_http1() {
 }
 
 #[tokio::test]
-async fn server_without_keys_serves_only_public_discovery_file() {
+async fn server_without_data_keys_serves_only_the_discovery_file_that_has_no_token() {
     let (_fake_api, world) = start().await;
     let line = print(&with_discovery_url(&world, false), Discovery::HttpsEmbedded, None).await.unwrap();
     let keyring = Keyring::new(2, world.server.keyring.own().clone());

@@ -118,7 +118,7 @@ async fn conflicting_binding_is_reported_and_not_modified() {
 }
 
 #[tokio::test]
-async fn link_recovers_after_expired_credentials_are_replaced() {
+async fn api_connection_recovers_after_expired_credentials_are_replaced() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let world = World::imported(&pki, &mk_kubeconfig(&pki, fake_api.port, token("expired")), "").await;
@@ -145,7 +145,7 @@ async fn link_recovers_after_expired_credentials_are_replaced() {
 }
 
 #[tokio::test]
-async fn survey_reads_config_and_reports_access_errors() {
+async fn import_inspection_reads_kubeadm_config_and_reports_access_errors() {
     let (pki, other) = (mk_pki(), mk_pki());
     let fake_api = FakeApiServer::start(&pki).await;
     let admin = mk_kubeconfig(&pki, fake_api.port, token(TOKEN));

@@ -62,7 +62,7 @@ async fn until_event(world: &World, reason: &str) {
 }
 
 #[tokio::test]
-async fn named_join_command_is_single_use_and_revoked_on_reuse() {
+async fn join_command_for_a_specific_node_works_once_and_is_revoked_on_reuse() {
     let (fake_api, world) = start().await;
     let line = print(&world, Some("w9")).await.unwrap();
     assert!(line.text.expose().ends_with(" --node-name w9") && line.approval == Approval::Muster);
@@ -155,7 +155,7 @@ async fn join_command_printed_before_init_works_after_init() {
 }
 
 #[tokio::test]
-async fn unnamed_join_command_requires_manual_approval() {
+async fn join_command_without_a_node_name_requires_manual_csr_approval() {
     let (fake_api, world) = start().await;
     let line = print(&world, None).await.unwrap();
     assert_eq!(line.approval, Approval::Manual);
@@ -168,7 +168,7 @@ async fn unnamed_join_command_requires_manual_approval() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn unusable_join_command_fails_with_reason() {
+async fn generating_a_join_command_fails_with_a_reason_if_its_token_would_not_work() {
     let (fake_api, world) = start().await;
     fake_api.signer(Signer::Off);
     let unsigned = print(&world, None).await.map(|_| ()).unwrap_err().to_string();
@@ -202,7 +202,7 @@ async fn control_plane_join_command_uploads_kubeadm_certs() {
 }
 
 #[tokio::test]
-async fn token_discovery_is_rejected_when_cluster_info_is_closed() {
+async fn token_discovery_is_rejected_when_cluster_info_is_not_public() {
     let (fake_api, world) = start().await;
     let cluster = world.cluster();
     let mut spec = cluster.spec;

@@ -77,7 +77,7 @@ async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn public_cluster_info_is_reported_and_closed_on_request() {
+async fn public_access_to_cluster_info_is_reported_and_revoked_on_request() {
     let (fake_api, world) = start().await;
     let public = || world.cluster().link.and_then(|link| link.cluster_info_public);
     until("the public access status", async || if public() == Some(true) { Ok(()) } else { Err(public()) }).await;

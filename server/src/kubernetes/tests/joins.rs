@@ -79,7 +79,7 @@ async fn second_csr_is_denied_and_token_is_deleted() {
 }
 
 #[tokio::test]
-async fn mismatched_csrs_are_denied_and_foreign_csrs_ignored() {
+async fn csrs_with_a_wrong_subject_are_denied_and_csrs_from_unknown_tokens_are_ignored() {
     let (fake_api, world) = start().await;
     let (a, token_a) = world.worker("machine-a", "wa").await;
     let (b, token_b) = world.worker("machine-b", "wb").await;
@@ -146,7 +146,7 @@ async fn node_status_is_tracked_across_watch_expiry() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn existing_node_follows_pool_labels_and_taints() {
+async fn existing_node_is_updated_when_its_pools_labels_and_taints_change() {
     const ROLE: &str = "node-role.kubernetes.io/infra";
     let (fake_api, world) = start().await;
     fake_api.put(NODES, node("stranger", "True"));
@@ -209,7 +209,7 @@ async fn until_watched(fake_api: &FakeApiServer) {
 /// A GET response may arrive after the watch has reported that the Node was deleted.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn taken_node_name_is_rechecked() {
+async fn join_blocked_by_a_taken_node_name_resumes_once_the_name_is_free() {
     let (fake_api, world) = start().await;
     fake_api.put(NODES, node("w1", "True"));
     until_watched(&fake_api).await;
@@ -221,7 +221,7 @@ async fn taken_node_name_is_rechecked() {
 }
 
 #[tokio::test]
-async fn payload_rendering_error_fails_node_with_reason() {
+async fn node_fails_with_a_reason_if_its_join_payload_cannot_be_built() {
     let (_fake_api, world) = start().await;
     let (node, token) = world.worker("machine-1", "w1").await;
     world.joins(&node, &token).await;

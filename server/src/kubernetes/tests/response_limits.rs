@@ -105,7 +105,7 @@ pub(super) fn client(pki: &ClusterPki, port: u16) -> Client {
 }
 
 #[tokio::test]
-async fn oversized_or_invalid_response_fails_link_and_is_not_logged() {
+async fn oversized_or_invalid_response_fails_the_api_connection_and_its_body_is_not_logged() {
     let flood_server = |status, times| FloodServer::new(status, CANARY.repeat(10_000), times);
     for (format, flooder, why) in [
         (LogFormat::Text, flood_server(200, 1), "cannot be parsed"),

@@ -71,7 +71,7 @@ async fn unsigned_token_is_reported_and_does_not_block_others() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn token_discovery_node_reports_waiting_for_signature() {
+async fn node_using_token_discovery_reports_that_it_waits_for_the_cluster_info_signature() {
     let (fake_api, world) = start().await;
     let cluster = ClusterId::from(CLUSTER);
     let (revision, mut spec) =
@@ -88,7 +88,7 @@ async fn token_discovery_node_reports_waiting_for_signature() {
 }
 
 #[tokio::test]
-async fn token_is_abandoned_if_foreign_secret_has_its_name() {
+async fn token_is_abandoned_if_a_secret_not_created_by_muster_has_its_name() {
     let (fake_api, world) = start().await;
     fake_api.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;

@@ -77,7 +77,7 @@ async fn until_stolen(fake_api: &FakeApiServer, world: &World, id: &NodeId, toke
 /// The leader changes and the CSR is modified while the CSR is held.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn sole_csr_is_approved_once_after_token_cache_expiry() {
+async fn only_csr_of_a_token_is_approved_exactly_once_after_the_token_cache_expires() {
     let (fake_api, mut world, id, token) = start_strict("kubelet-start").await;
     fake_api.put(REQUESTS, own("csr-1", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
@@ -99,7 +99,7 @@ async fn sole_csr_is_approved_once_after_token_cache_expiry() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stolen_token_used_first_denies_both_csrs() {
+async fn both_csrs_are_denied_if_a_thief_uses_the_token_before_the_machine_does() {
     let (fake_api, world, id, token) = start_strict("kubelet-start").await;
     fake_api.put(REQUESTS, own("stolen", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
@@ -109,7 +109,7 @@ async fn stolen_token_used_first_denies_both_csrs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn early_csr_is_held_until_machine_starts_kubelet() {
+async fn approval_of_an_early_csr_is_delayed_until_the_machine_starts_its_kubelet() {
     let (fake_api, world, id, token) = start_strict("preflight").await;
     fake_api.put(REQUESTS, own("stolen", &token));
     until_held(&world, &id, Hold::AwaitingKubelet).await;
@@ -123,7 +123,7 @@ async fn early_csr_is_held_until_machine_starts_kubelet() {
 /// A deleted token authenticates for another 10 seconds, and the watch may lag.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn late_second_csr_denies_both_even_without_watch_event() {
+async fn both_csrs_of_a_token_are_denied_even_if_the_watch_misses_the_second() {
     for reported in [true, false] {
         let (fake_api, world, id, token) = start_strict("kubelet-start").await;
         fake_api.put(REQUESTS, own("own", &token));
@@ -140,7 +140,7 @@ async fn late_second_csr_denies_both_even_without_watch_event() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn held_csr_is_not_approved_while_link_is_down() {
+async fn delayed_csr_is_not_approved_while_the_api_connection_is_down() {
     let (fake_api, world, id, token) = start_strict("kubelet-start").await;
     fake_api.put(REQUESTS, own("csr-1", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
@@ -176,7 +176,7 @@ async fn concurrent_controllers_approve_csr_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn named_join_command_csr_is_held_and_reuse_denies_both() {
+async fn join_command_csr_is_approved_after_a_delay_unless_its_token_is_used_twice() {
     let (fake_api, world) = start().await;
     become_strict(&world).await;
     let lines = [print(&world, Some("l1")).await.unwrap(), print(&world, Some("l2")).await.unwrap()];

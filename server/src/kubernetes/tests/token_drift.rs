@@ -80,7 +80,7 @@ async fn externally_deleted_token_is_reported_or_replaced() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn leftover_secret_is_deleted_and_foreign_secret_is_kept() {
+async fn leftover_secret_of_a_revoked_token_is_deleted_but_other_token_secrets_are_kept() {
     let (fake_api, world) = start().await;
     let line = world.line(Purpose::JoinCommand(Role::Worker)).await;
     world.until_token(&line, BootstrapTokenState::Present).await;
@@ -104,7 +104,7 @@ async fn leftover_secret_is_deleted_and_foreign_secret_is_kept() {
 }
 
 #[tokio::test]
-async fn unrecorded_secret_is_replaced_and_deleted_after_join() {
+async fn token_secret_left_by_a_crashed_leader_is_replaced_and_then_deleted_after_the_join() {
     let (fake_api, world) = start().await;
     fake_api.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;

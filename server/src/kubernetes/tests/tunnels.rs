@@ -60,7 +60,7 @@ async fn answer(tunnel: Tunnel, target: TunnelTarget, port: u16) {
 }
 
 #[tokio::test]
-async fn link_works_through_tunnel_and_resumes_watch_after_disconnect() {
+async fn api_connection_works_through_a_tunnel_and_resumes_its_watch_after_a_disconnect() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let (world, cut) = start_behind_agent(&pki, &fake_api).await;

@@ -32,7 +32,7 @@ const CACHED: &str = "resourceVersion=0";
 const CURRENT: &str = "limit=5000";
 /// The field selector that excludes terminated Pods, of which a Node may have any number.
 const NOT_TERMINATED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";
-/// The maximum number of names in each list of a result.
+/// The maximum number of names in each list that a drain round reports.
 pub(super) const NAMES_MAX: usize = 1000;
 
 /// The result of patching a Node: the updated Node, `None` if it no longer exists, or the API

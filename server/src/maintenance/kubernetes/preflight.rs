@@ -20,7 +20,8 @@ use crate::kubernetes::{
     route::{Destination, Target},
 };
 
-/// The maximum number of entries in each list of a survey, except the list of NotReady Nodes.
+/// The maximum number of entries in each list of the inspection result, except the list of NotReady
+/// Nodes.
 const ENTRIES_MAX: usize = 50;
 /// The maximum number of example names in one entry.
 const EXAMPLES_MAX: usize = 5;
@@ -74,7 +75,8 @@ pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String
     server.store.propose(command).await.map_err(|err| err.to_string())
 }
 
-/// Fetches the current etcd members and Nodes, which is all that maintenance needs between steps.
+/// Fetches the current etcd members and Nodes. This reduced inspection is all that is needed
+/// between maintenance steps.
 pub(crate) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Survey, LinkError> {
     let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
     let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);
@@ -226,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn metrics_track_apis_with_removal_release_and_sum_requests() {
+    fn metrics_parser_finds_apis_scheduled_for_removal_and_sums_their_requests() {
         let mut metrics = Metrics::default();
         for line in [
             "# HELP apiserver_request_total [STABLE] Counter",
@@ -244,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn webhook_is_at_risk_unless_replicated_or_external() {
+    fn webhook_is_at_risk_from_a_drain_unless_it_runs_on_several_nodes_or_outside_the_cluster() {
         let on = |node: &str, ready| json!({ "nodeName": node, "conditions": { "ready": ready } });
         let of = |endpoints: Value| only_node(&[json!({ "endpoints": endpoints })]);
         assert_eq!(of(json!([on("a", true), on("a", true), on("b", false)])).as_deref(), Some("a"));

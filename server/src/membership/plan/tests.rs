@@ -55,7 +55,7 @@ fn promotion_requires_catch_up_data_keys_and_voter_certificate() {
 }
 
 #[test]
-fn leader_without_data_keys_plans_no_key_steps() {
+fn leader_without_data_keys_does_not_distribute_or_rotate_them() {
     let mut world = World::of_voters([1, 2, 3]);
     world.joined(4);
     world.done(PromoteServer { server: 4 });
@@ -82,7 +82,7 @@ fn ready_learners_are_promoted_together() {
 }
 
 #[test]
-fn voter_removal_demotes_removes_and_rotates_data_key() {
+fn removed_voter_is_demoted_then_removed_and_then_the_data_key_is_rotated() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(3, false));
     let rotation = [Step::StartEpoch, Step::ResealSecrets, Step::EndEpoch(1)];
@@ -128,7 +128,7 @@ fn removed_leader_never_learns_new_data_key() {
 }
 
 #[test]
-fn voter_removal_waits_for_responsive_quorum() {
+fn voter_removal_waits_until_a_quorum_of_the_remaining_voters_responds() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(3, false));
     world.fall_silent(2);
@@ -164,7 +164,7 @@ fn joint_configuration_is_finished_first() {
 }
 
 #[test]
-fn member_without_record_is_removed_unless_first_server() {
+fn raft_member_without_a_server_record_is_removed_unless_it_is_the_first_server() {
     let mut world = World::unregistered();
     assert_eq!(world.plan(), [], "the founder has not registered yet");
     world.register(1);
@@ -175,7 +175,7 @@ fn member_without_record_is_removed_unless_first_server() {
 }
 
 #[test]
-fn epoch_limit_retires_old_epoch_before_starting_new() {
+fn oldest_data_key_is_retired_before_a_new_one_is_created_when_at_the_key_limit() {
     let mut world = World::of_voters([1, 2]);
     let fleet = world.state.fleet.as_mut().unwrap();
     let copies = fleet.epochs[&1].clone();

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn placement_fields_are_optional_and_validated() {
+    fn cluster_pool_and_name_are_optional_in_an_approval_but_validated_if_given() {
         let command = parse(&State::default(), mk_body()).unwrap();
         assert_eq!((command.cluster, command.pool, command.name, command.replace), (None, None, None, false));
         assert!(refusal(ApproveNodeRequest { name: "N1".into(), ..mk_body() }).starts_with("name: "));

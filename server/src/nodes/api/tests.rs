@@ -54,7 +54,7 @@ fn pool_and_role_filters_include_pending_nodes() {
 }
 
 #[test]
-fn hostname_matches_in_lists_unless_node_name_does() {
+fn list_filter_matches_a_hostname_only_if_no_node_has_that_name() {
     let mut state = mk_three();
     for (id, host) in [(A, "h1"), (B, "cp-1"), (C, "h17")] {
         state.nodes.get_mut(&id.into()).unwrap().facts.hostname = host.into();
@@ -76,7 +76,7 @@ fn filter_matches_node_that_appears_later() {
 }
 
 #[test]
-fn invalid_filter_error_names_field() {
+fn error_for_an_invalid_filter_names_the_invalid_field() {
     let state = mk_three();
     let refusal = |node: &str, cluster: &str, phase: i32| {
         let list_request = ListNodesRequest { node: node.into(), cluster: cluster.into(), phase, ..Default::default() };

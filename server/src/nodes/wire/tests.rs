@@ -28,7 +28,7 @@ fn pending_node_shows_fingerprint_and_approve_command() {
 }
 
 #[test]
-fn suggested_placement_is_shown_without_assigning_name() {
+fn pending_node_shows_its_suggested_cluster_and_pool_but_has_no_name_yet() {
     let mut state = mk_state();
     pending(&mut state, ID);
     let node = state.nodes.get_mut(&ID.into()).unwrap();
@@ -56,7 +56,7 @@ fn suggested_command_contains_no_machine_reported_text() {
 }
 
 #[test]
-fn failed_and_locked_nodes_suggest_next_command() {
+fn failed_and_quarantined_nodes_show_a_suggested_command() {
     let mut state = mk_state();
     worker(&mut state, ID);
     assert_eq!(view(&state, ID).next, "");
@@ -97,7 +97,7 @@ fn denied_node_has_no_cluster_or_pool() {
 }
 
 #[test]
-fn step_is_open_only_when_next_and_permitted() {
+fn join_step_is_runnable_only_if_it_is_next_has_its_lock_and_the_node_is_not_quarantined() {
     let mut state = mk_state();
     control_plane(&mut state, ID, "cp-1");
     let node = state.nodes.get_mut(&ID.into()).unwrap();
@@ -130,7 +130,7 @@ fn timeline_records_phase_entry_and_exit_times() {
 }
 
 #[test]
-fn ready_node_shows_readiness_source_and_simulation() {
+fn ready_node_shows_who_reported_its_readiness_and_whether_it_is_simulated() {
     let mut state = mk_state();
     worker(&mut state, ID);
     assert_eq!(view(&state, ID).ready_source, "");

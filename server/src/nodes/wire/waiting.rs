@@ -10,8 +10,8 @@ use muster_state::{
 
 /// Adds the approval details to a rendered node.
 ///
-/// A record restored from a backup gets none: its machine enrols again, and the new entry is the
-/// one to approve.
+/// Adds nothing to a node record restored from a backup: the machine will enrol again, and the user
+/// must approve that new record instead.
 pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
     let ApprovalStatus::Pending { suggested, from, conflict } = &machine.approval_status else { return rendered };
     let claim = state.device_key_outcome(machine);
@@ -91,8 +91,8 @@ fn why_approval_is_needed(node: &Node, claim: DeviceKeyOutcome) -> String {
     format!("it has the device key of {}, but {why}", node.label())
 }
 
-/// Suggests a name for a pending machine in the given cluster and pool, or by default in its
-/// suggested ones.
+/// Suggests a node name for a machine that awaits approval. Uses the cluster and pool in
+/// `placement`, or by default those suggested for the machine.
 pub fn offer(state: &State, machine: &Node, placement: Option<(&Cluster, &str)>) -> NameSuggestion {
     let to = if let ApprovalStatus::Pending { suggested, .. } = &machine.approval_status {
         suggested.as_ref()
@@ -137,8 +137,8 @@ fn pool_for_all(cluster: &Cluster) -> Option<&muster_cluster::Pool> {
     pools.first().filter(|first| pools.iter().all(|pool| pool.names == first.names))
 }
 
-/// Returns a note if the machine matches some, but not all, hardware identifiers of a named node
-/// that has not enrolled yet.
+/// Returns a note if the machine matches some, but not all, hardware identifiers of a node that is
+/// listed in a cluster file and has not enrolled yet.
 fn partial_match_note(state: &State, machine: &Node) -> Option<String> {
     let near = state.clusters.values().flat_map(|cluster| {
         let is_missing = |near: &NearMatch<'_>| state.node_named(&cluster.id, &near.node.name).is_none();
@@ -211,10 +211,11 @@ fn name_holder<'a>(state: &'a State, to: Option<&Suggestion>) -> Option<&'a Node
     to.and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?))
 }
 
-/// Returns the options that approve a machine alongside the node that it resembles.
+/// Returns the `muster node approve` options that add a machine as a new node alongside an existing
+/// node with the same hardware identifiers.
 ///
-/// The existing node keeps its name, and resembling a control plane does not place the machine in a
-/// control-plane pool.
+/// The options never reuse the existing node's name. If that name belongs to a control plane, they
+/// do not suggest its pool either.
 fn beside_options(state: &State, to: Option<&Suggestion>) -> String {
     let holder = name_holder(state, to);
     let to = to.filter(|_| !holder.is_some_and(Node::is_control_plane));
@@ -233,7 +234,8 @@ fn removed_match_note(state: &State, machine: &Node) -> Option<String> {
     ))
 }
 
-/// Returns a note if the machine has proved that the fleet's data was rolled back.
+/// Returns a note if this machine has presented proof that the servers' data was rolled back to an
+/// earlier state.
 fn rollback_note(state: &State, machine: &Node, duplicate: Option<HardwareMatch<'_>>) -> Option<String> {
     let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
     let lost =
@@ -245,8 +247,8 @@ fn rollback_note(state: &State, machine: &Node, duplicate: Option<HardwareMatch<
     })
 }
 
-/// Returns the `muster node approve` options that place the machine. Upper-case placeholders mark
-/// values that the user must choose.
+/// Returns the `muster node approve` options that set the machine's cluster, pool and name.
+/// Upper-case placeholders mark values that the user must choose.
 fn placement_options(state: &State, to: Option<&Suggestion>) -> String {
     if let Some((to, cluster)) = to.and_then(|to| Some((to, state.clusters.get(&to.cluster)?))) {
         let name = to.name.as_ref().map(|name| format!(" --name {name}")).unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Requests outside Raft: start announcements, etcd snapshots, and requests on behalf of a user.
+//! Requests to other servers outside Raft: startup checks, etcd snapshots, and requests on behalf
+//! of a user.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,8 +16,8 @@ use crate::peers::rpc::{MemberRequest, PeerRequest};
 use crate::peers::start_check::{Announcement, StartAnswer, StartId};
 use crate::telemetry::metrics::PeerCall;
 
-/// Timeout for confirming a start. A running process responds in milliseconds, and another server's
-/// startup waits for this.
+/// Timeout for asking whether a given server process is still running. It is short because a
+/// running process responds in milliseconds, and a starting server waits for the result.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// Extra time for a log request, beyond the time that it may wait for lines.
 const LOG_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,7 +29,8 @@ const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// from the other server.
 #[expect(clippy::missing_errors_doc, reason = "documented once on the impl block")]
 impl Client {
-    /// Announces this server's start. The response indicates whether it may take part in Raft, and
+    /// Tells a peer that this server has started, so that the peer can check that this server has
+    /// lost no acknowledged data. The response says whether this server may take part in Raft, and
     /// if so, lists the addresses of other members.
     pub async fn announce_start(
         &self,
@@ -40,15 +42,15 @@ impl Client {
         self.invoke((to, peer, within), &PeerRequest::AnnounceStart(*announcement), Vec::new()).await
     }
 
-    /// Returns whether the server that received the announcement at address `at` presented a
-    /// voter's certificate.
+    /// Returns whether server `to` presented a voter's certificate on the connection to `at` that
+    /// carried this server's startup announcement.
     #[must_use]
     pub fn has_announced_to_voter(&self, to: ServerId, at: &Peer) -> bool {
         self.is_connection_to_voter(&(to, lane(PeerCall::AnnounceStart), at.address.clone()))
     }
 
-    /// Asks whether the process running as server `to` at `peer` has the start id `start` and the
-    /// peer address `advertised`.
+    /// Asks whether server `to` at `peer` is still the process identified by `start`, with the peer
+    /// address `advertised`.
     pub async fn confirm_start(
         &self,
         to: ServerId,

@@ -114,7 +114,8 @@ impl<M: Machine> Transport<M> for Client {
 
 impl Client {
     /// Returns whether the server that responded to this call presented a voter's certificate. If
-    /// not, drops the connection, so that the next one sees a new certificate if there is one.
+    /// not, drops the connection, so that the next connection picks up a newer certificate if the
+    /// server has been promoted.
     fn is_to_voter(&self, (to, peer): (ServerId, &Peer), call: PeerCall) -> bool {
         let key = (to, lane(call), self.inner.addresses.resolve(to, peer).address);
         let is_to_voter = self.is_connection_to_voter(&key);

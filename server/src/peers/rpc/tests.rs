@@ -112,7 +112,7 @@ fn entries_round_trip_and_are_hidden_from_debug_output() {
 }
 
 #[test]
-fn invalid_entries_are_rejected_without_quoting_them() {
+fn invalid_entries_are_rejected_and_the_error_does_not_leak_their_content() {
     let (_, mut stored) = render_append(&append());
     let refused = |previous, stored: &[Vec<u8>]| {
         parse_entries::<TestMachine>(previous, stored).map(drop).unwrap_err().to_string()

@@ -1,4 +1,5 @@
-//! Announces this server's start to all peers.
+//! Tells all peers that this server has started, so that they can verify that it has lost no
+//! acknowledged data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,17 +18,16 @@ use crate::peers::raft_access::RaftAccess;
 /// Timeout for one peer's response. The peer may first have to check whether another process runs
 /// as this server.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Pause before retrying an unresponsive peer. It limits how long a returning server waits to hear
-/// from the servers that started earlier.
+/// Pause before retrying a peer that did not respond to the startup announcement.
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
-/// How long the other peers may still reject the start once enough have accepted it. A running peer
-/// responds within milliseconds.
+/// Extra time for the remaining peers to reject this starting server after enough peers have
+/// accepted it. A running peer responds within milliseconds.
 const REJECTION_GRACE_PERIOD: Duration = Duration::from_millis(500);
 /// How often a server logs that it is still waiting for a response.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Announces this server's start to each peer until it responds, and enables Raft messages with the
-/// peers that accept it.
+/// Asks each peer at startup to verify that this server has lost no acknowledged data, retrying
+/// until the peer responds. Enables Raft messages with the peers that confirm it.
 pub struct Announcer<M: Machine> {
     context: Context<M>,
     /// The members according to the log at startup.
@@ -40,7 +40,7 @@ pub struct Announcer<M: Machine> {
     searches: JoinSet<()>,
 }
 
-/// The shared inputs of the announcement tasks. Cheap to clone.
+/// The shared inputs of the tasks that send the startup announcement to each peer. Cheap to clone.
 struct Context<M: Machine> {
     id: ServerId,
     start: StartId,
@@ -52,10 +52,11 @@ struct Context<M: Machine> {
     failures: Arc<Mutex<BTreeMap<ServerId, String>>>,
 }
 
-/// The result of an announcement task.
+/// The result of one task of the startup check, in which peers verify that this server has lost no
+/// data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AnnouncementOutcome {
-    /// The peer accepted this server's start, or has left the group.
+    /// The peer allows this server to take part in Raft, or has left the group.
     Accepted(ServerId),
     /// No other process was found running as this server.
     NoDuplicate,
@@ -64,7 +65,7 @@ enum AnnouncementOutcome {
 /// An error that prevents a starting server from taking part in Raft.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A peer rejected the start; this server must stop.
+    /// A peer refused to let this server take part in Raft; this server must stop.
     #[error(transparent)]
     Refused(#[from] StartRejection),
     /// Consensus stopped during the announcement.
@@ -73,9 +74,9 @@ pub enum StartError {
 }
 
 impl<M: Machine> Announcer<M> {
-    /// Prepares the announcement to all members in this server's log. `id` and `peer_address` are this
-    /// server's id and peer address. No Raft message is exchanged with a member until it has
-    /// responded.
+    /// Prepares the startup announcement to all members in this server's Raft log. `id` and
+    /// `peer_address` are this server's own. No Raft message is exchanged with a member until it
+    /// has responded.
     #[must_use]
     pub fn new(
         client: Client,
@@ -97,13 +98,12 @@ impl<M: Machine> Announcer<M> {
         }
     }
 
-    /// Waits until one other voter has accepted this server's start, then enables Raft messages.
-    /// Without another voter there would be no quorum anyway. A sole voter needs no acceptance. In
-    /// both cases, running peers get a moment to reject the start. Do not propose anything before
-    /// this returns.
+    /// Waits until one other voter has verified that this server lost no acknowledged data, then
+    /// enables Raft messages. A sole voter does not wait for that. In both cases, other running
+    /// peers get a short time to object. Do not propose commands before this returns.
     ///
     /// # Errors
-    /// Returns a [`StartError`] if a peer rejects the start or consensus stops.
+    /// Returns a [`StartError`] if a peer rejects this server or consensus stops.
     pub async fn until_accepted(&mut self) -> Result<(), StartError> {
         if let Some(own) = self.members.get(&self.context.id) {
             self.answers.spawn(self.context.clone().check_no_duplicate(own.peer.clone()));
@@ -144,10 +144,11 @@ impl<M: Machine> Announcer<M> {
         }
     }
 
-    /// Waits until every peer has responded or left the group. Run it concurrently with the server.
+    /// Waits until every peer has responded to the startup announcement or left the group. Run this
+    /// concurrently with the server.
     ///
     /// # Errors
-    /// Returns a [`StartError`] if a peer rejects the start or consensus stops.
+    /// Returns a [`StartError`] if a peer rejects this server or consensus stops.
     pub async fn until_answered(mut self) -> Result<(), StartError> {
         while let Some(completed) = self.answers.join_next().await {
             answer(completed)?;
@@ -155,7 +156,8 @@ impl<M: Machine> Announcer<M> {
         Ok(())
     }
 
-    /// Spawns an announcement task for each unconfirmed peer that has none yet.
+    /// Spawns a task to send the startup announcement to each peer that has neither responded nor
+    /// been contacted yet.
     fn announce_to_all(&mut self) {
         for id in self.context.access.unconfirmed() {
             if self.contacted.insert(id) {
@@ -205,7 +207,8 @@ impl<M: Machine> Clone for Context<M> {
 }
 
 impl<M: Machine> Context<M> {
-    /// Announces to one peer until it accepts the start or has left the group.
+    /// Repeats the startup announcement to one peer until that peer allows this server to take part
+    /// in Raft, or has left the group.
     async fn until_accepted(self, id: ServerId) -> Result<AnnouncementOutcome, StartError> {
         let was_member = self.logged_address(id).is_some();
         loop {
@@ -219,8 +222,8 @@ impl<M: Machine> Context<M> {
         }
     }
 
-    /// Announces the start to a peer at each of its possible addresses, and returns whether it
-    /// accepted.
+    /// Sends the startup announcement to each possible address of a peer. Returns whether the peer
+    /// allows this server to take part in Raft.
     async fn is_accepted_by(&self, id: ServerId, logged: Option<&Peer>) -> Result<bool, StartError> {
         let addresses = self.client.addresses();
         for peer_address in addresses.to_try(id, logged) {
@@ -252,9 +255,9 @@ impl<M: Machine> Context<M> {
         Ok(false)
     }
 
-    /// Checks whether a rejection from the peer stops this server. A learner's rejection counts
-    /// only if there are no other voters, so that a compromised learner cannot keep voters from
-    /// starting.
+    /// Returns whether this server must stop if peer `id` rejects it at startup. A learner's
+    /// rejection counts only if there are no other voters, so that a compromised learner cannot
+    /// keep voters from starting.
     fn is_rejection_binding(&self, id: ServerId, at: &Peer) -> bool {
         !self.consensus.others_vote() || self.client.has_announced_to_voter(id, at)
     }
@@ -266,8 +269,9 @@ impl<M: Machine> Context<M> {
         Ok(Announcement { start: self.start, fresh, last_index, vote: Some(vote), knows: version::newest() })
     }
 
-    /// Checks whether another process runs as this server at its address in the log. If so, this
-    /// one runs on a copy of its data.
+    /// Checks that no other process is running with this server's id at `logged`, this server's
+    /// address in the Raft log. If one is, this process was started on a copy of the data
+    /// directory.
     async fn check_no_duplicate(self, logged: Peer) -> Result<AnnouncementOutcome, StartError> {
         match self.client.confirm_start(self.id, &logged, (self.start, &self.peer_address)).await {
             Ok(false) => Err(StartRejection::Running { address: logged.address }.into()),
@@ -275,8 +279,8 @@ impl<M: Machine> Context<M> {
         }
     }
 
-    /// Identifies the server at an address and records the address as a hint. The announcement then
-    /// decides whether messages are exchanged.
+    /// Finds out which server listens at `peer_address`, and records that as an unconfirmed address
+    /// of that server.
     async fn search(self, peer_address: Peer) {
         loop {
             match self.client.identify(&peer_address).await {

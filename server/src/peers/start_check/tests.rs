@@ -62,7 +62,7 @@ fn rolled_back_log_is_detected() {
 }
 
 #[test]
-fn truncation_by_later_leader_is_not_data_loss() {
+fn entries_truncated_by_a_later_leader_are_not_reported_as_lost() {
     let memory = mk_memory();
     let cut = announcement(1, 38, vote(4, 3, true));
     assert_eq!(memory.check_announcement(2, &cut, MEMBER), StartAnswer::Accepted);
@@ -90,7 +90,7 @@ fn lost_or_duplicate_vote_is_detected() {
 }
 
 #[test]
-fn copied_data_directory_is_detected_by_generation() {
+fn copied_data_directory_is_detected_by_its_start_count() {
     let memory = PeerHistories::default();
     let of = |generation: u64, number: u64, fresh: bool| Announcement {
         start: StartId { generation, number },
@@ -131,7 +131,7 @@ fn removed_server_is_rejected_and_unknown_server_accepted() {
 }
 
 #[test]
-fn replaced_process_is_ignored() {
+fn messages_from_old_process_are_ignored_once_a_new_one_runs_as_the_same_server() {
     let memory = PeerHistories::default();
     let (first, copy) = (StartId { generation: 4, number: 1 }, StartId { generation: 5, number: 2 });
     assert!(

@@ -72,7 +72,7 @@ async fn connection_closes_when_root_ca_is_no_longer_trusted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn certificate_with_unrecorded_key_is_rejected() {
+async fn certificate_is_rejected_if_its_key_is_not_the_one_recorded_for_the_server() {
     let mut fleet = Fleet::new();
     let (server, anchors) = (fleet.start(1).await, fleet.pki.anchors().unwrap());
     let recorded = fleet.credentials(1).identity.peer().spki_fingerprint;
@@ -84,7 +84,7 @@ async fn certificate_with_unrecorded_key_is_rejected() {
 }
 
 #[tokio::test]
-async fn reverification_checks_root_ca_but_not_expiry() {
+async fn rechecking_an_open_connection_verifies_the_root_ca_but_ignores_expiry() {
     let (fleet, (signal, reverify)) = (Fleet::new(), watch::channel(()));
     let credentials = Credentials { reverify, ..fleet.credentials(1) };
     let is_refused = |pki: &FleetPki, days_ahead: u64| {

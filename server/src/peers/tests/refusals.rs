@@ -226,7 +226,7 @@ async fn learner_forwards_only_commands_about_itself() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn forwarded_command_of_newer_state_version_is_rejected() {
+async fn forwarded_command_that_needs_a_newer_state_version_is_rejected() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     let id = ProposalId { server: 2, generation: second.consensus.generation(), sequence: 1, first_pending: 1 };
@@ -244,7 +244,7 @@ async fn forwarded_command_of_newer_state_version_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn client_needs_raft_access_and_credentials_to_send() {
+async fn client_sends_nothing_until_it_has_credentials_and_raft_messages_are_enabled() {
     let mut fleet = Fleet::new();
     let first_server = alone(&mut fleet).await;
     let access = crate::peers::RaftAccess::default();

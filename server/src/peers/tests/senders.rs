@@ -113,7 +113,7 @@ async fn start_with_dishonest_learner(fleet: &mut Fleet) -> [Member; 3] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn learner_cannot_stop_leader_when_other_voters_exist() {
+async fn learner_cannot_make_the_leader_shut_down_when_other_voters_exist() {
     let mut fleet = Fleet::new();
     let members = start_with_dishonest_learner(&mut fleet).await;
     let leader = &members[0].client;
@@ -127,7 +127,7 @@ async fn learner_cannot_stop_leader_when_other_voters_exist() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn learner_cannot_block_start_accepted_by_voter() {
+async fn learner_cannot_keep_a_server_from_starting_once_a_voter_has_accepted_it() {
     let mut fleet = Fleet::new();
     let [first, second, learner] = start_with_dishonest_learner(&mut fleet).await;
     second.stop().await;
@@ -140,7 +140,7 @@ async fn learner_cannot_block_start_accepted_by_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn removed_server_is_not_asked_to_accept_start() {
+async fn starting_server_does_not_ask_a_removed_server_to_check_it_for_data_loss() {
     let mut fleet = Fleet::new();
     let [first, second, third] = fleet.three().await;
     third.stop().await;

@@ -20,7 +20,7 @@ fn refused(answer: Result<(), StartError>) -> StartRejection {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn server_replicates_once_its_start_is_accepted() {
+async fn starting_server_replicates_once_peers_have_checked_it_for_data_loss() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
@@ -38,7 +38,7 @@ async fn server_replicates_once_its_start_is_accepted() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn unaccepted_server_does_not_start_election() {
+async fn server_starts_no_election_until_a_peer_has_checked_it_for_data_loss() {
     let mut fleet = Fleet::new();
     for member in fleet.three().await {
         member.stop().await;
@@ -59,7 +59,7 @@ async fn unaccepted_server_does_not_start_election() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn unreachable_peer_is_blocked_until_it_accepts_start() {
+async fn raft_messages_to_an_unreachable_peer_are_blocked_until_it_runs_the_startup_check() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     second.stop().await;
@@ -81,7 +81,7 @@ async fn unreachable_peer_is_blocked_until_it_accepts_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sole_server_needs_no_acceptance() {
+async fn only_server_of_a_fleet_starts_without_waiting_for_peers() {
     let mut fleet = Fleet::new();
     let alone = fleet.start_unannounced(1).await;
     let mut announcer = alone.announcer();
@@ -92,7 +92,7 @@ async fn sole_server_needs_no_acceptance() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn call_racing_with_acceptance_is_not_blocked_forever() {
+async fn peer_that_calls_just_as_the_startup_check_ends_is_not_blocked_forever() {
     let mut fleet = Fleet::new();
     let [leader, newcomer] = [fleet.start(1).await, fleet.start_unannounced(2).await];
     newcomer.client.addresses().hint(1, leader.peer.clone());
@@ -152,7 +152,7 @@ async fn peers_detect_rolled_back_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn peers_detect_stale_generation() {
+async fn peers_detect_a_server_whose_start_count_was_rolled_back() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
@@ -174,7 +174,7 @@ async fn peers_detect_stale_generation() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn duplicate_process_is_rejected_and_original_is_notified() {
+async fn second_process_with_the_same_server_id_is_rejected_and_the_first_is_notified() {
     let mut fleet = Fleet::new();
     let [leader, second, mut third] = fleet.three().await;
     fleet.copy_server(3);
@@ -192,7 +192,7 @@ async fn duplicate_process_is_rejected_and_original_is_notified() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn moved_server_is_reached_before_log_has_new_address() {
+async fn server_is_reached_at_its_new_address_before_the_raft_log_records_it() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
@@ -239,7 +239,7 @@ async fn moved_servers_find_each_other_from_configured_addresses() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn learner_follows_voters_replaced_while_it_was_down() {
+async fn learner_catches_up_although_all_voters_were_replaced_while_it_was_down() {
     let mut fleet = Fleet::new();
     let [first, second, learner] = [fleet.start(1).await, fleet.start(2).await, fleet.start(3).await];
     first.consensus.initialize(first.peer.clone()).await.unwrap();

@@ -159,7 +159,7 @@ async fn server_token_is_single_use_and_reuse_raises_event() {
 }
 
 #[tokio::test]
-async fn missing_or_guessed_token_writes_no_log_entry() {
+async fn join_with_a_missing_or_guessed_token_writes_nothing_to_the_raft_log() {
     let served = TestFleet::start().await;
     served.token("aaaaaaaa").await;
     let last_index = async || served.server.store.peer().last_index_and_vote().await.unwrap().0;
@@ -203,7 +203,7 @@ async fn server_without_fleet_keys_returns_retryable_error() {
 }
 
 #[tokio::test]
-async fn agent_signature_or_wrong_key_signature_is_rejected() {
+async fn join_request_signed_as_an_agent_or_with_the_wrong_key_is_rejected() {
     use crate::servers::admit::{Claims, request};
     let served = TestFleet::start().await;
     let (host, other, token) = (Host::new(), Host::new(), served.token("aaaaaaaa").await);

@@ -131,7 +131,7 @@ fn unresponsive_member_is_shown_as_unreachable() {
 }
 
 #[test]
-fn never_started_server_is_approved_not_unreachable() {
+fn server_that_never_started_is_shown_as_approved_rather_than_unreachable() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), mk_member(4, false, None, None)]);
     let rendered = items(&mk_state(), &status, ServerSelection::One(4));
     assert_eq!(rendered[0].state().as_str_name(), "Approved");
@@ -149,7 +149,7 @@ fn leader_without_quorum_is_flagged() {
 }
 
 #[test]
-fn removed_server_is_hidden_after_leaving_unless_requested() {
+fn removed_server_is_listed_only_on_request_once_it_has_left_the_raft_group() {
     let state = mk_state();
     let mut status = leader_view();
     assert!(!items(&state, &status, ServerSelection::Present).iter().any(|server| server.id == 6));
@@ -168,7 +168,7 @@ fn removed_server_is_hidden_after_leaving_unless_requested() {
 }
 
 #[test]
-fn unregistered_raft_member_is_listed() {
+fn raft_member_is_listed_even_if_the_state_has_no_record_of_it() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
     let rendered = items(&State::default(), &status, ServerSelection::Present);
     assert_eq!(

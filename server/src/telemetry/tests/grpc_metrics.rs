@@ -82,7 +82,7 @@ async fn error_without_body_is_counted_with_its_code() {
 }
 
 #[tokio::test]
-async fn finished_stream_is_counted_with_trailer_code() {
+async fn finished_stream_is_counted_with_the_status_code_from_its_trailers() {
     let (channel, recorder) = mk_client().await;
     let _guard = ::metrics::set_default_local_recorder(&recorder);
     let mut stream = EnrolmentServiceClient::new(channel).enrol(scripted("twice")).await.unwrap().into_inner();

@@ -233,7 +233,7 @@ fn proposals_are_counted_by_result_and_timed() {
 }
 
 #[test]
-fn storage_crate_uses_declared_flush_metric_name() {
+fn storage_crate_records_flush_duration_under_the_metric_name_declared_by_the_server() {
     let storage = include_str!("../../../storage/src/durable/writer.rs");
     assert!(storage.contains(&format!("\"{}\"", metrics::STORAGE_FLUSH_DURATION)));
 }

@@ -138,7 +138,7 @@ async fn incomplete_request_times_out() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn silent_connections_are_closed_and_do_not_block_their_address() {
+async fn connections_that_send_nothing_are_closed_and_do_not_block_others_from_the_same_ip() {
     let running = mk_running().await;
     let mut silent = Vec::new();
     for _ in 0..super::super::CONNECTIONS_PER_NETWORK_MAX + 1 {

@@ -1,4 +1,4 @@
-//! The audit log, which records privileged actions and the release of secrets.
+//! The audit log, which records privileged actions and the disclosure of secrets.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ use crate::{Digest, Message};
 pub struct AuditRecord {
     /// The sequence number, counted from 1 without gaps.
     pub sequence: u64,
-    /// The state's time of the action, in Unix milliseconds.
+    /// When the action took place, in Unix milliseconds on the replicated state's clock.
     pub at_ms: u64,
     /// The SPIFFE ID of the user or server that acted, or a description of a caller that has none.
     pub by: Message,
@@ -39,10 +39,11 @@ impl AuditRecord {
     }
 }
 
-/// Renders stored records as the readable records of an export.
+/// Converts stored audit records into readable records for export.
 ///
-/// The stored hash chain covers message codes, so it does not depend on wording. An export has its
-/// own chain over the rendered lines, so that its signature covers the text that users read.
+/// Stored records hold message codes instead of text, so their hash chain does not depend on
+/// wording. An export has its own hash chain over the rendered lines, so that its signature covers
+/// the text that users read.
 #[derive(Clone, Debug)]
 pub struct AuditExport {
     /// The digest of the last record in its stored form.

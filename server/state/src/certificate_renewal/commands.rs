@@ -16,9 +16,9 @@ use crate::{
 pub struct RenewCertificates {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Whether to proceed for the next hour even if other control planes are down or joining. The
-    /// renewal of a control plane that disconnected part-way is cancelled, and repeated when it
-    /// reconnects.
+    /// Whether renewals may run during the next hour even if other control planes are down or
+    /// joining. If a control plane disconnected during its renewal, that renewal is cancelled and
+    /// runs again when the control plane reconnects.
     pub force: bool,
 }
 

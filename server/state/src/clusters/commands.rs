@@ -21,9 +21,9 @@ use crate::{
     state::Context,
 };
 
-/// Deletes a cluster's record with its nodes, locks, tasks, bootstrap tokens, link and CA keys,
-/// and revokes its enrolment tokens. The name becomes available, and the machines can enrol again.
-/// The machines and the running cluster are not changed.
+/// Deletes a cluster's record with its nodes, locks, agent tasks, bootstrap tokens, API connection
+/// status and CA keys, and revokes its enrolment tokens. The name becomes available, and the
+/// machines can enrol again. The machines and the running cluster are not changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeleteCluster {
@@ -69,16 +69,16 @@ impl DeleteCluster {
     }
 }
 
-/// Records the condition of the leader's link to a cluster's API. An unchanged condition has no
-/// effect, so that a varying error message does not fill the log.
+/// Records the condition of the leader's connection to a cluster's Kubernetes API. Reporting the
+/// same condition again has no effect, so that a varying error message does not fill the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordApiAccess {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The condition of the link.
+    /// The condition of the leader's connection to the cluster's API.
     pub condition: LinkCondition,
-    /// The route of a connected link, or the error.
+    /// How the leader reaches the cluster's API if it is connected, or else the connection error.
     pub message: String,
     /// Whether `kube-public/cluster-info` is readable without authentication. `None` if that was
     /// not checked.
@@ -86,7 +86,8 @@ pub struct RecordApiAccess {
 }
 
 impl RecordApiAccess {
-    /// Checks whether the command would change the state. Only then is it proposed.
+    /// Checks whether the command would change the state. If not, it need not be written to the
+    /// Raft log.
     pub fn changes_state(&self, state: &State) -> bool {
         state.clusters.get(&self.cluster).and_then(|cluster| cluster.link.as_ref()).is_none_or(|link| {
             link.condition != self.condition
@@ -95,7 +96,8 @@ impl RecordApiAccess {
         })
     }
 
-    /// Returns the message of a connected link, which names its route.
+    /// Returns the description of how the leader reaches the cluster's API, or `None` if it is not
+    /// connected.
     fn new_route(&self) -> Option<String> {
         (self.condition == LinkCondition::Connected && !self.message.is_empty()).then(|| limits::clip(&self.message))
     }
@@ -135,7 +137,7 @@ impl RecordApiAccess {
     }
 }
 
-/// Records that a server has applied objects to a cluster.
+/// Records that a Muster server has applied Kubernetes objects to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordApplied {
@@ -145,7 +147,7 @@ pub struct RecordApplied {
     pub applied: Applied,
 }
 
-/// The sets of objects that servers apply.
+/// A set of Kubernetes objects that Muster applies to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Applied {
@@ -155,7 +157,8 @@ pub enum Applied {
     UserBindings,
     /// One revision of the cluster's manifests.
     Manifests {
-        /// The revision. Any revision other than the pending one is ignored.
+        /// The revision of the manifests. The command is ignored unless this revision is waiting to
+        /// be applied.
         revision: u64,
         /// The error if the manifests could not be applied, or `None` on success.
         problem: Option<String>,
@@ -193,7 +196,7 @@ impl RecordApplied {
     }
 }
 
-/// Records the transitions of a cluster's conditions and of its API servers' versions.
+/// Records changes in a cluster's health conditions and in the versions of its API servers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordHealth {
@@ -205,7 +208,8 @@ pub struct RecordHealth {
 }
 
 impl RecordHealth {
-    /// Checks whether the observation contains a transition. Only then is the command proposed.
+    /// Checks whether the observed health differs from the recorded health. If not, the command
+    /// need not be written to the Raft log.
     pub fn changes_state(&self, state: &State) -> bool {
         let health = bounded(&self.health);
         state.clusters.get(&self.cluster).map(|cluster| &cluster.health).is_some_and(|known| {
@@ -256,7 +260,8 @@ fn bounded(health: &ClusterHealth) -> ClusterHealth {
 }
 
 /// Replaces a cluster's CA certificates with new ones for the same keys, before any machine has
-/// received them. This is needed if they were dated by a wrong clock, or were unused for years.
+/// received them. This is needed if the certificates were issued while the clock was wrong, or have
+/// been unused for years.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewCaCertificates {
@@ -292,7 +297,7 @@ impl RenewCaCertificates {
 pub struct SetCredentials {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The new credentials. Their secret must have the next revision.
+    /// The new credentials. The revision of their secret must be one higher than the stored one.
     pub credentials: Credentials,
 }
 
@@ -341,7 +346,7 @@ pub struct SetManifests {
     pub files: Vec<String>,
     /// The number of objects in the files.
     pub objects: u32,
-    /// The sealed objects, with the next revision.
+    /// The encrypted objects. Their revision must be one higher than the stored one.
     pub secret: SealedSecret,
 }
 

@@ -17,7 +17,7 @@ use crate::{
 };
 
 impl Cluster {
-    /// Returns a condition that the leader observes: a probed one, or `ApiAccess`.
+    /// Returns the cluster's condition of the given kind, as last observed by the leader.
     pub fn condition(&self, kind: ClusterCondition) -> Condition {
         let of_link = self.link.as_ref().filter(|_| kind == ClusterCondition::ApiAccess).map(|link| {
             let status = if link.condition == LinkCondition::Connected { True } else { False };
@@ -32,11 +32,12 @@ impl Cluster {
         self.link.as_ref().is_some_and(|link| link.condition == LinkCondition::Connected)
     }
 
-    /// Returns the unhealthy condition that blocks maintenance on the named node, if any.
+    /// Returns the unhealthy cluster condition that blocks maintenance on the node called `name`,
+    /// if any.
     ///
     /// A node that causes an unhealthy control plane condition is not blocked, because its
-    /// maintenance may be the repair. DNS blocks only work that evicts Pods (`evicts`) from a node
-    /// that the DNS condition does not name.
+    /// maintenance may be the repair. Unhealthy DNS blocks maintenance only if `evicts` is set (the
+    /// work evicts Pods) and the node is not itself a cause of the DNS failure.
     pub fn blocking_condition(&self, name: &str, evicts: bool) -> Option<ClusterCondition> {
         let recorded = |kind: &ClusterCondition| self.health.conditions.get(kind);
         let is_named = |kind: ClusterCondition| recorded(&kind).is_some_and(|it| it.nodes.contains(name));

@@ -21,16 +21,19 @@ pub const CLOCK_TOLERANCE_MS: u64 = muster_cluster::certificates::BACKDATED_MS;
 /// pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display)]
 pub enum PauseReason {
-    /// `kubeadm init` may have run although it is not recorded. The pause ends when a control plane
-    /// is adopted or reports a successful init.
+    /// `kubeadm init` may already have run, although Muster has no record of it. The pause ends
+    /// when a control plane is adopted or reports a successful init.
     MayExist,
     /// The servers' data was rolled back.
     RolledBack,
-    /// The records come from a backup. Ends when the cluster file is applied.
+    /// The cluster's records were restored from a backup. The pause ends when a user applies the
+    /// cluster file.
     Restored,
-    /// Most connected control planes disagree with the servers' clock. Ends when they agree.
+    /// The clocks of most connected control planes differ from the servers' clock. The pause ends
+    /// when the clocks agree.
     ClockMismatch,
-    /// The servers' clock is behind the state's time. Ends when it has caught up.
+    /// The servers' clock is behind the latest timestamp in the replicated state. The pause ends
+    /// when the clock has caught up.
     ClockMovedBackwards,
 }
 
@@ -69,16 +72,16 @@ impl Cluster {
     }
 
     /// Checks whether the cluster's spec and manifests may be older than what a user last applied.
-    /// Pending changes to labels, taints and manifests are then held back too.
+    /// If so, Muster also delays pending changes to labels, taints and manifests.
     pub fn may_be_outdated(&self) -> bool {
         self.is_paused_for(PauseReason::Restored) || self.is_paused_for(PauseReason::RolledBack)
     }
 }
 
 impl State {
-    /// Converts a state time to wall-clock time, both in Unix milliseconds. The state's time never
-    /// decreases, so it stays ahead after a wrong clock is corrected. Use the result for
-    /// certificate dates and maintenance hours.
+    /// Converts a timestamp of the replicated state to wall-clock time, both in Unix milliseconds.
+    /// The two differ after a clock that was ahead is corrected, because state timestamps never
+    /// decrease. Use the result for certificate dates and maintenance hours.
     pub const fn wall_ms(&self, state_ms: u64) -> u64 {
         state_ms.saturating_sub(self.clock_lead_ms)
     }
@@ -102,8 +105,8 @@ impl State {
         }
     }
 
-    /// Pauses all clusters after a restore or a rollback, and withdraws all work that the outdated
-    /// records have requested or opened.
+    /// Pauses all clusters after a restore or a rollback. Also withdraws open jobs and requested
+    /// work, because the records that they come from may be outdated.
     pub(crate) fn pause_outdated(&mut self, reason: PauseReason) {
         self.hold_maintenance();
         for node in self.nodes.values_mut().filter(|node| node.open_jobs().next().is_some()) {
@@ -127,8 +130,8 @@ impl State {
         }
     }
 
-    /// Updates the pauses that depend on a node's preflight report. `before` is the previous
-    /// report.
+    /// Starts or ends safety pauses according to a node's new preflight report. `before` is the
+    /// previous report.
     pub(crate) fn pause_on_report(&mut self, id: &NodeId, before: Option<&Preflight>) {
         let Some(node) = self.nodes.get(id) else { return };
         let (Some(place), Some(report)) = (node.placement(), &node.preflight) else { return };

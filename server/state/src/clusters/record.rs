@@ -23,14 +23,14 @@ pub enum Origin {
     Imported,
 }
 
-/// A replicated lock on a step that only one node may run at a time. It never expires, even if its
-/// holder is unreachable.
+/// A replicated lock on a join step (`kubeadm init` or joining etcd) that only one node may run at
+/// a time. The lock never expires, even if its holder is unreachable.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterLock {
     /// The node that holds the lock; `None` while it is free.
     pub holder: Option<NodeId>,
-    /// The holder's join attempt for which the lock was granted.
+    /// The number of the holder's join attempt for which the lock was granted.
     pub attempt: u32,
     /// When the lock was granted, in Unix milliseconds.
     pub since_ms: u64,
@@ -39,14 +39,14 @@ pub struct ClusterLock {
     /// Whether the holder's join has ended, and a new etcd member list is needed before the lock
     /// can be released.
     pub etcd_check_requested: bool,
-    /// The sequence number of the last event when `etcd_check_requested` was set. Only a member list
-    /// that was requested after that event counts.
+    /// The sequence number of the last event when `etcd_check_requested` was set. Only an etcd
+    /// member list that was requested after that event can release the lock.
     pub evidence_after: u64,
-    /// Whether the holder's machine was reset or its node was removed, so that an unstarted member
-    /// that it left in etcd may be removed.
+    /// Whether the holder's machine was reset or its node was removed. If so, Muster may remove an
+    /// etcd member that the holder added but never started.
     pub abandoned: bool,
-    /// The addresses on which the holder's etcd would listen, recorded at grant time because the
-    /// node may be removed.
+    /// The addresses on which the holder's etcd would listen. They are copied here when the lock is
+    /// granted, because the holder's node record may be removed later.
     pub addresses: Vec<String>,
 }
 
@@ -84,21 +84,23 @@ pub struct Cluster {
     pub service_account_public: String,
     /// The sealed private keys, by kubeadm file name. If `ca.key` is absent, the CA is external.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// The sealed 32-byte certificate key of the current join window.
+    /// The sealed 32-byte kubeadm certificate key. It encrypts `kubeadm-certs` during the current
+    /// join window, the period in which control planes are joining.
     pub certificate_key: SealedSecret,
     /// When `kubeadm-certs` was last uploaded with the current certificate key, in Unix
-    /// milliseconds. 0 if it was not, or if it is to be deleted.
+    /// milliseconds. 0 if the Secret was not uploaded with that key, or is due to be deleted.
     pub certificates_uploaded_ms: u64,
-    /// Whether the join window has ended and the leader must still delete `kubeadm-certs`.
+    /// Whether the leader must still delete the `kubeadm-certs` Secret, which no joining control
+    /// plane needs any more.
     pub certificates_ending: bool,
-    /// The bootstrap token that was generated with the cluster, whose Secret `kubeadm init`
-    /// creates.
+    /// The bootstrap token that was generated with the cluster. `kubeadm init` creates the token's
+    /// Secret.
     pub first_token: Option<TokenId>,
-    /// The locks for steps that only one node may run at a time.
+    /// The locks for join steps that only one node may run at a time.
     pub locks: BTreeMap<LockKind, ClusterLock>,
     /// Whether `kubeadm init` has succeeded, or the cluster already existed.
     pub initialised: bool,
-    /// The last known status of the link to the cluster's API.
+    /// The last known status of the leader's connection to the cluster's API.
     pub link: Option<LinkStatus>,
     /// The health of the cluster's components, as last observed by the leader.
     pub health: ClusterHealth,
@@ -119,7 +121,8 @@ pub struct Cluster {
     /// Muster recreates them only at an administrator's request.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub users_bound: bool,
-    /// Previously used node names, which no machine can get by claiming them.
+    /// Previously used node names. A new machine is not automatically given one of these names,
+    /// even if it reports that name as its hostname.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub past_names: PastNames,
     /// The timestamps of the cluster's drift checks.
@@ -147,8 +150,9 @@ pub struct CsrEventCounter {
     pub count: u32,
 }
 
-/// A certificate renewal that a control plane still needs, regardless of expiry dates. An
-/// interrupted renewal may have written new files while components still use the old ones.
+/// A certificate renewal that a control plane must still complete. It is tracked separately from
+/// expiry dates, because an interrupted renewal may have written new certificates while components
+/// still use the old ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Renewal {
@@ -160,10 +164,10 @@ pub struct Renewal {
     pub forced_until_ms: u64,
     /// The number of consecutive failures.
     pub failures: u32,
-    /// The earliest time of the next attempt, in Unix milliseconds. `u64::MAX` means not until a
-    /// user requests it.
+    /// The earliest time at which the renewal is retried, in Unix milliseconds. `u64::MAX` means
+    /// that it is retried only at a user's request.
     pub retry_at_ms: u64,
-    /// The error of the last attempt. Empty if no attempt has failed.
+    /// The error of the last renewal attempt. Empty if none has failed.
     pub problem: Message,
 }
 
@@ -187,8 +191,9 @@ impl Cluster {
         now_ms.saturating_sub(self.certificates_uploaded_ms) < crate::limits::CERTIFICATES_FRESH_MS
     }
 
-    /// Checks whether Muster has removed the cluster's automatic approval of kubelet certificate
-    /// renewals. Without Muster, those certificates then expire.
+    /// Checks whether Muster has disabled the cluster's built-in approval of kubelet certificate
+    /// renewals. If so, kubelet certificates are renewed only while Muster is there to approve the
+    /// CSRs.
     pub fn needs_muster_for_renewals(&self) -> bool {
         self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_handled_by_muster()
     }
@@ -205,8 +210,8 @@ impl Cluster {
     }
 }
 
-/// API credentials from a kubeconfig. The leader uses them instead of a certificate that it would
-/// issue to itself with the cluster's CA key.
+/// API credentials from a kubeconfig. If a cluster has these, the leader uses them instead of
+/// issuing itself a client certificate with the cluster's CA key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Credentials {

@@ -16,8 +16,8 @@ use crate::{
     nodes::commands::detach,
 };
 
-/// Removes expired records, and re-admits pending machines whose former node has been disconnected
-/// long enough. Uses the command's timestamp, so that all replicas agree.
+/// Removes expired records. Also lets a pending machine replace its former node, once that node has
+/// been disconnected long enough. Uses the command's timestamp, so that all replicas agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sweep {}
@@ -90,8 +90,8 @@ pub(crate) fn forget_tokens<T>(
     tokens.retain(|_, token| !goes(token));
 }
 
-/// Returns a predicate for user-requested jobs that have waited too long for their disconnected
-/// node.
+/// Returns a predicate that matches user-requested jobs that did not start in time because their
+/// node is disconnected.
 fn has_expired(node: &Node, now_ms: u64) -> impl Fn(&Job) -> bool + use<> {
     let disconnected_since_ms = node.attached.is_none().then_some(node.last_seen_ms);
     move |job| {
@@ -136,9 +136,9 @@ fn is_stale_server_request(server: &ServerRecord, now_ms: u64) -> bool {
     server.approval_status == ServerStatus::Pending && now_ms.saturating_sub(server.seen_ms) >= limits::PENDING_TTL_MS
 }
 
-/// Checks whether a bootstrap token has expired. Kubernetes' token cleaner deletes any expired
-/// token Secret within a second. A token that is not in the cluster yet does not expire, because it
-/// gets its expiry when its Secret is created.
+/// Checks whether a bootstrap token has expired, in which case Kubernetes' token cleaner deletes
+/// its Secret within a second. A token's lifetime starts when its Secret is created, so a token
+/// without a Secret has not expired.
 fn has_token_expired(token: &BootstrapToken, now_ms: u64) -> bool {
     match token.state {
         BootstrapTokenState::Present | BootstrapTokenState::Ending => {

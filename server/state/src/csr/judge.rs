@@ -95,9 +95,9 @@ impl State {
         }
     }
 
-    /// Evaluates a CSR from a join command that is bound to a node name. The first CSR is approved
-    /// if it exactly matches what a kubelet with that name would request. The name was chosen by a
-    /// user, and no machine has proved it.
+    /// Evaluates a CSR from a `kubeadm join` command that is bound to a node name. The first CSR is
+    /// approved if it exactly matches what a kubelet with that name would request. The identity of
+    /// the machine is not verified.
     fn judge_join_command_request(
         &self,
         cluster: &Cluster,
@@ -138,9 +138,9 @@ impl State {
         token.purpose.join_command_name().filter(|_| token.cluster == *cluster)
     }
 
-    /// Evaluates the renewal of a kubelet's client certificate, which must be for the kubelet's own
-    /// name only. A kubelet that Muster does not know, because it used a join command, may renew:
-    /// it gains no new access. A removed node may not.
+    /// Evaluates a CSR that renews a kubelet's client certificate. A kubelet may request only its
+    /// own name. A removed node may not renew. A kubelet that joined manually and is unknown to
+    /// Muster may renew, because that gives it no new access.
     fn judge_renewal(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let decision = if node.is_some_and(|node| node.locked.is_some()) {
@@ -165,7 +165,7 @@ impl State {
     }
 }
 
-/// Returns why the node is not the token's current holder, or `None` if it is.
+/// Returns why the node may not use the CSR's bootstrap token now, or `None` if it may.
 fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<Message> {
     let token = &request.token.id;
     if node.locked.is_some() {

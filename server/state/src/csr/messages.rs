@@ -14,7 +14,7 @@ messages! {
          the token is revoked; {outcome}";
     csr(name, uid, digest) = "certificate request {name} (uid {uid}, {digest})";
     csr_denied(what, why) = "{what} is denied: {why}";
-    csr_held(what, why) = "{what} is held: {why}";
+    csr_held(what, why) = "{what} is held for later approval: {why}";
     csr_approved(what) = "{what} is approved";
     csr_events_suppressed(max) = "more than {max} certificate requests in a minute; further events are suppressed";
     csr_without_node_name() =

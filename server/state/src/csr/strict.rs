@@ -47,8 +47,8 @@ impl Request<'_> {
         self.seen.map(|seen| seen.hold).unwrap_or_default()
     }
 
-    /// Checks whether the token is valid for this CSR: it is live, or was revoked because of this
-    /// CSR.
+    /// Checks whether the bootstrap token is valid for this CSR: it is live, or was revoked only as
+    /// part of this CSR's delayed approval.
     pub(super) fn token_is_valid(&self) -> bool {
         match self.hold() {
             // The Secret exists before the state records it, but the node gets the token only after
@@ -60,7 +60,7 @@ impl Request<'_> {
         }
     }
 
-    /// Approves the CSR, or holds it for as long as strict mode requires.
+    /// Approves the CSR, or delays its approval for as long as strict mode requires.
     pub(super) fn approve_or_hold(&self, cluster: &Cluster, approved: Judgement) -> Judgement {
         let hold = self.next_state(cluster.spec.csr_approval() == CsrApproval::Strict);
         let why = match hold {
@@ -72,7 +72,8 @@ impl Request<'_> {
         Judgement { decision: CsrDecision::Hold(why), hold, ..approved }
     }
 
-    /// Returns the CSR's next hold state, or the current one while it must keep waiting.
+    /// Returns the next stage of the CSR's approval delay, or the current stage if the CSR must
+    /// keep waiting.
     fn next_state(&self, is_strict: bool) -> Hold {
         match self.hold() {
             Hold::NotHeld if !is_strict || self.seen.is_some_and(|seen| seen.approved) => Hold::NotHeld,
@@ -105,8 +106,8 @@ pub enum NextAction {
     KeepWaiting,
     /// No action: the CSR's token is deleted, but API servers may still have it cached.
     AwaitCaches,
-    /// Decide all other pending CSRs first, then this one, which was held and would now be
-    /// approved.
+    /// The CSR's approval delay is over. Decide all other pending CSRs before approving it, in case
+    /// one of them uses the same token.
     CheckOtherRequests,
     /// Decide the CSR now.
     Decide,
@@ -142,7 +143,7 @@ impl State {
         token.is_some_and(|token| token.forgotten_at_ms().is_some())
     }
 
-    /// Returns the CSR's hold state from when it was last evaluated.
+    /// Returns the stage of the approval delay that was recorded when the CSR was last evaluated.
     fn hold_of(&self, judgement: &Judgement, uid: &str) -> Hold {
         let of_node = judgement.node.as_ref().and_then(|id| self.nodes.get(id)).map(|node| &node.requests);
         let of_join_command = || Some(&self.bootstrap_tokens.get(judgement.token.as_ref()?)?.requests);
@@ -152,7 +153,7 @@ impl State {
         seen.map(|seen| seen.hold).unwrap_or_default()
     }
 
-    /// Checks whether any CSR that was made with the token is being held.
+    /// Checks whether any CSR that was made with the token is awaiting delayed approval.
     #[must_use]
     pub fn has_held_request(&self, token: &BootstrapToken) -> bool {
         let node = token.purpose.node().and_then(|node| self.nodes.get(node)).map(|node| &node.requests);
@@ -160,8 +161,8 @@ impl State {
         seen.any(|seen| seen.token.as_ref() == Some(&token.id) && seen.hold.is_waiting())
     }
 
-    /// Ends the hold on all CSRs that were made with a token, after a user has revoked it. Returns
-    /// `true` if any were held.
+    /// Cancels the delayed approval of all CSRs that were made with a token that a user has
+    /// revoked. Returns `true` if there were any.
     pub(crate) fn end_holds(&mut self, token: &TokenId) -> bool {
         let of_nodes = self.nodes.values_mut().flat_map(|node| &mut node.requests);
         let of_lines = self.bootstrap_tokens.get_mut(token).into_iter().flat_map(|token| &mut token.requests);

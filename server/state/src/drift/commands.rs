@@ -10,9 +10,9 @@ use crate::{
     state::Context,
 };
 
-/// Creates a task that restores the settings that an upgrade or a certificate renewal reverted on a
-/// machine. Replies with the job number. Unlike other tasks, this one cannot be reassigned to
-/// another machine.
+/// Creates an agent task that restores the settings that an upgrade or a certificate renewal
+/// reverted on a machine. Replies with the job number. Unlike other agent tasks, this one cannot be
+/// reassigned to another machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReconcileMachine {

@@ -30,8 +30,8 @@ pub struct ClusterDrift {
     /// When one of the cluster's API servers last reported a new version, in Unix milliseconds. 0
     /// means never.
     pub upgraded_ms: u64,
-    /// Whether the spec's version was updated to match the control planes, so that a user's cluster
-    /// file may be out of date.
+    /// Whether Muster changed the spec's Kubernetes version to match the control planes. If so, a
+    /// user's cluster file may still have the old version.
     pub has_followed: bool,
 }
 

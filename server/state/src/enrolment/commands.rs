@@ -35,8 +35,8 @@ pub struct CreateEnrolmentToken {
     pub selector: Selector,
     /// The token's lifetime, in milliseconds.
     pub ttl_ms: u64,
-    /// The number of machines that the token admits. A token that is bound to a node uses one each
-    /// time that machine enrols again after losing its keys.
+    /// The number of times that the token can be used. If the token is bound to a node, each
+    /// re-enrolment of that machine after losing its keys counts as a use.
     pub uses: u32,
 }
 
@@ -111,8 +111,8 @@ impl CreateEnrolmentToken {
     }
 }
 
-/// Denies a pending machine. Its key is rejected from now on, and no pool token admits the machine
-/// with another key.
+/// Denies a pending machine. Its key is rejected from now on. Even with a new key, the machine
+/// cannot be admitted automatically by a pool's enrolment token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DenyNode {
@@ -143,8 +143,8 @@ impl DenyNode {
 /// Stores the certificate for a node's key, unless one is already stored. Replies with the stored
 /// certificate, which is the one to send to the node.
 ///
-/// An expired certificate is replaced, for a machine that was powered off for days and enrols
-/// again. So is a certificate that was dated by a clock that was ahead.
+/// A stored certificate is replaced if it has expired (the machine was powered off for days), or if
+/// it was issued by a server whose clock was ahead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IssueCertificate {
@@ -192,8 +192,10 @@ impl IssueCertificate {
 }
 
 /// Removes machines from the approval queue, and replies with the number removed. A machine that
-/// has since been approved, denied or locked is kept. The machines are not recorded as removed,
-/// because an unapproved client's claims must not block a real machine.
+/// has since been approved, denied or locked is kept.
+///
+/// The machines are not added to the list of removed hardware. Otherwise an unapproved client could
+/// block a real machine by reporting its hardware identifiers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemovePendingNodes {
@@ -249,8 +251,9 @@ impl RenewEnrolmentToken {
     }
 }
 
-/// Registers a node's next identity key, and replies with the next generation. A second, different
-/// key for the same generation locks the node, and the reply is then 0.
+/// Registers a node's next identity key, and replies with the new key generation. If a different
+/// key is already registered for that generation, the current key must have been copied: the node
+/// is locked (quarantined) and the reply is 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewIdentity {
@@ -264,8 +267,8 @@ pub struct RenewIdentity {
     pub new_key: Digest,
     /// The PKCS#10 request for the new key, as DER.
     pub csr: Bytes,
-    /// The device key that signed the new key. A device key in firmware is bound together with the
-    /// new key, because it is created only once the node's pool is known.
+    /// The device key that signed the new key. A firmware device key is first registered here
+    /// instead of at enrolment, because the agent creates it only after learning the node's pool.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub device_key: Option<VerifiedDeviceKey>,
 }

@@ -10,7 +10,7 @@ use crate::{
     record::{LinkCondition, Node, Pool, Role, StreamEnd, VerifiedDeviceKey},
 };
 
-/// The outcome for a pending machine that has proved a node's device key.
+/// What happens to a pending machine that has proved possession of an existing node's device key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeviceKeyOutcome {
     /// The machine is approved automatically once the node is known to be gone.
@@ -19,8 +19,8 @@ pub enum DeviceKeyOutcome {
     Copied,
     /// The key is stored in firmware, which the pool no longer allows.
     NotAllowed,
-    /// Muster cannot tell whether the node still runs: its agent ran only for the join, and the
-    /// link to the cluster is down.
+    /// Muster cannot tell whether the node is still running: its agent exited after the join, and
+    /// the cluster's API is unreachable.
     NobodyToAsk,
 }
 
@@ -85,8 +85,8 @@ impl State {
         Some((node, claim))
     }
 
-    /// Returns the worker that a machine can now be re-admitted as, if any. `machine` is its ID in
-    /// the approval queue, or the ID that it would get there.
+    /// Returns the worker that a machine can now be re-admitted as, if any. `machine` is the ID
+    /// that the machine has, or would get, in the approval queue.
     pub(crate) fn readmittable_worker(
         &self,
         key: &Digest,
@@ -116,9 +116,9 @@ impl State {
         self.device_key_of(node).is_some_and(|key| proved != Some(key))
     }
 
-    /// Checks that the node's device key, if it has one, has signed the key to be certified. This
-    /// also applies to a device key that is marked as copied, because an attacker with only the
-    /// identity key can cause that mark.
+    /// Checks that the node's device key, if it has one, has signed the key to be certified. The
+    /// signature is required even if the device key is marked as copied, because an attacker who
+    /// stole only the identity key can get it marked that way.
     pub(crate) fn check_device_key(&self, node: &Node, proved: Option<VerifiedDeviceKey>) -> Result<(), Refusal> {
         let bound = node.identity.device_key.map(|it| it.proved).filter(|bound| self.allows(node, *bound));
         if bound.is_none_or(|bound| proved.is_some_and(|proved| proved.key == bound.key)) {
@@ -128,8 +128,8 @@ impl State {
         Err(Refusal::invalid("device_key", problem))
     }
 
-    /// Keeps the device key of a newly approved node bound to it, unless the key is already bound,
-    /// was copied, or is not allowed by the pool.
+    /// Binds a newly approved node's device key to the node. Discards the key instead if it is
+    /// bound to another node, was copied, or is not allowed by the pool.
     pub(crate) fn bind_device_key(&mut self, id: &NodeId) {
         let Some((node, device)) = self.nodes.get(id).and_then(|node| Some((node, node.identity.device_key?))) else {
             return;
@@ -179,8 +179,8 @@ impl State {
 }
 
 impl Node {
-    /// Checks whether the node has re-enrolled and kubeadm still sees its Node from before the
-    /// reboot as Ready.
+    /// Checks whether a re-enrolled node cannot rejoin yet because its Node object from before the
+    /// reboot is still Ready.
     pub(crate) fn waits_for_old_node(&self) -> bool {
         self.is_returning() && self.failure.as_ref().is_some_and(|failure| failure.count == 0)
     }

@@ -4,13 +4,11 @@
 //! Hardware identifiers (UUID, serial number, MAC addresses) are unverified, and vendors sometimes
 //! give many boards the same one. The rules are:
 //!
-//! - A different UUID and a different serial number mean a different machine, whatever else
-//!   matches.
+//! - If both the UUID and the serial number differ, the machines are different.
 //! - An identifier that two nodes share identifies neither.
-//! - A connected node is probed. An answer means that there are two machines. No answer means that
-//!   the node's machine is gone, unless the cluster's API shows its Node as Ready.
-//! - Claims by other pending machines do not affect a machine that has all the identifiers of its
-//!   node.
+//! - A connected node is sent a liveness probe. If it answers, there are two machines.
+//! - A node that does not answer counts as gone, unless its Node object is still Ready.
+//! - A machine with all of a node's identifiers matches it, whatever other pending machines report.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,12 +62,13 @@ impl std::fmt::Display for IdentifierKind {
     }
 }
 
-/// The relation between a pending machine and the node that it resembles (its [`HardwareMatch`]).
+/// Whether a pending machine is the same machine as the existing node that has matching hardware
+/// identifiers (see [`HardwareMatch`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Likeness {
-    /// The node has been probed and has not answered yet.
+    /// The node was sent a liveness probe and has not answered yet.
     Probed,
-    /// The node has answered, so these are two different machines.
+    /// The node has answered a liveness probe, so the pending machine is a different machine.
     Another,
     /// The node is unreachable, but its Node object is still Ready.
     ReadyInCluster,
@@ -156,8 +155,9 @@ impl State {
         Some(HardwareMatch { node, what, likeness })
     }
 
-    /// Checks whether the node is a joined worker whose Node is Ready according to a connected
-    /// link. Control planes are excluded, because their etcd member protects them from replacement.
+    /// Checks whether the node is a joined worker whose Node is Ready in a cluster whose API is
+    /// currently reachable. Control planes are excluded, because their etcd membership already
+    /// prevents their replacement.
     pub(crate) fn is_ready_in_cluster(&self, node: &Node) -> bool {
         let link = node.placement().and_then(|place| self.clusters.get(&place.cluster)?.link.as_ref());
         let seen = node.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
@@ -178,9 +178,11 @@ impl State {
         own == known || kinds(&mut own.intersection(&known).filter(is_theirs)).len() > different
     }
 
-    /// Returns the worker that a pending machine would resume as if it were approved, after losing
-    /// its keys as a diskless machine does at each reboot. Control planes are excluded, because
-    /// their etcd member needs a user's attention. So is a node whose device key the machine lacks.
+    /// Returns the worker that a pending machine was before it lost its keys, as a diskless machine
+    /// does at each reboot. If approved, the machine would resume as that worker.
+    ///
+    /// Never returns a control plane, whose etcd member needs a user's attention, or a node whose
+    /// device key the machine lacks.
     pub fn previous_name(&self, machine: &Node) -> Option<&Node> {
         let HardwareMatch { node, likeness, .. } = self.hardware_match_of(machine)?;
         (likeness == Likeness::Same && node.may_return() && !self.lacks_device_key(machine, node)).then_some(node)
@@ -210,8 +212,8 @@ impl State {
         }
     }
 
-    /// Wakes the pending machines that have a node's hardware identifiers, because their status
-    /// depends on whether the node is connected. Returns their IDs.
+    /// Notifies the watchers of pending machines that share a node's hardware identifiers, because
+    /// the status of those machines depends on whether the node is connected. Returns their IDs.
     pub(crate) fn wake_waiting_like(&mut self, id: &NodeId) -> Vec<NodeId> {
         let like = self.nodes.get(id).into_iter().flat_map(|node| self.waiting_like(&node.facts));
         let like: Vec<NodeId> = like.map(|machine| machine.id.clone()).collect();
@@ -220,8 +222,8 @@ impl State {
     }
 }
 
-/// The maximum number of entries in `other_than`. A real machine resembles 1 or 2 nodes, but an
-/// unapproved client may claim the identifiers of many.
+/// The maximum number of entries in `Node::other_than`. A real machine shares hardware identifiers
+/// with 1 or 2 nodes, but an unapproved client may report the identifiers of many.
 const OTHER_THAN_MAX: usize = 16;
 
 impl Node {

@@ -1,8 +1,9 @@
-//! Derives node names from the facts that a machine claims (docs/provisioning/node-names.md).
+//! Derives node names from the unverified facts that a machine reports
+//! (docs/provisioning/node-names.md).
 //!
-//! A machine with a node's name gets access to that node's Secrets and volumes. A claimed name is
-//! therefore assigned without a user's approval only if the pool has `names:` and the name is known
-//! never to have belonged to another node.
+//! A machine with a node's name gets access to that node's Secrets and volumes. A derived name is
+//! therefore assigned without a user's approval only if the pool has a `names:` pattern and the
+//! name is known never to have belonged to another node.
 
 use muster_cluster::naming::{HOSTNAME, NAME_MAX, NameError, NamePattern, Source};
 
@@ -14,7 +15,7 @@ use crate::{
     record::{Admission, ApprovalStatus, Cluster, Node, Origin, Pool, TokenStatus},
 };
 
-/// The decision on a node name that a machine claims.
+/// The decision on a node name that is derived from the facts that a machine reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClaimedName {
     /// The name is assigned automatically by the pool's `names:` pattern.
@@ -56,8 +57,9 @@ impl ClaimedName {
 }
 
 impl State {
-    /// Evaluates the name that a machine with this key and these facts claims in a pool. Without a
-    /// pool or a `names:` pattern, the name is the host name and always needs a user's approval.
+    /// Derives a node name from a machine's facts and decides whether the machine may have it.
+    /// Without a pool or a `names:` pattern, the name is the host name and always needs a user's
+    /// approval.
     pub fn claimed_name(&self, cluster: &Cluster, pool: Option<&Pool>, key: &Digest, facts: &Facts) -> ClaimedName {
         let pattern = pool.map(|pool| pool.names.as_str()).filter(|names| !names.is_empty());
         let Ok(parsed) = NamePattern::parse(pattern.unwrap_or(HOSTNAME)) else {
@@ -116,8 +118,8 @@ impl State {
         }
     }
 
-    /// Returns why a machine with a valid token is still pending, if the cause is that it cannot
-    /// have the name that it claims.
+    /// Returns why a machine with a valid token is still pending, if the cause is that its derived
+    /// node name cannot be assigned.
     pub(crate) fn why_name_blocks_admission(&self, machine: &Node) -> Option<Message> {
         let ApprovalStatus::Pending { suggested: Some(to), .. } = &machine.approval_status else { return None };
         let cluster = self.clusters.get(&to.cluster).filter(|_| machine.enrolment_token.is_some())?;
@@ -131,7 +133,8 @@ impl State {
         }
     }
 
-    /// Records that a name was used in a cluster, so that no machine can claim it later.
+    /// Records that a node name was used in a cluster, so that it is never assigned automatically
+    /// to another machine.
     pub(crate) fn remember_name(&mut self, cluster: &ClusterId, name: &NodeName) {
         let Some(cluster) = self.clusters.get_mut(cluster) else { return };
         let past = &mut cluster.past_names;

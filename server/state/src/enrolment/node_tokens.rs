@@ -1,5 +1,5 @@
-//! Enrolment tokens for the nodes that a cluster file names. They are part of the command that
-//! applies the file, so they are created atomically.
+//! Enrolment tokens for the nodes that are listed in a cluster file. The command that applies the
+//! file also creates the tokens, so both take effect atomically.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,8 +11,8 @@ use crate::{
     record::TokenStatus, state::Context,
 };
 
-/// Enrolment tokens for the nodes of pools whose admission is `bound`. Nodes that have already
-/// enrolled get no token.
+/// Per-node enrolment tokens for pools with `admission: bound`. Nodes that have already enrolled
+/// get no token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeTokens {
@@ -68,7 +68,8 @@ impl State {
         Ok(())
     }
 
-    /// Stores the tokens that are needed. The caller must have validated them.
+    /// Stores the tokens of nodes that have not enrolled and still need one. The caller must have
+    /// validated the tokens.
     pub(crate) fn store_node_tokens(&mut self, cluster: &ClusterId, given: NodeTokens, context: Context) {
         if given.tokens.is_empty() {
             return;

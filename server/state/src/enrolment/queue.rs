@@ -1,10 +1,10 @@
-//! Bounds the cost of the approval queue: unreachable machines are removed from it, and their
-//! events are rate-limited.
+//! Bounds the cost of the approval queue by removing unreachable machines and rate-limiting events
+//! about pending machines.
 //!
-//! A probe checks whether a machine is still alive. The state records the probe, the server that
-//! holds the machine's stream sends it, and the machine answers with its next hello or enrolment.
-//! That server closes the stream of a node that does not answer, and [`crate::command::Sweep`]
-//! handles all other unanswered probes.
+//! A probe checks whether a machine is still alive. The probe is recorded in the state and sent by
+//! the server that the machine is connected to. The machine answers by resending its connect
+//! message or its enrolment request. If a connected node does not answer, its server closes the
+//! stream. [`crate::command::Sweep`] handles all other unanswered probes.
 
 use std::cmp::Reverse;
 
@@ -51,7 +51,8 @@ impl State {
         }
     }
 
-    /// Probes the nodes and queue entries that a new machine may have been before its last boot.
+    /// Sends liveness probes to the nodes and pending machines that share a new machine's hardware
+    /// identifiers, to find out whether it is one of them after a reboot.
     pub(crate) fn probe_duplicates(&mut self, id: &NodeId) {
         let Some(machine) = self.nodes.get(id) else { return };
         let is_same = |other: &Node| super::duplicate_hardware::same_hardware_ids(&other.facts, &machine.facts);
@@ -76,7 +77,8 @@ impl State {
         }
     }
 
-    /// Returns the entries of a full approval queue to probe, longest silent first.
+    /// Returns the pending machines to probe for liveness when the approval queue is full, least
+    /// recently seen first.
     pub(crate) fn to_probe_for_room(&self, now_ms: u64) -> Vec<NodeId> {
         if self.full_networks().next().is_none() {
             return Vec::new();
@@ -108,9 +110,9 @@ impl Node {
         self.probed_ms.is_none() && self.locked.is_none()
     }
 
-    /// Checks whether the machine was probed and did not answer in time. The server that holds a
-    /// node's stream normally reports this. If that server is down, the agent gets enough time to
-    /// switch servers.
+    /// Checks whether the machine has failed to answer a liveness probe in time. Normally the
+    /// server that a node is connected to detects this first. The timeout here is long enough for
+    /// the agent to switch servers if that server is down.
     pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
         let within_ms = if self.placement().is_some() { limits::NODE_DISCONNECTED_MS } else { limits::PROBE_MS };
         self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= within_ms)

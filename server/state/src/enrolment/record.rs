@@ -140,7 +140,8 @@ pub enum TokenDifference {
     Unsigned,
     /// The Secret exists, but `cluster-info` cannot be read to check the signature.
     Unreadable,
-    /// The Secret still existed after the token had ended, and has now been deleted.
+    /// The Secret still existed after the token had expired or been revoked, and has now been
+    /// deleted.
     LeftOver,
 }
 
@@ -187,8 +188,9 @@ pub struct BootstrapToken {
     pub renewal_ms: u64,
     /// For a join command that is bound to a node name: the CSRs made with the token, oldest first.
     pub requests: Vec<CsrRecord>,
-    /// For a node's token: the number of kubelet certificates that Muster issued in the attempt. If
-    /// set, every CSR made with the token is denied. `None` if the kubelet submits a CSR instead.
+    /// The number of kubelet certificates that Muster has issued directly during the node's join
+    /// attempt, or `None` if the kubelet submits a CSR instead. If set, every CSR made with the
+    /// token is denied.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub kubelet_certificates: Option<u32>,
 }

@@ -45,7 +45,8 @@ impl State {
         }
     }
 
-    /// Refreshes the matching pending machines, whose status messages mention an earlier removal.
+    /// Refreshes the pending machines that match a removed machine, because their status messages
+    /// mention the removal.
     fn touch_waiting_like(&mut self, removed: &RemovedNode) {
         let duplicates = self.waiting_like(&removed.hardware).map(|machine| &machine.id);
         let of_key = removed.keys.iter().filter_map(|key| self.index.by_key(key));
@@ -81,9 +82,9 @@ impl State {
         }
     }
 
-    /// Returns the removed node that a pending machine can resume as without a new join. The
-    /// machine must have that node's keys and journal, and the node's pool and name must still be
-    /// available.
+    /// Returns the removed node that a pending machine can resume as without joining again. The
+    /// machine must still have that node's keys and agent state, and the node's pool and name must
+    /// still be available.
     pub fn undoable(&self, machine: &Node) -> Option<&Node> {
         machine.pending_from()?;
         let was = self.removed_nodes.get(&machine.facts.was_node.as_str().into())?.record.as_deref()?;
@@ -121,7 +122,8 @@ impl State {
         self.removed_nodes.values().find(|removed| removed.name.as_ref().filter(is_it).is_some())
     }
 
-    /// Records that a name was assigned to a new machine, which releases it from any removed one.
+    /// Records that a node name was assigned to a new machine, so that the name no longer refers to
+    /// a removed machine.
     pub(crate) fn give_name(&mut self, cluster: &ClusterId, name: &NodeName) {
         self.remember_name(cluster, name);
         for removed in self.removed_nodes.values_mut() {

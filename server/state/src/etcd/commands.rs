@@ -13,8 +13,8 @@ use crate::{
 };
 
 /// Schedules the automatic removal of an etcd learner that a failed join left behind. The learner
-/// must never have started and must have the address of the lock holder, whose machine was reset
-/// or whose node was removed. Only a user can remove any other member.
+/// must never have started, and must have the address of the `etcd-join` lock's holder. That holder
+/// must have been reset or removed. Only a user can remove any other member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DropEtcdLearner {

@@ -66,8 +66,8 @@ pub struct SnapshotContent {
     pub revision: u64,
     /// Whether the snapshot is a fake one from a simulated machine.
     pub simulated: bool,
-    /// The cluster's stored PKI files, such as `ca.crt`, whose keys differ from those on the
-    /// control plane. An export contains the stored files.
+    /// The names of the PKI files, such as `ca.crt`, for which Muster stores a different key than
+    /// the control plane uses. An exported snapshot comes with Muster's versions of these files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale_pki: Vec<String>,
 }

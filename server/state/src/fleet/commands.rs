@@ -49,14 +49,14 @@ impl CreateFleet {
     }
 }
 
-/// Gives a server that is being promoted to voter the data keys of all epochs, each sealed to the
-/// server's approved key.
+/// Gives all versions of the data key to a server that is being promoted to voter. Each is
+/// encrypted to the server's approved public key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DistributeDataKeys {
     /// The ID of the server.
     pub server: u64,
-    /// The sealed data keys, by epoch.
+    /// The encrypted data keys, by key version (epoch).
     pub keys: BTreeMap<u32, Bytes>,
 }
 
@@ -113,7 +113,7 @@ pub(super) fn check_copy(sealed: &Bytes) -> Result<(), Refusal> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndEpoch {
-    /// The epoch of the data key to delete.
+    /// The version (epoch) of the data key to delete.
     pub epoch: u32,
 }
 
@@ -165,12 +165,14 @@ impl FinishCaRotation {
     }
 }
 
-/// The precision of the recorded clock lead, in milliseconds. A lead shrinks by this much in 2
-/// minutes, and each update is a log entry.
+/// The precision with which Muster records how far the state's time is ahead of the servers' clock,
+/// in milliseconds. It is coarse because each update is a log entry. The difference shrinks by this
+/// much every 2 minutes.
 const PRECISION_MS: u64 = 60_000;
 
-/// Records how far the state's time is ahead of the servers' clock. A growing lead means that the
-/// clock went backwards, and pauses all clusters until the lead is gone.
+/// Records how far the state's time (its latest command timestamp) is ahead of the servers' clock.
+/// If the difference has grown, the clock went backwards, and all clusters are paused until it
+/// catches up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordClock {
@@ -179,8 +181,8 @@ pub struct RecordClock {
 }
 
 impl RecordClock {
-    /// Returns the command if the recorded lead is out of date. `now_ms` is the state's time and
-    /// `clock_ms` the servers' clock, both in Unix milliseconds.
+    /// Returns the command if the recorded difference between `now_ms` (the state's time) and
+    /// `clock_ms` (the servers' clock) is out of date. Both are in Unix milliseconds.
     pub fn due(state: &State, now_ms: u64, clock_ms: u64) -> Option<Self> {
         let lead_ms = Some(now_ms.saturating_sub(clock_ms)).filter(|lead| *lead >= PRECISION_MS).unwrap_or(0);
         (lead_ms.abs_diff(state.clock_lead_ms) >= PRECISION_MS).then_some(Self { lead_ms })
@@ -201,20 +203,23 @@ impl RecordClock {
     }
 }
 
-/// Records a rollback of the servers' data: a machine has presented a log position that this fleet
-/// issued but that is not in its log. The proposer has verified the position.
+/// Records that the servers' data was rolled back. The proof is a Raft log position that the
+/// servers once sent to a machine, but that is no longer in their log. The server that submits this
+/// command has verified the position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordLostEntries {
-    /// The node that presented the position.
+    /// The node that presented the Raft log position.
     pub node: NodeId,
-    /// The state's time when the position was issued, in Unix milliseconds.
+    /// When the servers sent the log position to the node, in Unix milliseconds of the state's
+    /// time.
     pub issued_ms: u64,
 }
 
 impl RecordLostEntries {
-    /// Checks whether this proves a rollback that is not recorded yet. An older position, whether
-    /// delayed or replayed, must not pause clusters that a user has resumed.
+    /// Checks whether the log position proves a rollback that is not recorded yet. Proof of an
+    /// already recorded rollback is ignored, so that it does not pause clusters that a user has
+    /// resumed.
     pub fn is_new(&self, state: &State) -> bool {
         state.rollback.as_ref().is_none_or(|rollback| self.issued_ms > rollback.proved_ms)
     }
@@ -228,15 +233,16 @@ impl RecordLostEntries {
     }
 }
 
-/// How long a rollback warning is shown, in milliseconds. It stays longer while a machine that
-/// proved the rollback is pending.
+/// How long a rollback warning is shown, in milliseconds. The warning stays longer while a machine
+/// that revealed the rollback is pending approval.
 const WARNING_SHOWN_MS: u64 = 24 * 3600 * 1000;
 
-/// Records a rollback of the servers' data: a machine holds a certificate of this fleet that is not
-/// in the state. The proposer has verified the certificate and that the machine holds its key.
+/// Records that the servers' data was rolled back. The proof is a machine's certificate that this
+/// fleet issued but has no record of. The server that submits this command has verified the
+/// certificate, and that the machine holds its key.
 ///
-/// If the state has the node with older keys, the node is treated as after a restore: a user
-/// approves its machine again, and it resumes without a new join.
+/// If the node is on record with older keys, a user must approve its machine again, as after a
+/// restore. The node then resumes without a new join.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordRollback {
@@ -249,9 +255,9 @@ pub struct RecordRollback {
 }
 
 impl RecordRollback {
-    /// Checks whether this is new proof of a rollback. Any certificate that the state has issued
-    /// expires no later than its node's newest certificate or, if the node was removed, than the
-    /// newest of all removed nodes.
+    /// Checks whether the certificate is new proof of a rollback. To be proof, it must expire later
+    /// than the newest recorded certificate of its node and of every removed node, which shows that
+    /// the record of issuing it was lost.
     pub fn is_proof(&self, state: &State) -> bool {
         let own_ms = state.nodes.get(&self.node).map_or(0, |node| node.identity.certified_until_ms());
         self.not_after_ms > own_ms.max(state.left_certified_until_ms)
@@ -333,14 +339,15 @@ impl ReleaseBackup {
     }
 }
 
-/// Replaces a server's own copies of the data keys, which only that server can decrypt. The new
-/// copies are sealed to its sealing key instead of to a seal key that is about to change.
+/// Replaces a server's own copies of the data keys, which only that server can decrypt. This
+/// prepares for a change of the server's seal: the new copies are encrypted to the server's public
+/// key (`sealing_key`), so they do not depend on the seal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceDataKeyCopies {
     /// The ID of the server.
     pub server: u64,
-    /// The new copies, one for every existing epoch.
+    /// The new encrypted copies, one for each existing version (epoch) of the data key.
     pub keys: BTreeMap<u32, Bytes>,
 }
 
@@ -463,14 +470,14 @@ impl RotateCa {
     }
 }
 
-/// Starts a new data key epoch. New secrets are sealed with its key, which only the current voters
-/// receive.
+/// Rotates the data key by adding a new version (epoch). New secrets are encrypted with the new
+/// key, which only the current voters receive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StartEpoch {
-    /// The new epoch, which must be the current epoch plus 1.
+    /// The version of the new data key, which must be the current version plus 1.
     pub epoch: u32,
-    /// The new data key, sealed to each voter that has the current one.
+    /// The new data key, encrypted separately for each voter that has the current key.
     pub keys: BTreeMap<u64, Bytes>,
 }
 

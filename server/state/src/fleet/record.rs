@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::record::Node;
 use crate::{Bytes, Digest, FleetId, Sealed, State};
 
-/// A sealed secret and its revision, which is part of the associated data.
+/// An encrypted secret and its revision. The revision is part of the encryption's associated data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SealedSecret {
@@ -21,7 +21,8 @@ pub struct SealedSecret {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fleet {
-    /// The fleet ID, which is part of every SPIFFE ID and of all associated data.
+    /// The fleet ID, which is part of every SPIFFE ID and of the associated data of every encrypted
+    /// secret.
     pub id: FleetId,
     /// When the fleet was created, in Unix milliseconds.
     pub created_ms: u64,
@@ -31,9 +32,9 @@ pub struct Fleet {
     pub intermediates: BTreeMap<String, Bytes>,
     /// The sealed CA private keys, by role: `root`, `server`, `node` and `user`.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// The data keys by epoch and voter ID, each wrapped with that voter's seal key.
+    /// The data keys by key version (epoch) and voter ID, each wrapped with that voter's seal key.
     pub epochs: BTreeMap<u32, BTreeMap<u64, Bytes>>,
-    /// The epoch under which new secrets are sealed.
+    /// The version of the data key that encrypts new secrets.
     pub epoch: u32,
     /// The previous CAs, while their certificates are still accepted.
     pub former: Option<PreviousCas>,
@@ -60,8 +61,8 @@ pub struct PreviousCas {
 pub struct Rollback {
     /// When the rollback was last proved, in Unix milliseconds.
     pub proved_ms: u64,
-    /// The keys of the machines that proved the rollback. The fleet certified these keys but has no
-    /// record of doing so.
+    /// The keys of the machines that revealed the rollback. The fleet issued certificates for these
+    /// keys but has no record of doing so.
     pub keys: BTreeSet<Digest>,
 }
 

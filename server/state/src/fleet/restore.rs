@@ -25,7 +25,8 @@ pub struct NewFleet {
     pub intermediates: BTreeMap<String, Bytes>,
     /// The sealed private keys of the intermediate CAs and the root CA.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// The epoch of the new data key, which must be later than all epochs of the old fleet.
+    /// The version of the new data key, which must be higher than all data key versions of the old
+    /// fleet.
     pub epoch: u32,
     /// The new data key, wrapped for each voter.
     pub wrapped: BTreeMap<u64, Bytes>,
@@ -39,9 +40,9 @@ pub enum RestoreError<E> {
     /// The state contains no fleet.
     #[error("the state contains no fleet")]
     NotInitialised,
-    /// The epoch was already used, so a data key of the old fleet could be mistaken for the new
+    /// The old fleet already used this data key version, so its key could be mistaken for the new
     /// one.
-    #[error("epoch {0} belongs to the fleet that was backed up")]
+    #[error("data key epoch {0} belongs to the fleet that was backed up")]
     EpochTaken(u32),
     /// A secret could not be re-encrypted.
     #[error("{0}: {1}")]
@@ -57,8 +58,8 @@ impl State {
     /// keys, so its machine must enrol again and be approved by a user.
     ///
     /// # Errors
-    /// Returns a [`RestoreError`] if the state has no fleet, the new epoch was already used, or
-    /// `reseal` fails.
+    /// Returns a [`RestoreError`] if the state has no fleet, the new data key version was already
+    /// used, or `reseal` fails.
     pub fn restore_as_new<E>(
         mut self,
         new: NewFleet,

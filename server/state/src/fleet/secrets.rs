@@ -11,14 +11,15 @@ use crate::{
     record::SealedSecret,
 };
 
-/// The name of a sealed secret. The name and the secret's revision form its associated data.
+/// The name of an encrypted secret. The name and the secret's revision are part of the encryption's
+/// associated data.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SecretName {
     /// A private key of the fleet's PKI, by role or `root`.
     FleetKey(String),
     /// A private key of a cluster, by kubeadm's file name.
     ClusterKey(ClusterId, String),
-    /// The certificate key of a cluster's join window.
+    /// A cluster's current kubeadm certificate key, which encrypts `kubeadm-certs`.
     CertificateKey(ClusterId),
     /// The API credentials of an imported cluster.
     Credentials(ClusterId),
@@ -73,8 +74,9 @@ impl State {
         fleet.chain(clusters).chain(tokens)
     }
 
-    /// Rejects secrets that are sealed with a data key that no longer exists, because they could
-    /// never be decrypted. The key may have been retired just after the proposer read it.
+    /// Rejects secrets that are encrypted with a data key that no longer exists, because they could
+    /// never be decrypted. This happens if the key is deleted between encrypting a secret and
+    /// committing it.
     pub(crate) fn check_sealed<'a>(&self, secrets: impl IntoIterator<Item = &'a SealedSecret>) -> Result<(), Refusal> {
         let Some(fleet) = &self.fleet else { return Ok(()) };
         let lost = secrets.into_iter().find(|secret| !fleet.epochs.contains_key(&secret.sealed.epoch));

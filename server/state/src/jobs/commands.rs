@@ -51,8 +51,9 @@ impl CancelJob {
     }
 }
 
-/// Grants a free lock to a node for its next (`init`) or current (`etcd-join`) attempt. The
-/// holder can be granted the lock again for a later attempt.
+/// Grants a free cluster lock to a node for one join attempt: the next attempt for the `init` lock,
+/// and the current one for the `etcd-join` lock. The holder can be granted the lock again for a
+/// later attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GrantLock {
@@ -193,8 +194,8 @@ impl ReleaseLock {
     }
 }
 
-/// Withdraws an init step that has not started. Another node will initialise the cluster, so this
-/// one would wait for the lock forever. A running init step ends with its report.
+/// Withdraws the `kubeadm init` step of a node that has lost the init lock, because the step would
+/// wait for the lock forever. A step that is already running is left to finish.
 fn withdraw_init(state: &mut State, holder: &NodeId) {
     let Some(node) = state.nodes.get_mut(holder) else { return };
     if node.current_step().is_some_and(|step| step.kind == JobKind::Init && step.state == JobState::Waiting) {

@@ -1,8 +1,9 @@
 //! Ensures that jobs that may briefly stop a control plane run on only one control plane at a time.
-//! A job kind opts in by naming [`LockKind::ControlPlane`].
+//! A job kind opts in by requiring [`LockKind::ControlPlane`].
 //!
-//! This lock is not stored: the node with such an open job holds it. It is therefore released
-//! whenever that job ends or is cancelled, and when the node is locked or removed.
+//! The lock has no record of its own: a node holds it while it has an unfinished job of such a
+//! kind. The lock is therefore released when that job ends or is cancelled, or when the node is
+//! quarantined (`LockNode`) or removed.
 
 use std::fmt;
 

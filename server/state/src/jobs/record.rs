@@ -1,8 +1,6 @@
-//! Jobs: units of work for one node. A job is a join step, a task that the leader planned, an order
-//! (a user-requested job), or part of an upgrade or reboot. See
+//! Jobs: units of work for one node. A job is a join step, a task (work that the leader planned for
+//! a joined machine), a user-requested job, or part of an upgrade or reboot. See
 //! docs/decisions/0018-single-job-model.md.
-//!
-//! Tasks: host work that the leader assigns to a joined machine.
 
 use muster_cluster::drift::MachineSettings;
 use serde::{Deserialize, Serialize};
@@ -31,8 +29,8 @@ pub enum JobInput {
 /// The lifecycle state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobState {
-    /// The agent has not reported that the job has started. A task stays in this state until it
-    /// ends, to save a log entry.
+    /// The agent has not reported that the job has started. A job that the leader planned stays in
+    /// this state until it ends, to save a Raft log entry.
     Waiting,
     /// The agent has reported that the job has started.
     Running,
@@ -48,7 +46,7 @@ pub enum JobState {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Evidence {
-    /// The machine's report, marked as a quotation, or the reason why the job was cancelled.
+    /// The text that the agent reported, marked as such, or the reason why the job was cancelled.
     pub message: Message,
     /// The etcd member list, if the job joined etcd.
     pub members: Vec<EtcdMember>,
@@ -85,11 +83,11 @@ pub struct Job {
     /// The result that the machine reported, or the reason why the job was cancelled.
     #[serde(default, skip_serializing_if = "is_default")]
     pub evidence: Evidence,
-    /// For a task: the number of consecutive failures of equivalent tasks, including this one. For
-    /// a join step: its failures since the join began.
+    /// For a job that the leader planned: the number of consecutive failures of equivalent jobs,
+    /// including this one. For a join step: its failures since the join began.
     #[serde(default, skip_serializing_if = "is_default")]
     pub failures: u32,
-    /// The fingerprint of the key to which the job's secrets were released, if any.
+    /// The fingerprint of the node key for which the job's secrets were disclosed, if they were.
     pub released_to: Option<Digest>,
 }
 
@@ -139,12 +137,13 @@ impl Job {
         matches!(self.input, JobInput::Maintenance(_))
     }
 
-    /// Returns the job's task, if the job is a task.
+    /// Returns the job's input if the leader planned the job, and `None` otherwise.
     pub fn task(&self) -> Option<&Task> {
         if let JobInput::Task(task) = &self.input { Some(task) } else { None }
     }
 
-    /// Returns the earliest time at which a failed task may be retried, in Unix milliseconds.
+    /// Returns the earliest time at which a failed job that the leader planned may be retried, in
+    /// Unix milliseconds.
     pub fn retry_at_ms(&self) -> u64 {
         self.finished_ms.saturating_add(crate::join::failure::backoff_ms(self.failures))
     }
@@ -155,7 +154,7 @@ impl Job {
 }
 
 impl Node {
-    /// Returns the node's job with the given ID, including the steps of the current attempt.
+    /// Returns the node's job with the given ID, which may be a step of the current join attempt.
     pub fn job(&self, id: &JobId) -> Option<&Job> {
         self.steps.iter().chain(&self.jobs).find(|job| job.id == *id)
     }

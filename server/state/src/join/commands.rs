@@ -237,8 +237,8 @@ fn is_possible(token: &BootstrapToken, differs: Option<TokenDifference>, now_ms:
     }
 }
 
-/// Discards an unusable token if its node has not been instructed to join with it, so that the node
-/// gets a new one. A node that was already instructed must continue with its token.
+/// Discards an unusable bootstrap token so that its node gets a new one. The token is kept if the
+/// node has already been told to join with it.
 fn discard_unusable_token(state: &mut State, node: Option<&NodeId>, id: &TokenId, context: Context) {
     let waits = node.and_then(|id| state.nodes.get(id)).is_some_and(|node| node.steps.is_empty());
     let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };
@@ -254,7 +254,7 @@ fn discard_unusable_token(state: &mut State, node: Option<&NodeId>, id: &TokenId
     }
 }
 
-/// The check name of the finding that the server itself adds to a preflight report.
+/// The check name used for the finding that the server adds to an agent's preflight report.
 pub(crate) const SERVER_CHECK: &str = "Server";
 
 /// Records whether a node's preflight report passes. No secret is sent to a node before it passes.
@@ -301,7 +301,8 @@ impl EvaluatePreflight {
     }
 }
 
-/// Replaces the server's finding, which is listed first. Returns `true` if no finding is fatal.
+/// Replaces the server's own finding, which is the first in a preflight report. Returns `true` if
+/// no finding is fatal.
 fn apply_server_finding(findings: &mut Vec<Finding>, problem: &str) -> bool {
     findings.retain(|finding| finding.check != SERVER_CHECK);
     let is_fit = !findings.iter().any(|finding| finding.fatal);
@@ -363,8 +364,8 @@ impl IssueKubeletCertificate {
     }
 }
 
-/// Records a bootstrap token that the proposer generated. Each node, and each node name of a join
-/// command, has at most one live token.
+/// Records a newly generated bootstrap token. At most one token is live for each node, and for each
+/// node name that a `kubeadm join` command is bound to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MintBootstrapToken {
@@ -440,8 +441,8 @@ impl MintBootstrapToken {
     }
 }
 
-/// Revokes earlier join commands for the node name, because two tokens would let two machines get
-/// certificates for it.
+/// Revokes earlier join commands for the node name. With two valid tokens, two machines could get
+/// certificates for the same name.
 fn revoke_join_commands_for(state: &mut State, cluster: &ClusterId, name: &NodeName) {
     let earlier = state.bootstrap_tokens.values().filter(|token| {
         token.cluster == *cluster && token.purpose.join_command_name() == Some(name) && token.state.is_wanted()
@@ -451,10 +452,11 @@ fn revoke_join_commands_for(state: &mut State, cluster: &ClusterId, name: &NodeN
 }
 
 /// Emits a warning after an enrolment was rejected because its token is spent, revoked or expired,
-/// which suggests that someone else holds the token.
+/// which suggests that the token was stolen.
 ///
-/// The rejecting server proposes this, because a rejected command leaves no record. No node is
-/// locked: someone who finds an old token must not be able to stop a healthy node with it.
+/// This is a separate command because a rejected command cannot change the state. It does not lock
+/// (quarantine) the node that used the token, so that someone who finds an old token cannot stop a
+/// healthy node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordTokenMisuse {
@@ -586,9 +588,9 @@ impl ReleaseJoinCommand {
     }
 }
 
-/// Ends the join window by setting a new certificate key, after which the leader deletes
-/// `kubeadm-certs`. Rejected while a control plane is joining with the current key, or a control
-/// plane join command is still valid.
+/// Sets a new kubeadm certificate key, after which the leader deletes the `kubeadm-certs` Secret.
+/// Rejected while a control plane is joining with the current key, or a control plane join command
+/// is still valid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceCertificateKey {

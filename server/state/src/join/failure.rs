@@ -16,8 +16,8 @@ pub enum Rule {
     StopAndAsk,
 }
 
-/// Returns the retry policy for a cause, based on what fixes it: time, new credentials, a reset or
-/// a user.
+/// Returns the retry policy for a failure cause, based on whether it is fixed by waiting, new
+/// credentials, a reset or a user.
 fn rule_of(cause: Cause) -> Rule {
     match cause {
         Cause::PinMismatch
@@ -67,8 +67,8 @@ fn rule_of(cause: Cause) -> Rule {
     }
 }
 
-/// Returns the retry policy for a cause. `clean` means that the machine is in its original state.
-/// Otherwise no new join starts, because kubeadm is not idempotent.
+/// Returns the retry policy for a failure cause. `clean` means that the machine is in its original
+/// state. If it is not, the join is never retried automatically, because kubeadm is not idempotent.
 pub fn rule_for(cause: &str, clean: bool) -> Rule {
     // An unknown cause comes from an agent of another version.
     if clean { rule_of(cause.parse().unwrap_or(Cause::Unknown)) } else { Rule::StopAndAsk }
@@ -86,13 +86,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unclean_machine_is_never_retried() {
+    fn join_is_not_retried_automatically_if_the_machine_was_left_modified() {
         assert_eq!(rule_for("ApiServerUnreachable", false), Rule::StopAndAsk);
         assert_eq!(rule_for("ApiServerUnreachable", true), Rule::ResetThenRetry);
     }
 
     #[test]
-    fn permanent_causes_stop_and_unknown_causes_retry() {
+    fn permanent_failures_are_not_retried_but_unknown_failures_are() {
         for cause in ["KubectlMissing", "Swap", "DiskFull", "ExternalCa"] {
             assert_eq!(rule_for(cause, true), Rule::StopAndAsk, "{cause}");
         }

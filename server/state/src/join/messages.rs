@@ -50,7 +50,7 @@ messages! {
     certificate_key_in_use() = "a control plane is joining with the current certificate key";
     certificate_key_in_join_command() =
         "a join command with the current certificate key was issued and is valid until its token expires";
-    join_window_ended() = "the join window has ended; the next one has a new certificate key";
+    join_window_ended() = "the control plane join window has ended; the next one has a new certificate key";
     step_failed(cause, step) = "{cause} in step {step}";
     csr_approved_but_join_failed(name, uid, digest) =
         "certificate request {name} (uid {uid}, {digest}) was approved, but the join failed: check that the \

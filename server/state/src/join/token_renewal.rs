@@ -6,11 +6,11 @@ use crate::{
 };
 
 impl State {
-    /// Returns the cluster's tokens whose Secrets need a later expiry.
+    /// Returns the cluster's bootstrap tokens whose Secrets need a later expiry.
     ///
-    /// A token qualifies if it would expire before the slowest join ends and its node is connected
-    /// and waiting or joining. It also qualifies if a renewal was committed but not yet written to
-    /// the Secret.
+    /// A token qualifies if its node is connected and waiting or joining, and the token could
+    /// expire before a slow join finishes. It also qualifies if a renewal was committed but not yet
+    /// written to the Secret.
     pub fn tokens_to_renew<'a>(
         &'a self,
         cluster: &'a ClusterId,

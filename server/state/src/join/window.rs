@@ -27,9 +27,9 @@ impl State {
         })
     }
 
-    /// Returns the tokens whose Secrets must be created. Excludes the token that `kubeadm init`
-    /// creates. Also excludes control plane join commands until `kubeadm-certs` exists, because a
-    /// machine that waits with one reads that Secret immediately.
+    /// Returns the bootstrap tokens whose Secrets must be created, except the one that `kubeadm
+    /// init` creates. Tokens of control plane join commands are left out until the `kubeadm-certs`
+    /// Secret exists, because kubeadm reads that Secret as soon as its token works.
     pub fn tokens_to_create<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> impl Iterator<Item = &'a TokenId> {
         let minted = self.tokens_in(cluster, BootstrapTokenState::Minted);
         let may_be_known = move |token: &&BootstrapToken| {
@@ -55,8 +55,8 @@ impl State {
         self.bootstrap_tokens.values().filter(move |token| token.cluster == cluster.id && token.state == state)
     }
 
-    /// Returns the bootstrap token for the node's next attempt, unless it has been revoked or
-    /// deleted.
+    /// Returns the bootstrap token for the node's next join attempt, unless the token has been
+    /// revoked or deleted.
     #[must_use]
     pub fn next_attempt_token(&self, node: &Node) -> Option<&BootstrapToken> {
         let token = self.bootstrap_tokens.get(node.bootstrap_token.as_ref()?)?;

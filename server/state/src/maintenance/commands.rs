@@ -105,7 +105,7 @@ impl ControlMaintenance {
 pub struct RecordClusterVersion {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The spec revision that the proposer read.
+    /// The spec revision that was read when the command was built.
     pub revision: u64,
     /// The Kubernetes version, such as `v1.36.2`.
     pub version: String,
@@ -134,16 +134,17 @@ impl RecordClusterVersion {
     }
 }
 
-/// Records the result of a drain round, in which the leader cordons Nodes and evicts their Pods.
+/// Records the result of a drain round: one pass in which the leader cordons Nodes and evicts their
+/// Pods.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordDrain {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The round, from [`State::drain_round`].
+    /// The Nodes that were to be drained or uncordoned, from [`State::drain_round`].
     pub round: Drain,
-    /// When the round started, in Unix milliseconds. The result does not apply to steps that began
-    /// later.
+    /// When the drain round started, in Unix milliseconds. The result is ignored for nodes whose
+    /// current maintenance step began later.
     pub started_ms: u64,
     /// The result of the round, or the error.
     pub result: Result<Drained, String>,
@@ -160,16 +161,15 @@ impl RecordDrain {
     }
 }
 
-/// Records the result of a survey, in which a server inspects a cluster before or during
-/// maintenance.
+/// Records the result of a server's inspection of a cluster before or during maintenance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSurvey {
     /// The cluster.
     pub cluster: ClusterId,
-    /// When the survey started, in Unix milliseconds.
+    /// When the inspection of the cluster started, in Unix milliseconds.
     pub started_ms: u64,
-    /// The result of the survey, or the error.
+    /// The result of inspecting the cluster, or the error.
     pub result: Result<Survey, String>,
 }
 
@@ -182,12 +182,12 @@ impl RecordSurvey {
     }
 }
 
-/// The maximum age, in milliseconds, at which the survey from the upgrade plan is reused for the
-/// first stage.
+/// The maximum age, in milliseconds, at which the cluster inspection that was made to plan an
+/// upgrade is reused for the upgrade's first stage.
 const SURVEY_AGE_MAX_MS: u64 = 120_000;
 
-/// Starts a Kubernetes upgrade. The proposer has validated the versions against those that the
-/// cluster runs.
+/// Starts a Kubernetes upgrade. The server that submits this command has validated the versions
+/// against those that the cluster runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UpgradeCluster {

@@ -66,7 +66,7 @@ messages! {
     disruptions_paused() = "no reboot, certificate renewal, upgrade or drift correction starts";
     pause_ended(reason) = "the pause for {reason} has ended: its cause is gone";
     node_reports_membership(node) =
-        "{node} reports that it is a member of a cluster. If it belongs to another one, remove it";
+        "{node} reports that it is a member of a cluster. If that is a different cluster, remove the node";
     unknown_former_node(id) =
         "the pending machine {id} was a node that Muster has no record of. If it does not belong to this cluster, \
          approve it for another one or deny it";

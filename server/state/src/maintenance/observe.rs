@@ -14,7 +14,8 @@ use crate::{
     record::{Cluster, JobKind, JobState, Node, Pool},
 };
 
-/// How long the list of unavailable Nodes from a drain round is considered current.
+/// How long the list of unavailable Nodes, which the leader collects while draining, is considered
+/// current.
 const ROUND_FRESH_MS: u64 = 15_000;
 /// How long a completed drain, or a healthy response from the etcd members, is considered current.
 const TRUSTED_MS: u64 = 60_000;
@@ -57,8 +58,8 @@ impl Node {
 }
 
 impl Cluster {
-    /// Checks whether all etcd members except `but` responded, in a survey that started at or after
-    /// `from_ms`.
+    /// Checks whether all etcd members except `but` responded, in a cluster inspection that started
+    /// at or after `from_ms`.
     fn are_etcd_members_healthy(&self, from_ms: u64, but: Option<&str>) -> bool {
         let answer = |mut survey: Survey| {
             let had_members = !survey.etcd.is_empty();

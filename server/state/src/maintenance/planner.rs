@@ -16,13 +16,14 @@ use crate::record::JobKind;
 struct PoolCounts {
     /// The number of machines that are down, including those in maintenance.
     down: u32,
-    /// The number of maintenance turns that end without user action.
+    /// The number of machines in maintenance that will finish without user action.
     turns: u32,
     /// Whether one machine has been upgraded, so that the others can follow in batches.
     proved: bool,
-    /// Whether a machine in the upgrade is draining normally or has finished draining.
+    /// Whether one of the pool's machines is already in maintenance for the upgrade, not counting
+    /// machines whose drain is slow.
     has_first: bool,
-    /// Whether a machine in the upgrade has been given its job.
+    /// Whether one of the pool's machines has been given its upgrade job.
     first_works: bool,
 }
 
@@ -33,9 +34,9 @@ struct Planner<'a> {
     has_failure: bool,
     /// The control planes that are stopped, or not yet known to be healthy again.
     stopped: Vec<usize>,
-    /// Whether a control plane has a maintenance turn that ends without user action.
+    /// Whether a control plane is in maintenance that will finish without user action.
     has_plane_turn: bool,
-    /// Whether each machine was given a job or a turn in this plan.
+    /// Whether this plan has already started a job or a drain on each machine.
     moved: Vec<bool>,
 }
 
@@ -186,8 +187,8 @@ impl<'a> Planner<'a> {
         self.plan.moves.extend(next.map(Move::Enter));
     }
 
-    /// Returns the next stage based on etcd's status: `if_fit` if etcd is compatible, or `if_old`
-    /// if it needs the intermediate upgrade.
+    /// Returns the next upgrade stage based on etcd's version: `if_fit` if etcd is compatible, or
+    /// `if_old` if etcd must first be upgraded to an intermediate version.
     fn etcd(&mut self, if_fit: Stage, if_old: Option<Stage>) -> Option<Stage> {
         match self.view.etcd {
             Etcd::Fit => return Some(if_fit),
@@ -212,7 +213,7 @@ impl<'a> Planner<'a> {
         false
     }
 
-    /// Starts new maintenance turns, user requests first.
+    /// Starts maintenance on further machines, beginning with those that a user requested.
     fn begin_turns(&mut self) {
         let view = self.view;
         let is_free = |it: &Machine| !it.is_in_turn() && it.job.is_none() && !it.failed;
@@ -231,7 +232,8 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Starts a maintenance turn if the budget allows it, and records the wait reason if not.
+    /// Starts a machine's maintenance if its pool's budget of unavailable machines allows it, and
+    /// records the wait reason if not.
     fn begin(&mut self, at: usize, purpose: Purpose, now: bool) {
         let machine = &self.view.machines[at];
         let (pool, budget) = (self.pools[machine.pool], self.view.budgets[machine.pool]);

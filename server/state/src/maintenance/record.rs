@@ -24,25 +24,27 @@ pub struct ClusterMaintenance {
     /// The last [`Survey`](muster_cluster::maintenance::upgrade::Survey) as JSON, truncated to the storage
     /// limits.
     pub survey: String,
-    /// When the last survey started.
+    /// When the last inspection of the cluster started.
     pub survey_ms: u64,
     /// The nodes that were not Ready in the last drain round, and those that were cordoned without
     /// a [`Turn`].
     pub unavailable: BTreeSet<NodeName>,
-    /// When the last drain round started. Its result does not apply to steps that began later.
+    /// When the leader's last pass of draining Nodes started. Its result is ignored for nodes whose
+    /// current maintenance step began later.
     pub round_started_ms: u64,
-    /// When the last drain round ended.
+    /// When the leader's last pass of draining Nodes ended.
     pub round_ms: u64,
-    /// The error of the last survey or drain round. Empty if it succeeded.
+    /// The error from the last try to inspect the cluster or drain Nodes. Empty if it succeeded.
     pub problem: Message,
-    /// The number of consecutive failed surveys and drain rounds.
+    /// The number of consecutive failures to inspect the cluster or drain Nodes.
     pub failures: u32,
-    /// The earliest time at which the next survey or drain round may start.
+    /// The earliest time at which the leader may again inspect the cluster or drain Nodes.
     pub retry_at_ms: u64,
-    /// When maintenance last progressed: a user acted, or a job or a turn began or ended.
+    /// When maintenance last progressed: a user acted, or a job or a node's maintenance began or
+    /// ended.
     pub moved_ms: u64,
-    /// The maintenance turns of nodes that were removed part-way, by node name. Their Nodes are
-    /// still cordoned, so the next node with that name completes the turn.
+    /// The unfinished maintenance operations of removed nodes, by node name. Their Node objects are
+    /// still cordoned, so the next node with the same name completes the operation.
     pub left_turns: BTreeMap<NodeName, Turn>,
 }
 
@@ -85,7 +87,8 @@ pub struct ClusterUpgrade {
     pub at: usize,
     /// The ID of this upgrade: the sequence number of its first event.
     pub number: u64,
-    /// The ID of the work on the current version: the sequence number of that work's first event.
+    /// Identifies the rollout of the current Kubernetes version within this upgrade: the sequence
+    /// number of that rollout's first event.
     pub run: u64,
     /// The stages that have begun, oldest first.
     pub stages: Vec<StageEntry>,
@@ -95,7 +98,7 @@ pub struct ClusterUpgrade {
     pub no_snapshot: bool,
     /// The etcd members that need the intermediate etcd upgrade before the current version.
     pub old_members: Vec<String>,
-    /// The earliest start time of a survey that is still valid for the upgrade.
+    /// The time before which cluster inspections are too old to be used for the upgrade.
     pub survey_from_ms: u64,
     /// When the upgrade began.
     pub began_ms: u64,
@@ -155,20 +158,20 @@ pub struct StageEntry {
 pub struct NodeMaintenance {
     /// The drain or reboot that a user has requested, until it starts.
     pub asked: Option<MaintenanceRequest>,
-    /// The machine's current maintenance turn, which lasts from cordon to uncordon.
+    /// The machine's current maintenance operation, which lasts from cordon to uncordon.
     pub turn: Option<Turn>,
     /// The error of the last maintenance job, if it failed. No new maintenance starts in the
     /// cluster until a user intervenes.
     pub failure: Option<Message>,
     /// The [`ClusterUpgrade::run`] that `done` belongs to.
     pub run: u64,
-    /// The jobs of that run that have succeeded.
+    /// The jobs that have succeeded on the machine for the upgrade version that `run` identifies.
     pub done: Vec<JobKind>,
     /// The [`ClusterUpgrade::number`] of the upgrade from which a user has excluded the machine.
     pub skipped_in: u64,
     /// The version that the kubelet was last upgraded to. Empty if it was never upgraded.
     pub upgraded_to: String,
-    /// The machine's last completed maintenance turn. Its `round_ms` is the end time.
+    /// The machine's last completed maintenance operation. Its `round_ms` is the end time.
     pub last: Option<Turn>,
     /// When Muster last instructed the machine to reboot.
     pub rebooted_ms: u64,
@@ -199,27 +202,28 @@ pub enum Purpose {
     Drain,
 }
 
-/// A maintenance turn: the period in which a machine is cordoned.
+/// One maintenance operation on a machine: cordon and drain it, run its job, and uncordon it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Turn {
     /// The reason for the maintenance.
     pub purpose: Purpose,
-    /// The current step.
+    /// The current step of the maintenance operation.
     pub step: Step,
     /// Whether to also evict Pods that have no controller.
     pub force: bool,
-    /// Whether the turn continues even if another machine has failed.
+    /// Whether this machine's maintenance continues even if that of another machine has failed.
     pub now: bool,
     /// Whether the machine stays cordoned after the work, because a user has drained it.
     pub stays: bool,
-    /// When the turn began, before the drain.
+    /// When the maintenance operation began, before the drain.
     pub began_ms: u64,
     /// When the last Pod was evicted.
     pub drained_ms: u64,
-    /// When the current step began.
+    /// When the current maintenance step began.
     pub step_ms: u64,
-    /// When the last drain round that included the machine ended, within the current step.
+    /// When the leader last finished a drain or uncordon pass that included this machine, during
+    /// the current maintenance step.
     pub round_ms: u64,
     /// A description of the Pod that blocks the drain, and why.
     pub waits_for: Message,
@@ -229,7 +233,7 @@ pub struct Turn {
     pub boot_id: Option<String>,
 }
 
-/// A step of a maintenance turn.
+/// A step of a machine's maintenance operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
     /// The machine's Pods are being evicted.
@@ -247,7 +251,7 @@ pub enum Step {
 }
 
 impl Turn {
-    /// Creates a turn that starts at the given step.
+    /// Creates a maintenance operation that starts at the given step.
     pub fn new(purpose: Purpose, step: Step, now_ms: u64) -> Self {
         Self {
             purpose,
@@ -273,12 +277,14 @@ impl Turn {
         }
     }
 
-    /// Moves the turn past its work: uncordons the machine, or holds it if a user has drained it.
+    /// Advances to the final maintenance step: the machine is uncordoned, or stays cordoned if a
+    /// user has drained it.
     pub(crate) fn leave(&mut self, now_ms: u64) {
         self.enter(if self.stays { Step::Held } else { Step::Uncordoning }, now_ms);
     }
 
-    /// Checks whether the machine may be stopped, or is not yet known to be healthy again.
+    /// Checks whether the machine is possibly down for its maintenance job, or is not yet known to
+    /// be healthy again.
     pub fn is_at_work(&self) -> bool {
         matches!(self.step, Step::Working | Step::Returning)
     }

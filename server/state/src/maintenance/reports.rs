@@ -1,4 +1,4 @@
-//! Records the results of upgrade and reboot jobs, drain rounds and surveys.
+//! Records the results of upgrade and reboot jobs, drains and cluster inspections.
 
 use muster_cluster::{
     claim,
@@ -15,12 +15,13 @@ use crate::{
     record::{Job, JobInput, JobKind, JobState, Node},
 };
 
-/// The maximum number of items kept in each list of a survey.
+/// The maximum number of items kept in each list of a stored cluster inspection result.
 const LISTED_MAX: usize = 64;
-/// The maximum number of maintenance turns of removed nodes kept per cluster: enough for one batch
-/// of a large pool.
+/// The maximum number of unfinished maintenance operations of removed nodes that are kept per
+/// cluster: enough for one batch of a large pool.
 const LEFT_TURNS_MAX: usize = 1_000;
-/// The backoff per consecutive failed survey or drain round, and the maximum backoff.
+/// The backoff that is added for each consecutive failure to inspect a cluster or drain Nodes, and
+/// the maximum backoff.
 const BACKOFF_MS: (u64, u64) = (1_000, 30_000);
 
 impl State {
@@ -104,7 +105,8 @@ impl State {
         self.changes.push(Change::Cluster(id.clone()));
     }
 
-    /// Records whether a survey or a drain round failed, and the backoff before the next one.
+    /// Records whether a cluster inspection or a drain pass failed, and sets the backoff before the
+    /// next one.
     pub(crate) fn note_attempt(&mut self, id: &ClusterId, problem: Option<Message>) {
         let Some(record) = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance) else { return };
         record.failures = if problem.is_none() { 0 } else { record.failures.saturating_add(1) };
@@ -127,8 +129,8 @@ impl State {
         (cluster.maintenance.survey, cluster.maintenance.survey_ms) = (serde_json::json!(survey).to_string(), asked_ms);
     }
 
-    /// Records the result of a drain round. Only requested Nodes count, and only if their turns are
-    /// still at the same step.
+    /// Records the result of one pass of draining and uncordoning Nodes. A Node's result is ignored
+    /// if the Node is not in `asked`, or has since moved to another maintenance step.
     pub(crate) fn note_round(&mut self, id: &ClusterId, asked: &Drain, found: &Drained, started_ms: u64) {
         let known = |state: &Self, name: &str| state.index.by_name(id, &NodeName::parse(name).ok()?).cloned();
         let covered = |state: &Self, name: &str| {
@@ -177,8 +179,9 @@ impl State {
         }
     }
 
-    /// Records the result of an uncordon. `lifted` is `Some` if Muster's cordon was removed, and is
-    /// `true` if another party's cordon remains.
+    /// Records the result of an uncordon. `lifted` is `None` if Muster's cordon was not removed,
+    /// `Some(true)` if it was removed but someone else's cordon remains, and `Some(false)`
+    /// otherwise.
     fn note_uncordon(&mut self, id: &NodeId, lifted: Option<bool>) {
         let now_ms = self.now_ms;
         let Some(own) = self.nodes.get_mut(id).map(|node| &mut node.maintenance) else { return };
@@ -192,8 +195,8 @@ impl State {
         self.node_event(is_cordoned, Reason::MaintenanceEnded, text, id);
     }
 
-    /// Keeps the maintenance turn of a node that is being removed. Its Node stays cordoned, and the
-    /// machine may return under a new record.
+    /// Saves the unfinished maintenance operation of a node that is being removed, because its Node
+    /// object stays cordoned and the machine may enrol again.
     pub(crate) fn keep_turn_of(&mut self, node: &Node) {
         let (Some(turn), Some(place)) = (node.maintenance.turn.clone(), node.placement()) else { return };
         let Some(left) = self.clusters.get_mut(&place.cluster).map(|it| &mut it.maintenance.left_turns) else { return };
@@ -225,7 +228,7 @@ impl State {
         }
     }
 
-    /// Requires a new etcd survey, because a member has joined.
+    /// Requires etcd to be inspected again, because a member has joined.
     pub(crate) fn note_new_member(&mut self, id: &ClusterId) {
         if let Some(upgrade) = self.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) {
             upgrade.survey_from_ms = self.now_ms;
@@ -259,7 +262,7 @@ impl Node {
         own.done.extend((!own.done.contains(&kind)).then_some(kind));
     }
 
-    /// Drops the node's maintenance job and failure. If the node has a maintenance turn, it stays
+    /// Drops the node's maintenance job and failure. If the node is in maintenance, it stays
     /// cordoned.
     pub(crate) fn hold(&mut self, why: Message, now_ms: u64) {
         self.withdraw_jobs(Job::is_maintenance, why, now_ms);

@@ -18,14 +18,14 @@ pub struct View {
     /// Whether the etcd members that need the intermediate upgrade are known, and the machines have
     /// pulled its image.
     pub has_etcd_step: bool,
-    /// Whether an etcd member has joined or was upgraded since the last survey.
+    /// Whether an etcd member has joined or was upgraded since etcd was last inspected.
     pub etcd_has_changed: bool,
     /// Whether the etcd snapshot for this version has been taken, or none is required.
     pub has_snapshot: bool,
-    /// Whether all API servers report the new version, and settings have been reconciled since the
-    /// last one was upgraded.
+    /// Whether all API servers report the new version, and the cluster's settings have been
+    /// reconciled since the last API server was upgraded.
     pub settings_kept: bool,
-    /// Whether a recent drain round has reported which Nodes are unavailable.
+    /// Whether the leader has recently listed which Nodes are unavailable.
     pub knows_who_is_down: bool,
     /// The number of machines that may be unavailable in each pool.
     pub budgets: Vec<u32>,
@@ -62,7 +62,8 @@ pub struct Machine {
     pub able: bool,
     /// Whether the machine is unavailable for a reason other than its own maintenance.
     pub down: bool,
-    /// For a control plane: whether another one is down, is joining or holds the lock.
+    /// For a control plane: whether another control plane is down, is joining or holds a cluster
+    /// lock.
     pub hindered: bool,
     /// Whether an unhealthy cluster condition blocks the machine's control plane jobs.
     pub degraded: bool,
@@ -78,7 +79,7 @@ pub struct Machine {
     pub asked: Option<MaintenanceRequest>,
     /// Whether the machine needs a reboot and its pool allows automatic reboots.
     pub wants_reboot: bool,
-    /// The purpose and step of the machine's maintenance turn, if it has one.
+    /// The purpose and step of the machine's maintenance operation, if one is in progress.
     pub turn: Option<(Purpose, Step)>,
     /// Whether the machine's maintenance continues even if another machine has failed.
     pub urgent: bool,
@@ -88,7 +89,8 @@ pub struct Machine {
     pub drained_long_ago: bool,
     /// For a drained control plane: whether the other etcd members have responded since the drain.
     pub others_answer: bool,
-    /// Whether the machine needs a drain round now.
+    /// Whether the machine must be included in the leader's next pass of draining and uncordoning
+    /// Nodes.
     pub round_due: bool,
     /// Whether the machine is healthy again after its reboot.
     pub is_back: bool,
@@ -120,7 +122,7 @@ pub enum Move {
     EndVersion,
     /// The machine is given a job.
     Open(usize, JobKind),
-    /// The machine's maintenance turn starts with a drain.
+    /// The machine's maintenance starts with a drain.
     Begin(usize, Purpose),
     /// The machine is drained once more before its job.
     DrainAgain(usize),
@@ -155,7 +157,7 @@ pub enum Wait {
     Uncordon(usize),
     /// The pool's budget of unavailable machines is used up.
     Budget(usize),
-    /// The pool's first machine has not been upgraded yet.
+    /// The rest of the pool is waiting until its first machine has been upgraded successfully.
     First(usize),
     /// The etcd members are being queried, and all must respond.
     Etcd,
@@ -163,7 +165,7 @@ pub enum Wait {
     Snapshot,
     /// The cluster's settings are being reconciled.
     Settings,
-    /// A drain round must first report which Nodes are unavailable.
+    /// The leader must first list which Nodes are unavailable.
     Round,
 }
 
@@ -174,14 +176,14 @@ pub struct Plan {
     pub moves: Vec<Move>,
     /// The reasons for waiting, without duplicates, most important first.
     pub waits: Vec<Wait>,
-    /// Whether the leader must run a drain round.
+    /// Whether the leader must run a drain round: one pass of draining and uncordoning Nodes.
     pub round: bool,
-    /// Whether the leader must survey the cluster.
+    /// Whether the leader must inspect the cluster and its etcd.
     pub survey: bool,
 }
 
 impl Machine {
-    /// Checks whether the machine has a maintenance turn that ends without user action.
+    /// Checks whether the machine is in maintenance that will finish without user action.
     pub fn is_in_turn(&self) -> bool {
         self.turn.is_some_and(|(_, step)| step != Step::Held)
     }

@@ -17,8 +17,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Locks a node, so that it receives no instructions until it is unlocked. If the node is already
-/// locked, the original reason is kept.
+/// Locks (quarantines) a node, so that its agent receives no work until the node is unlocked. If
+/// the node is already locked, the original reason is kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LockNode {
@@ -47,16 +47,16 @@ pub(crate) fn lock(state: &mut State, id: &NodeId, reason: Message) {
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
 }
 
-/// Returns the node's cluster if the node is a control plane, whose lock affects other nodes that
-/// wait for locks. Returns `None` for a worker, whose lock affects no other node; a cluster can
-/// have thousands of workers.
+/// Returns the node's cluster if the node is a control plane, because locking or unlocking a
+/// control plane can affect other nodes that wait for a cluster lock. Returns `None` for a worker,
+/// to avoid needlessly refreshing thousands of nodes.
 pub(crate) fn control_plane_cluster(node: &Node) -> Option<ClusterId> {
     let place = node.placement().filter(|place| place.role == Role::ControlPlane)?;
     Some(place.cluster.clone())
 }
 
-/// Locks a node whose key was copied. Also revokes its bootstrap token, which the attacker may
-/// have.
+/// Locks (quarantines) a node whose key was copied. Also revokes its bootstrap token, which the
+/// attacker may have.
 pub(crate) fn lock_as_copied(state: &mut State, id: &NodeId, reason: Message) {
     let token = state.nodes.get(id).and_then(|node| node.bootstrap_token.clone());
     token.iter().for_each(|token| state.revoke_bootstrap_token(token));
@@ -126,7 +126,8 @@ impl RecordDisconnection {
     }
 }
 
-/// Disconnects the nodes whose streams belong to a run of the server that is earlier than `start`.
+/// Marks as disconnected the nodes that connected to `server` before it restarted. `start` is the
+/// server's current start counter.
 pub(crate) fn forget_streams(state: &mut State, server: u64, start: u64, context: Context) {
     let is_gone = |at: &Attachment| at.server == server && at.start < start;
     let gone = state.nodes.values().filter(|node| node.attached.as_ref().is_some_and(is_gone));
@@ -164,9 +165,9 @@ impl RecordLabels {
     }
 }
 
-/// Removes a node. Its identity is no longer accepted, its token is revoked, and no pool token
-/// admits the machine again. The machine and its Node object are not changed. If the node holds the
-/// `etcd-join` lock, the lock is released only when etcd lists no learner.
+/// Removes a node. Its identity is no longer accepted, its token is revoked, and a pool's enrolment
+/// token cannot admit the machine again. The machine and its Node object are not changed. If the
+/// node holds the `etcd-join` lock, the lock is released only when etcd lists no learner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {
@@ -216,8 +217,8 @@ pub(crate) fn remove(state: &mut State, id: &NodeId, reason: Message) {
     state.changes.push(Change::Node(id.clone()));
 }
 
-/// Retries a failed node, normally with a new join attempt. If the failed step follows the join or
-/// is resumable, only that step runs again. A failed upgrade or reboot job is also simply run
+/// Retries a failed node, normally with a new join attempt. If the machine has already joined, or
+/// the failed step can be resumed, only that step runs again. A failed upgrade or reboot job is run
 /// again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -266,8 +267,9 @@ impl RetryNode {
         Ok(())
     }
 
-    /// Extends the init lock to the attempt that resumes `kubeadm init`. If a user has freed the
-    /// lock, the node starts over instead, because another node may have initialised the cluster.
+    /// Carries the init lock over to the new join attempt, which resumes `kubeadm init`. If a user
+    /// has released the lock, the node restarts its join instead, because another node may have
+    /// initialised the cluster.
     fn carry_init_lock(&self, state: &mut State) {
         let Some(node) = state.nodes.get_mut(&self.node) else { return };
         if node.current_step().is_none_or(|step| step.kind != JobKind::Init) {
@@ -281,9 +283,10 @@ impl RetryNode {
     }
 }
 
-/// Unlocks a node. A pending identity renewal without a certificate is discarded, so that either of
-/// two competing keys can request one again. A user who does not trust the machine should remove it
-/// instead.
+/// Unlocks a locked (quarantined) node. If the machine is not trusted, remove the node instead.
+///
+/// A pending key renewal that has no certificate yet is discarded, so that the node can request a
+/// renewal again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UnlockNode {

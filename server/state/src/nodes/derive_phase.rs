@@ -10,12 +10,12 @@ use crate::{
     record::{ApprovalStatus, Cluster, Job, JobKind, JobState, LinkCondition, LockKind, Node, Origin},
 };
 
-/// The findings by which an agent reports that a joined machine is no longer a cluster member: it
+/// The names of the preflight findings that mean a joined machine is no longer a cluster member: it
 /// was reset, or its kubelet cannot start.
 const LOST_MEMBERSHIP_FINDINGS: [&str; 2] = ["WasReset", "KubeletCertificate"];
 
-/// Returns the event message for a node that has entered a new phase. The reason for a lock or a
-/// denial is omitted, because it has its own event.
+/// Returns the event message for a node that has entered a new phase. The reason why a node was
+/// locked or denied is omitted, because a separate event reports it.
 pub(crate) fn event_text(node: &Node) -> Message {
     let message = if node.phase == Phase::Locked {
         &msg::advice_for_locked(&node.id)
@@ -175,7 +175,7 @@ fn without_kubelet(node: &Node) -> Option<(Phase, Message)> {
     node.lacks_kubelet().then(|| (Phase::WaitingForNodeReady, msg::kubelet_not_responding()))
 }
 
-/// Returns the phase that a node is in while this step runs.
+/// Returns the phase that a node is in while the given join step runs.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other kinds are not join steps and have no phase")]
 fn phase_during(step: JobKind) -> Phase {
     match step {

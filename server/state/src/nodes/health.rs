@@ -22,8 +22,8 @@ pub enum NodeProblem {
 }
 
 impl Node {
-    /// Returns how and when the node's agent disconnected, if it is expected to be connected. An
-    /// agent is not expected if it has never connected, is locked out, or ran only to join its
+    /// Returns how and when the node's agent disconnected, if the disconnection is unexpected.
+    /// Returns `None` if the agent has never connected, is locked out, or ran only to join its
     /// machine.
     pub fn disconnection(&self) -> Option<Disconnection> {
         let is_expected = !matches!(

@@ -38,7 +38,7 @@ messages! {
         "its name is taken: the cluster has a Ready Node {node}; if it is an old one, `kubectl delete node` or wait \
          until it is NotReady";
     waiting_for_upgrade() = "it joins when the other control planes have been upgraded";
-    api_link_down(condition, message) = "the link to the cluster's API is {condition}: {message}";
+    api_link_down(condition, message) = "the connection to the cluster's API is {condition}: {message}";
     waiting_for_bootstrap_token() = "its bootstrap token is being created in the cluster";
     no_control_planes_left(name) =
         "its cluster has no control planes left: if one was removed by mistake, approve it again (`muster get \

@@ -1,4 +1,4 @@
-//! The record of a machine: its facts, identity, instructions and progress.
+//! The record of a machine: its facts, identity, jobs and join progress.
 
 pub(crate) mod connection;
 pub mod observation;
@@ -141,8 +141,8 @@ pub struct NextIdentity {
     pub device_key: Option<crate::record::VerifiedDeviceKey>,
 }
 
-/// The last two agent processes that connected for a node. A replaced process never reconnects
-/// unless two agents share one key.
+/// The last two agent processes that connected for a node, kept to detect clones. If the older
+/// process reconnects, two agents share one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Instances {
@@ -176,7 +176,7 @@ impl Instances {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LastFailure {
-    /// The ID of the step that failed.
+    /// The ID of the join step that failed.
     pub step: String,
     /// The cause, from a fixed set of identifiers.
     pub cause: String,
@@ -224,7 +224,7 @@ pub struct Node {
     pub id: NodeId,
     /// When the machine first enrolled, in Unix milliseconds.
     pub created_ms: u64,
-    /// The hardware facts that the machine claims.
+    /// The hardware facts that the machine reports. They are unverified.
     pub facts: Facts,
     /// The revision of `facts`, which increases when they change.
     pub facts_revision: u64,
@@ -240,7 +240,7 @@ pub struct Node {
     pub message: Message,
     /// The node's phase history, oldest first.
     pub timeline: Vec<PhaseEntry>,
-    /// The reason for the lock, if the node is locked.
+    /// The reason why the node is locked (quarantined), if it is.
     pub locked: Option<Message>,
     /// The last preflight report.
     pub preflight: Option<Preflight>,
@@ -250,7 +250,7 @@ pub struct Node {
     pub preflight_judged: u64,
     /// Whether the preflight report passed.
     pub preflight_passed: bool,
-    /// The kernel boot ID from the agent's last hello.
+    /// The kernel boot ID that the agent last reported.
     pub boot_id: String,
     /// The last two agent processes that connected.
     pub instances: Instances,
@@ -258,7 +258,7 @@ pub struct Node {
     pub agent_version: String,
     /// Whether the machine is simulated.
     pub simulated: bool,
-    /// When the agent last sent a hello or a report, or its stream was found to have ended, in Unix
+    /// When the agent last connected, reported on a job, or was found to be disconnected, in Unix
     /// milliseconds.
     pub last_seen_ms: u64,
     /// The number of the current join attempt, or 0 if none has started.
@@ -284,7 +284,7 @@ pub struct Node {
     pub failure: Option<LastFailure>,
     /// The number of consecutive join failures.
     pub failures: u32,
-    /// The bootstrap token of the current attempt.
+    /// The bootstrap token of the current join attempt.
     pub bootstrap_token: Option<TokenId>,
     /// The agent's last observation of its own Node object.
     pub observation: Option<Observation>,
@@ -298,15 +298,15 @@ pub struct Node {
     /// answered or counts as gone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub probed_ms: Option<u64>,
-    /// For a pending machine: the nodes with the same hardware identifiers whose agents have
-    /// responded since it enrolled, and which are therefore different machines.
+    /// For a pending machine: the nodes that share its hardware identifiers but are known to be
+    /// different machines, because their agents have responded since it enrolled.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub other_than: BTreeSet<NodeId>,
     /// The Node object, as last observed in the cluster's API.
     pub api: Option<ApiObservation>,
     /// The decisions on the node's CSRs, oldest first.
     pub requests: Vec<CsrRecord>,
-    /// The record's revision, which increases whenever the node's instructions or status may have
+    /// The record's revision, which increases whenever the node's assigned work or status may have
     /// changed.
     pub revision: u64,
 }
@@ -362,8 +362,8 @@ impl Node {
             && self.steps.iter().all(|step| step.state == JobState::Done || step.kind == JobKind::WaitReady)
     }
 
-    /// Checks whether the agent may offer tunnels: the node is a joined, unlocked control plane
-    /// that has a verified key and is not simulated.
+    /// Checks whether the agent may tunnel connections from Muster to its cluster: the node is a
+    /// joined, unlocked control plane that has a verified key and is not simulated.
     pub fn may_tunnel(&self) -> bool {
         self.is_control_plane()
             && self.has_joined()
@@ -372,7 +372,7 @@ impl Node {
             && !self.simulated
     }
 
-    /// Checks whether the agent may offer tunnels and is connected.
+    /// Checks whether the agent is connected and may tunnel connections from Muster to its cluster.
     pub fn offers_tunnel(&self) -> bool {
         self.may_tunnel() && self.attached.is_some()
     }

@@ -46,8 +46,9 @@ impl ApproveServer {
     }
 }
 
-/// Records a voter's hash of its state changes in one window of the log. Once a quorum has reported
-/// the same hash, any server with a different hash has diverged and stops.
+/// Records a voter's hash of the state changes in one window (a fixed range of entries) of the Raft
+/// log. Once a quorum has reported the same hash, any server with a different hash has diverged and
+/// stops.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CompareState {
@@ -103,7 +104,7 @@ fn emit_divergence_events(state: &mut State, index: u64, before: &Comparison, af
     }
 }
 
-/// Registers a token, by its public key, with which one server can request to join. The token's
+/// Registers the public key of a token with which one server can request to join. The token's
 /// secret never leaves the user's CLI. The token alone grants no access: a user must still approve
 /// the server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -228,8 +229,8 @@ impl PromoteServer {
 }
 
 /// Emits a warning that a server's machine was cloned: a second process has appeared with the
-/// identity of a running server. Proposed by the server that rejected the clone, or by the
-/// original.
+/// identity of a running server. Submitted by the server that rejected the clone, or by the cloned
+/// server itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordCopy {
@@ -252,7 +253,7 @@ impl RecordCopy {
 }
 
 /// Permanently removes a server from the fleet, or rejects a pending one. The leader then removes
-/// it from the Raft group, and starts a new epoch if the server had the current data key.
+/// it from the Raft group, and rotates the data key if the server had the current one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveServer {
@@ -298,7 +299,7 @@ impl RemoveServer {
     }
 }
 
-/// Revokes the user of the server's host, which existed only because the server was a voter.
+/// Revokes the user account that was created for the server's host because the server was a voter.
 fn revoke_host_user(state: &mut State, id: u64, context: Context) {
     let name = host_user(id);
     if state.is_last_administrator(&name) {
@@ -309,8 +310,8 @@ fn revoke_host_user(state: &mut State, id: u64, context: Context) {
     }
 }
 
-/// Checks that another voter remains that can decrypt every secret. Even `force` cannot remove the
-/// last one, because that would destroy the fleet.
+/// Checks that another voter can decrypt every secret. Even `force` cannot remove the last such
+/// voter, because the fleet's secrets would be lost.
 fn check_key_holder_remains(state: &State, id: u64) -> Result<(), Refusal> {
     let mut others =
         state.servers_with_approval_status(ServerStatus::Voter).filter(|server| server.id != id).peekable();

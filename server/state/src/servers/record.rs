@@ -1,6 +1,5 @@
-//! The voters' state hashes at one log position, used to detect a replica that has diverged.
-//!
-//! The records of Muster's own servers: join requests, approvals and desired Raft roles.
+//! The records of Muster's own servers: join requests, approvals, desired Raft roles, and the state
+//! hashes that detect a diverged replica.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -129,8 +128,8 @@ pub struct ServerRecord {
     /// The server's certificate, once issued. It is not secret, because its private key never
     /// leaves the server.
     pub certificate: Option<Certificate>,
-    /// The newest data key epoch that the server was ever given, or 0 if none. Kept after a
-    /// removal, because that epoch must then be replaced.
+    /// The newest data key version that the server was ever given, or 0 if none. Kept after the
+    /// server is removed, to decide whether the data key must be rotated.
     pub knew_epoch: u32,
 }
 

@@ -26,8 +26,8 @@ pub struct AddUser {
     pub key: Digest,
     /// The user's role.
     pub role: UserRole,
-    /// The ID of the voter that registers its host's root account as the user `server-<number>`. An
-    /// existing user of that name is replaced.
+    /// Set if a voter is registering root on its own host as the user `server-<number>`: the ID of
+    /// that voter. An existing user of that name is replaced.
     pub server: Option<u64>,
 }
 
@@ -151,9 +151,9 @@ impl RenewUser {
 pub struct RevokeUser {
     /// The user's name.
     pub name: String,
-    /// If set, also revokes the users, tokens and join commands that [`State::grants_of`] returns.
-    /// This is atomic, so none of them can create another in the meantime. The value is the name of
-    /// the requesting user, who is not revoked.
+    /// If set, also revokes the users, tokens and join commands that the revoked user created (see
+    /// [`State::grants_of`]). They are revoked atomically, so none can be used to create more in
+    /// the meantime. The value is the name of the requesting user, who is exempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_all_but: Option<String>,
 }

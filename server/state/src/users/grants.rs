@@ -75,9 +75,9 @@ impl State {
         self.users = users;
     }
 
-    /// Returns everything still valid that `name` created, directly or through users that it added
-    /// (revoked or not), each with its creator. `asker` and its creations are excluded, unless
-    /// `asker` is `name`.
+    /// Returns the valid credentials and accounts that user `name` created, each with its creator.
+    /// Also follows the users that `name` added, even if they are revoked. The requesting user
+    /// `asker` and everything that `asker` created are excluded, unless `asker` is `name`.
     pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name, asker]), vec![name], Vec::new());
         while let Some(maker) = open.pop() {

@@ -53,7 +53,7 @@ proptest! {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn random_histories_never_remove_members_unsafely(choices in prop::collection::vec(any::<[u8; 3]>(), 1..200)) {
+    fn random_event_sequences_never_cause_an_unsafe_member_removal(choices in prop::collection::vec(any::<[u8; 3]>(), 1..200)) {
         let (mut world, _) = one_at_etcd();
         machine(&mut world, 3);
         for choice in choices {

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn failure_without_reset_keeps_finished_steps_and_revokes_token() {
+fn join_failure_without_reset_keeps_finished_steps_and_revokes_the_token() {
     let (mut world, holder, _) = two_at_etcd();
     let token = world.node(&holder).bootstrap_token.clone().unwrap();
     world.report(&holder, failure("Timeout", false));

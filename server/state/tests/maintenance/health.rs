@@ -61,7 +61,7 @@ fn unhealthy_control_plane_blocks_upgrades_and_drains() {
 }
 
 #[test]
-fn unobserved_cluster_is_not_drained() {
+fn nodes_are_not_drained_until_cluster_health_has_been_observed() {
     let mut fleet = Fleet::new();
     fleet.world.state.clusters.get_mut(&"c1".into()).unwrap().health = ClusterHealth::default();
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
@@ -83,7 +83,7 @@ fn dns_failure_blocks_drains_but_not_control_plane_upgrade() {
 }
 
 #[test]
-fn unhealthy_node_and_urgent_work_are_not_blocked() {
+fn unhealthy_cluster_still_allows_urgent_reboots_and_rebooting_the_faulty_node() {
     let mut fleet = Fleet::new();
     fleet.observe(ApiServersReady, False, &["cp2"]);
     fleet.observe(SchedulerReady, Unknown, &[]);
@@ -97,7 +97,7 @@ fn unhealthy_node_and_urgent_work_are_not_blocked() {
 }
 
 #[test]
-fn node_named_by_dns_is_exempt_only_from_dns() {
+fn node_causing_a_dns_failure_may_be_drained_unless_another_condition_is_unhealthy() {
     let mut fleet = Fleet::new();
     fleet.observe(DnsReady, False, &["w1"]);
     assert_eq!(fleet.cluster().blocking_condition("w1", true), None);
@@ -123,7 +123,7 @@ fn failed_control_plane_upgrade_is_retried_despite_outage() {
 }
 
 #[test]
-fn single_control_plane_completes_although_drain_stops_dns() {
+fn single_control_plane_finishes_maintenance_although_its_drain_stops_dns() {
     let mut fleet = Fleet::single();
     fleet.world.done(upgrade(&[NEW]));
     fleet.run_to(&id(1), JobKind::UpgradeKubelet);
@@ -151,7 +151,7 @@ fn at_settings() -> Fleet {
 }
 
 #[test]
-fn kubelet_upgrade_blocked_for_all_api_server_versions() {
+fn kubelet_upgrade_is_blocked_until_all_api_servers_report_the_new_version() {
     let mut fleet = at_settings();
     [1, 2].into_iter().for_each(|machine| fleet.api_server_reports(&id(machine), NEW));
     for version in ["", OLD] {

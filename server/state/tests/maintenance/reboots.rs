@@ -11,7 +11,7 @@ use muster_state::{
 use super::*;
 
 #[test]
-fn drained_node_uses_budget_and_stays_drained_after_reboot() {
+fn drained_node_counts_against_the_pool_budget_and_stays_drained_after_a_reboot() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
     fleet.run();
@@ -25,7 +25,7 @@ fn drained_node_uses_budget_and_stays_drained_after_reboot() {
 }
 
 #[test]
-fn drain_round_affects_only_its_own_nodes() {
+fn drain_result_affects_only_the_nodes_that_were_to_be_drained() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
     fleet.begin_turn(&id(4));
@@ -40,7 +40,7 @@ fn drain_round_affects_only_its_own_nodes() {
 }
 
 #[test]
-fn failed_drain_round_or_survey_is_retried_with_backoff() {
+fn failed_drain_or_cluster_inspection_is_retried_with_backoff() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     fleet.begin_turn(&id(4));
@@ -62,7 +62,7 @@ fn failed_drain_round_or_survey_is_retried_with_backoff() {
 }
 
 #[test]
-fn stale_drain_round_does_not_mark_node_drained() {
+fn outdated_drain_result_does_not_mark_a_node_as_drained() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
     fleet.begin_turn(&id(4));
@@ -78,7 +78,7 @@ fn stale_drain_round_does_not_mark_node_drained() {
 }
 
 #[test]
-fn stale_drain_round_does_not_mark_rebooted_node_ready() {
+fn outdated_drain_result_does_not_mark_a_rebooted_node_as_ready() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     let job = fleet.run_to(&id(4), JobKind::Reboot);
@@ -93,7 +93,7 @@ fn stale_drain_round_does_not_mark_rebooted_node_ready() {
 }
 
 #[test]
-fn next_reboot_and_etcd_join_wait_for_all_etcd_members() {
+fn next_reboot_and_etcd_join_wait_until_all_etcd_members_are_healthy() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { nodes: [id(1), id(2)].into(), now: true, ..ask(NodeAction::Reboot, &id(1)) });
     fleet.etcd[0] = "";
@@ -106,7 +106,7 @@ fn next_reboot_and_etcd_join_wait_for_all_etcd_members() {
 }
 
 #[test]
-fn required_reboot_repeats_at_most_every_12_hours() {
+fn node_that_keeps_requiring_a_reboot_is_rebooted_at_most_every_12_hours() {
     let mut fleet = Fleet::new();
     let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
     fleet.send_hello(&id(4), OLD, |hello| hello.preflight.findings.push(finding));
@@ -121,7 +121,7 @@ fn required_reboot_repeats_at_most_every_12_hours() {
 }
 
 #[test]
-fn diskless_node_reboots_once_and_fails_on_old_image() {
+fn diskless_upgrade_reboots_once_and_fails_if_the_node_boots_the_old_image() {
     let mut fleet = Fleet::new();
     fleet.send_hello(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
     fleet.world.done(upgrade(&[NEW, "v1.38.1"]));
@@ -161,7 +161,7 @@ fn reenrolled_diskless_node_is_uncordoned_without_second_reboot() {
 }
 
 #[test]
-fn dead_etcd_member_without_record_blocks_control_plane_reboot() {
+fn dead_etcd_member_that_matches_no_node_blocks_a_control_plane_reboot() {
     let mut fleet = Fleet::new();
     fleet.world.done(RemoveNode { node: id(1), reason: String::new(), force: false });
     fleet.etcd[0] = "";
@@ -188,7 +188,7 @@ fn reboot_retry_does_not_deadlock_with_control_plane_join() {
 }
 
 #[test]
-fn foreign_cordon_allows_reboot_and_counts_against_budget() {
+fn node_cordoned_by_someone_else_can_reboot_and_counts_against_the_pool_budget() {
     for cordon_before_drain in [true, false] {
         let mut fleet = Fleet::new();
         let name = fleet.world.node(&id(4)).label();
@@ -229,7 +229,7 @@ fn node_not_ready_after_reboot_stays_cordoned() {
 }
 
 #[test]
-fn dead_worker_can_be_skipped_and_required_reboot_cancelled() {
+fn dead_worker_can_be_skipped_and_an_automatic_reboot_can_be_cancelled() {
     let mut fleet = Fleet::new();
     fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
     let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
@@ -247,7 +247,7 @@ fn dead_worker_can_be_skipped_and_required_reboot_cancelled() {
 }
 
 #[test]
-fn stale_drain_is_repeated_before_job() {
+fn node_drained_too_long_ago_is_drained_again_before_its_job() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
     fleet.begin_turn(&id(4));
@@ -312,7 +312,7 @@ fn worker_with_device_key_reboots_once_and_is_uncordoned() {
 }
 
 #[test]
-fn rejoining_worker_counts_as_down_and_is_awaited() {
+fn rejoining_worker_counts_as_down_and_the_upgrade_waits_for_it() {
     let (mut fleet, worker) = with_device_key();
     boots_again(&mut fleet, &worker);
     fleet.world.done(upgrade(&[NEW]));

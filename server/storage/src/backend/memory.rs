@@ -13,7 +13,7 @@ use crate::Error;
 pub enum Event {
     Write,
     Sync,
-    /// Recorded by the test when its write is acknowledged as durable.
+    /// Marks the point at which the store told the test that a write was durable.
     Acknowledge,
 }
 

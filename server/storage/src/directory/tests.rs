@@ -15,7 +15,7 @@ fn unwanted(_: &Path) -> Result<(), Error> {
 }
 
 #[test]
-fn lock_error_names_directory_and_owner() {
+fn lock_error_names_the_directory_and_the_process_that_holds_the_lock() {
     let temp_dir = tempfile::tempdir().unwrap();
     let path = temp_dir.path().join("data");
     let _first = DataDirectory::open(&path).unwrap();
@@ -53,7 +53,7 @@ fn log_is_created_only_once() {
 }
 
 #[test]
-fn interrupted_creation_restarts() {
+fn interrupted_log_creation_starts_over_on_the_next_open() {
     let temp_dir = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(temp_dir.path()).unwrap();
     fs::create_dir(temp_dir.path().join("log.new")).unwrap();
@@ -63,7 +63,7 @@ fn interrupted_creation_restarts() {
 }
 
 #[test]
-fn creation_interrupted_after_marker_is_completed() {
+fn log_creation_interrupted_after_writing_the_format_marker_is_completed_on_next_open() {
     let temp_dir = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let log = directory.log(make).unwrap();
@@ -73,7 +73,7 @@ fn creation_interrupted_after_marker_is_completed() {
 }
 
 #[test]
-fn log_without_marker_is_rejected_and_preserved() {
+fn log_without_a_format_marker_file_is_rejected_and_left_untouched() {
     let temp_dir = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let log = directory.log(make).unwrap();
@@ -103,7 +103,7 @@ fn malformed_or_unsupported_marker_is_rejected() {
 }
 
 #[test]
-fn pre_release_directory_is_rejected_and_preserved() {
+fn directory_written_by_a_pre_release_build_is_rejected_and_left_untouched() {
     let temp_dir = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let log = directory.log(make).unwrap();
@@ -122,7 +122,7 @@ fn marker_format_is_stable() {
 }
 
 #[test]
-fn generation_is_strictly_increasing() {
+fn start_counter_is_strictly_increasing() {
     let temp_dir = tempfile::tempdir().unwrap();
     let count = |at_least| DataDirectory::open(temp_dir.path()).unwrap().next_generation(at_least);
     assert_eq!((count(0).unwrap(), count(0).unwrap(), count(7).unwrap(), count(2).unwrap()), (1, 2, 7, 8));

@@ -39,7 +39,7 @@ async fn append(store: &Store, watcher: &Memory, index: u64) -> oneshot::Receive
 }
 
 #[test]
-fn checker_detects_acknowledgement_before_sync() {
+fn ordering_checker_detects_an_acknowledgement_that_precedes_the_sync() {
     use Event::{Acknowledge, Sync, Write};
     assert_eq!(first_premature_ack(&[Write, Sync, Acknowledge, Acknowledge]), None);
     assert_eq!(first_premature_ack(&[Write, Acknowledge, Sync]), Some(1));
@@ -150,7 +150,7 @@ async fn log_of_another_server_is_rejected() {
 }
 
 #[tokio::test]
-async fn backend_without_identity_is_rejected() {
+async fn backend_without_a_stored_server_id_is_rejected() {
     let refused = Store::start(Memory::default(), 1).map(|_| ()).unwrap_err();
     assert!(matches!(refused, Error::Damaged { .. }), "{refused}");
 }

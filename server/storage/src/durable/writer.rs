@@ -179,8 +179,8 @@ impl<B: Backend> Writer<B> {
         Ok(())
     }
 
-    /// Returns `error`, or retries the sync if that bug is planted for tests. A successful second
-    /// fsync does not mean that the data is durable.
+    /// Returns the sync `error` unchanged. Retries the sync only if a test has injected that as a
+    /// deliberate bug: a successful second fsync does not mean that the data is durable.
     fn sync_again(&mut self, error: Error) -> Result<(), Error> {
         if cfg!(feature = "planted-bug-fsync-retried") { self.backend.sync() } else { Err(error) }
     }

@@ -66,7 +66,7 @@ fn append_with_gap_or_overlap_is_rejected() {
 }
 
 #[test]
-fn log_continues_after_purge_past_end() {
+fn purge_beyond_the_last_record_makes_the_log_continue_after_the_purge_point() {
     let mut fixture = Fixture::with_records(0..3);
     fixture.write(|log, batch| log.purge(batch, point(10))).unwrap();
     fixture.write(|log, batch| log.append(batch, 11, b"eleven")).unwrap();
@@ -84,7 +84,7 @@ fn purge_point_never_moves_backwards() {
 }
 
 #[test]
-fn read_respects_byte_limit_but_returns_one_record() {
+fn read_respects_the_byte_limit_but_returns_at_least_one_record() {
     let fixture = Fixture::with_records(0..9);
     let one = payload(0).len();
     assert_eq!(fixture.log.read(&fixture.backend, 2..9, 0).unwrap().len(), 1);
@@ -114,7 +114,7 @@ fn record_from_divergent_log_is_detected() {
 }
 
 #[test]
-fn record_before_purge_point_is_detected() {
+fn leftover_record_before_the_purge_point_is_reported_as_corruption() {
     let mut fixture = Fixture::with_records(0..5);
     let before = fixture.backend.pairs_mut().clone();
     fixture.write(|log, batch| log.purge(batch, point(2))).unwrap();

@@ -114,7 +114,7 @@ fn last_segment_with_corrupt_header_is_rejected_and_kept() {
 }
 
 #[test]
-fn corruption_before_last_segment_is_rejected() {
+fn corruption_in_any_segment_but_the_last_fails_the_open() {
     let temp_dir = tempfile::tempdir().unwrap();
     fill(&temp_dir, 200, 200);
     let files = segments(&temp_dir);

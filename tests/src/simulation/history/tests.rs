@@ -31,7 +31,7 @@ fn redeem(machine: u32) -> Op {
 type Line = (u64, Op, Completion);
 
 #[test]
-fn token_race_allows_only_one_winner() {
+fn history_is_valid_only_if_one_of_two_racing_redemptions_of_a_token_succeeds() {
     let linearizable = history(
         TOKEN,
         &[
@@ -163,7 +163,7 @@ fn non_linearizable_histories_are_rejected_for_all_object_kinds() {
 }
 
 #[test]
-fn unknown_outcome_may_or_may_not_be_applied() {
+fn operation_with_unknown_outcome_is_accepted_whether_or_not_it_took_effect() {
     for seen in [0, 1] {
         let linearizable = history(
             COUNTER,

@@ -11,7 +11,7 @@ use super::{Fixture, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn cluster_deletion_restores_csr_approval_without_rollback_warning() -> Result<()> {
+fn deleting_a_cluster_restores_csr_auto_approval_and_is_not_mistaken_for_a_rollback() -> Result<()> {
     let fixture = Fixture::new()?;
     let printed = fixture.run("cluster delete prod --force --yes")?;
     ensure!(printed.contains("certificate renewals was restored") && !printed.contains("reset"), "{printed}");
@@ -43,7 +43,7 @@ fn copy_while_stopped(fixture: &mut Fixture, from: &Path, to: &Path) -> Result<(
 
 #[test]
 #[ignore = "e2e: slow"]
-fn rolled_back_server_warns_when_forgotten_machine_connects() -> Result<()> {
+fn server_with_rolled_back_data_warns_when_a_machine_it_no_longer_knows_connects() -> Result<()> {
     let mut fixture = Fixture::new()?;
     let (data, snapshot) = (fixture.data_dir(), fixture.home().join("snapshot"));
     copy_while_stopped(&mut fixture, &data, &snapshot)?;
@@ -59,7 +59,7 @@ fn rolled_back_server_warns_when_forgotten_machine_connects() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn node_renewed_after_snapshot_is_readmitted_without_rejoin() -> Result<()> {
+fn node_with_a_certificate_newer_than_the_restored_data_is_readmitted_without_rejoining() -> Result<()> {
     let clock = Clock::new()?;
     let mut fixture = Fixture::with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
     let (was, data, snapshot) = (fixture.ready("cp-1")?, fixture.data_dir(), fixture.home().join("snapshot"));

@@ -8,7 +8,7 @@ use super::{Fixture, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn approve_role_can_admit_workers_but_not_control_planes() -> Result<()> {
+fn user_with_the_approve_role_can_admit_workers_but_not_control_planes() -> Result<()> {
     let fixture = Fixture::new()?;
     let directory = fixture.home().join("ann").display().to_string();
     fixture.run(&format!("user add ann --role approver --to {directory}"))?;
@@ -54,7 +54,7 @@ fn bulk_approval_of_control_plane_requires_fingerprint() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn conflicting_claims_to_one_name_require_fingerprint() -> Result<()> {
+fn approval_requires_a_fingerprint_when_two_machines_match_the_same_node_name() -> Result<()> {
     let fixture = Fixture::new()?;
     import(&fixture, "w1", "worker")?;
     let real = fixture.boot(fixture.machine("w1")?, None)?;
@@ -71,7 +71,7 @@ fn conflicting_claims_to_one_name_require_fingerprint() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn copied_control_plane_hardware_does_not_imply_its_pool() -> Result<()> {
+fn machine_with_the_hardware_ids_of_a_control_plane_does_not_inherit_its_pool() -> Result<()> {
     let fixture = Fixture::new()?;
     let stranger = fixture.boot(fixture.machine("stranger")?.with_hardware_of(&fixture.control_plane), None)?;
     let entry = fixture.waiting(&stranger)?;

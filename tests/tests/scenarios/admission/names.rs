@@ -32,7 +32,7 @@ fn boot(fixture: &Fixture, names: &[&str], token: Option<&str>) -> Result<Vec<Ma
 
 #[test]
 #[ignore = "e2e: slow"]
-fn rack_is_admitted_by_approval_or_token_under_host_names() -> Result<()> {
+fn machines_admitted_by_approval_or_token_are_named_after_their_host_names() -> Result<()> {
     let fixture = new_fleet()?;
     let mut rack = boot(&fixture, &["w1", "w2.dc1.example"], None)?;
     rack.iter().chain([&fixture.control_plane]).try_for_each(|machine| fixture.waiting(machine).map(drop))?;

@@ -83,7 +83,7 @@ async fn unknown_tokens_write_nothing_to_raft_log() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn token_rejection_reason_appears_in_get_and_describe() -> Result<()> {
+fn reason_for_rejecting_a_token_appears_in_the_get_and_describe_commands() -> Result<()> {
     let fixture = Fixture::new()?;
     let (spent, second) = (fixture.token("--pool worker --node w1")?, fixture.token("--pool worker --node w1")?);
     let _first = fixture.boot(fixture.machine("w1")?, Some(&spent))?;

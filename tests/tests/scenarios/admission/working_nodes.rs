@@ -7,7 +7,7 @@ use super::{Fixture, prod, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn suggested_command_admits_duplicate_hardware_beside_original() -> Result<()> {
+fn suggested_command_admits_a_machine_with_duplicate_hardware_ids_and_keeps_the_original() -> Result<()> {
     let fixture = Fixture::new()?;
     let first = fixture.worker("w1")?;
     let duplicate = fixture.boot(fixture.machine("duplicate")?.with_hardware_of(&first), None)?;
@@ -22,7 +22,7 @@ fn suggested_command_admits_duplicate_hardware_beside_original() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn suggested_command_admits_second_hardware_duplicate() -> Result<()> {
+fn suggested_commands_admit_two_machines_that_duplicate_the_hardware_ids_of_a_node() -> Result<()> {
     let fixture = Fixture::new()?;
     let node = fixture.worker("w1")?;
     let [first, second] = ["a", "b"].map(|name| fixture.boot(fixture.machine(name)?.with_hardware_of(&node), None));
@@ -145,7 +145,7 @@ fn accidentally_removed_worker_is_readmitted_without_rejoin() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn apply_reports_pool_mismatch_and_confirms_deleting_pool_with_token() -> Result<()> {
+fn apply_reports_nodes_in_the_wrong_pool_and_asks_before_deleting_a_pool_that_has_tokens() -> Result<()> {
     let fixture = Fixture::new()?;
     let _worker = fixture.worker("w1")?;
     let today = fixture.file("today.yaml", &prod().pool("gpu", "worker", "token", &["w1"]).text())?;

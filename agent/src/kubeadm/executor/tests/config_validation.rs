@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn invalid_config_fails_step_before_any_change() {
+async fn invalid_kubeadm_config_fails_the_join_before_the_machine_is_changed() {
     let refused = |line: &str| FakeHost { answers: vec![(VALIDATE, 1, vec![line.to_owned()])], ..FakeHost::default() };
     let host =
         Arc::new(refused("error: podSubnet: Invalid value: \"10.0.0.0/30\": the size of pod subnet is too small"));

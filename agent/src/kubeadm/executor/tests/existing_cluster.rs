@@ -44,7 +44,7 @@ async fn init(endpoint: &str, ca: &CertifiedIssuer<'static, KeyPair>, mode: Mode
 }
 
 #[tokio::test]
-async fn init_is_refused_only_if_endpoint_serves_cluster_ca() {
+async fn init_is_refused_only_if_the_endpoint_already_serves_a_certificate_from_the_cluster_ca() {
     let (ca, other) = (new_ca(), new_ca());
     let endpoint = serve(&ca).await;
     let (outcome, host) = init(&endpoint, &ca, Mode::Fresh).await;

@@ -32,13 +32,13 @@ async fn images_after(end: Option<bool>, next_boot: &str, resumed: Option<bool>)
 }
 
 #[tokio::test]
-async fn reboot_before_flush_removes_only_images_pulled_by_step() {
+async fn only_newly_pulled_images_are_removed_if_the_machine_rebooted_before_they_were_flushed() {
     assert_eq!(images_after(None, "second", None).await, [PRELOADED, WORKLOAD]);
     assert_eq!(images_after(None, "second", Some(false)).await, [PRELOADED, WORKLOAD]);
 }
 
 #[tokio::test]
-async fn images_are_kept_after_flush_success_or_without_reboot() {
+async fn pulled_images_are_kept_if_they_were_flushed_or_the_machine_did_not_reboot() {
     for (end, next_boot, resumed) in [
         (Some(true), "second", None),
         (Some(false), "second", None),

@@ -72,7 +72,7 @@ async fn stale_manifests_and_certificates_fail_preflight_before_join() {
 }
 
 #[tokio::test]
-async fn truncated_kubelet_certificate_falls_back_to_previous_one() {
+async fn truncated_kubelet_certificate_is_replaced_with_the_previous_one() {
     let whole = certificate("system:node:n1");
     let [old, older] = ["2026-05-01-00-00-00", "2026-01-01-00-00-00"]
         .map(|date| format!("/var/lib/kubelet/pki/kubelet-client-{date}.pem"));
@@ -124,7 +124,7 @@ async fn init_issues_kubelet_certificate_before_starting_cluster() {
 }
 
 #[tokio::test]
-async fn join_evidence_reflects_files_and_node_registration() {
+async fn inspection_of_an_interrupted_join_reports_its_files_and_whether_the_node_registered() {
     let host = Arc::new(FakeHost::default());
     let kubeadm = Kubeadm::new(host.clone());
     assert!(!kubeadm.evidence("n1").await.traces);

@@ -7,7 +7,7 @@ const ETCD: &str = "/etc/kubernetes/manifests/etcd.yaml";
 const PEER: &str = "/etc/kubernetes/pki/etcd/peer.crt";
 
 #[tokio::test]
-async fn only_expected_static_pods_are_reported_unready() {
+async fn static_pod_is_reported_unready_only_if_it_should_be_running_on_this_node() {
     for (case, files, readyz, has_quorum, expected) in [
         ("worker", &[][..], 500, false, ""),
         ("waits for its turn to join etcd", &[API, PEER], 500, false, ""),

@@ -36,7 +36,7 @@ fn assert_fails((outcome, reboots): (JobResult, usize), words: &str, expected: u
 }
 
 #[tokio::test(start_paused = true)]
-async fn reboot_is_issued_once_and_fails_if_machine_stays_up() {
+async fn reboot_job_requests_one_reboot_and_fails_if_the_machine_stays_up() {
     assert_eq!(reboot("b1\n", &Arc::default(), 1).await, (JobResult::Stopped, 1));
     assert_fails(reboot("", &Arc::default(), 1).await, "cannot detect a reboot", 0);
     assert_fails(
@@ -52,7 +52,7 @@ async fn reboot_is_issued_once_and_fails_if_machine_stays_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn package_lock_unresponsive_etcd_or_disabled_kubelet_blocks_reboot() {
+async fn reboot_is_blocked_by_a_package_lock_an_unresponsive_etcd_or_a_disabled_kubelet() {
     let installing = FakeHost { locked: "/var/lib/dpkg/lock-frontend", ..FakeHost::default() };
     assert_fails(reboot("b1", &Arc::new(installing), 3600).await, "packages are being installed", 0);
     let alone = FakeHost { silent: vec!["cp2".to_owned()], ..FakeHost::default() };
@@ -73,7 +73,7 @@ async fn reboot_completes_when_node_is_ready_with_new_boot_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn persistent_reboot_required_flag_is_ignored_until_changed() {
+async fn marker_file_that_survives_a_reboot_requests_another_only_if_its_package_list_changes() {
     let host = with_node("b2", "True");
     host.write_atomic("/run/reboot-required", 0, b"").unwrap();
     reboot("b2", &host, 1).await;
@@ -83,7 +83,7 @@ async fn persistent_reboot_required_flag_is_ignored_until_changed() {
 }
 
 #[tokio::test]
-async fn reboot_required_file_changes_stamp_and_lists_packages() {
+async fn reboot_required_file_is_detected_as_a_change_and_its_packages_are_reported() {
     let host = Arc::new(FakeHost { missing: "needs-restarting", ..FakeHost::default() });
     let kubeadm = Kubeadm::new(host.clone());
     let before = kubeadm.stamp();
@@ -96,7 +96,7 @@ async fn reboot_required_file_changes_stamp_and_lists_packages() {
 }
 
 #[tokio::test]
-async fn needs_restarting_is_cached_and_its_errors_are_ignored() {
+async fn result_of_the_needs_restarting_command_is_cached_and_its_errors_are_ignored() {
     let (host, cache) = (host_with_output("needs-restarting -r", 1, "  * kernel"), NeedsRestartingCache::default());
     for (database, calls) in [(b"1", 1), (b"1", 1), (b"2", 2)] {
         host.write_atomic("/var/lib/rpm/rpmdb.sqlite", 0, database).unwrap();

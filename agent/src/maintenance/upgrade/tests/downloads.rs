@@ -28,7 +28,7 @@ async fn partial_download_is_deleted_at_startup() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn wrong_architecture_image_fails_fetch_until_archive_replaces_it() {
+async fn fetch_job_fails_on_an_image_for_another_architecture_until_an_archive_replaces_it() {
     let (host, mut target) = mk_machine(false);
     host.world().foreign_images.insert("r/pause:3".to_owned());
     let failure = execute(&host, FetchBinaries, &target).await.unwrap_err();

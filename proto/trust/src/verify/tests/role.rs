@@ -10,7 +10,7 @@ fn listener(fleet: &Fleet, role: Role) -> RoleVerifier {
 }
 
 #[test]
-fn listener_accepts_only_its_own_role() {
+fn listener_accepts_only_certificates_with_the_role_that_it_serves() {
     let fleet = mk_fleet();
     for listening in Role::ALL {
         for calling in Role::ALL {
@@ -42,7 +42,7 @@ fn leaf_signed_directly_by_root_is_rejected() {
 }
 
 #[test]
-fn same_named_intermediate_of_other_fleet_is_rejected() {
+fn certificate_from_another_fleets_intermediate_with_the_same_name_is_rejected() {
     let (fleet, other) = (mk_fleet(), mk_fleet());
     let error = listener(&fleet, Role::Node).check(&other.leaf(Role::Node, "n").der, now()).unwrap_err();
     assert!(matches!(error, VerifyError::Chain { .. }), "{error}");
@@ -103,7 +103,7 @@ fn leaf_expiry_is_checked_but_intermediate_expiry_is_not() {
 }
 
 #[test]
-fn rotation_accepts_both_intermediates_and_reports_specific_error() {
+fn during_rotation_both_intermediates_are_trusted_and_expiry_is_reported_for_either() {
     let fleet = mk_fleet();
     let next = mk_intermediate(&fleet.root, Role::Node, 1000);
     let both = vec![fleet.node.der().clone(), next.der().clone()];

@@ -43,7 +43,7 @@ fn server_of_pinned_fleet_is_accepted() {
 
 /// A removed server's certificate may remain valid for hours.
 #[test]
-fn only_removed_server_is_rejected() {
+fn removed_server_is_rejected_while_other_servers_are_accepted() {
     let fleet = mk_fleet();
     for verifier in verifiers(&fleet) {
         let verifier = verifier.refusing(["2".to_owned()]);
@@ -143,7 +143,7 @@ fn pinned_root_must_be_self_signed() {
 }
 
 #[test]
-fn two_roots_with_pinned_key_are_ambiguous() {
+fn chain_with_two_roots_that_have_the_pinned_key_is_rejected_as_ambiguous() {
     let fleet = mk_fleet();
     let mut params = mk_params("fleet root", 2000);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -245,7 +245,7 @@ fn expired_or_not_yet_valid_leaf_is_rejected() {
 }
 
 #[test]
-fn at_any_time_ignores_clock_but_rejects_other_fleets() {
+fn verifier_that_ignores_validity_dates_still_rejects_other_fleets() {
     let (fleet, other_fleet) = (mk_fleet(), mk_fleet());
     let (leaf, other) = (fleet.leaf(Role::Server, "1"), other_fleet.leaf(Role::Server, "1"));
     let verifier = pinned(&fleet).at_any_time();

@@ -39,7 +39,7 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 }
 
 #[test]
-fn cluster_option_is_accepted_only_where_it_selects() {
+fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
     let selecting = "describe, events, get, job list, job submit, join-command, logs, node adopt, node approve, \
         node deny, node describe, node drain, node import, node list, node lock, node reboot, node remove, \
         node retry, node skip, node uncordon, node unlock, lock release, lock list, token create, token list, wait";

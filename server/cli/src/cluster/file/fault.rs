@@ -65,7 +65,8 @@ fn describe_yaml_error(error: &Error) -> String {
     message.lines().map(plain).collect::<Vec<_>>().join(" ")
 }
 
-/// Removes the position from the end of the parser's message. It is printed at the front instead.
+/// Removes the line and column from the end of a YAML parser message, because the formatted error
+/// already starts with them.
 fn without_position(message: &str) -> String {
     match message.rsplit_once(" at line ") {
         Some((message, _)) => message.to_owned(),

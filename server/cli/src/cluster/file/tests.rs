@@ -59,7 +59,7 @@ fn every_field_is_parsed_into_spec() {
 }
 
 #[test]
-fn kubeadm_file_error_suggests_import_command() {
+fn error_for_a_kubeadm_config_file_suggests_the_import_command() {
     let failure = read("apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n", "kubeadm.yaml").unwrap_err();
     assert!(failure.next.unwrap().contains("muster cluster import --kubeadm kubeadm.yaml"));
 }
@@ -89,7 +89,7 @@ const REFUSED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn real_world_files_are_accepted_or_rejected_with_reason() {
+fn real_world_files_are_either_accepted_or_rejected_with_an_explanation() {
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors/field");
     let mut wrong = Vec::new();
     let mut seen = 0;
@@ -198,7 +198,7 @@ fn control_plane_pool_rejects_token_admission() {
 }
 
 #[test]
-fn unsafe_discovery_requires_both_settings() {
+fn token_unsafe_discovery_and_skipping_ca_verification_must_be_set_together() {
     check_refused(
         &FILE.replace("      unsafeSkipCAVerification: true\n", ""),
         "cluster.yaml:14:18: token-unsafe lets anyone",
@@ -226,7 +226,7 @@ fn documentation_example_is_valid() {
 }
 
 #[test]
-fn kubernetes_manifest_error_names_its_kind() {
+fn kubernetes_manifest_is_rejected_with_an_error_that_names_its_kind() {
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: { name: web }\nspec: { containers: [] }\n";
     check_refused(pod, "cluster.yaml is a Kubernetes Pod, not a cluster file");
     check_refused(&format!("---\n{pod}---\n{pod}"), "cluster.yaml is a Kubernetes Pod");

@@ -18,7 +18,8 @@ pub(crate) fn find_condition(all: &[Condition], kind: impl Into<&'static str>) -
     all.iter().find(|condition| condition.r#type == kind)
 }
 
-/// Returns the cluster's unhealthy conditions with their types, causes first.
+/// Returns the cluster's unhealthy conditions with their types. A condition comes before those that
+/// it can cause to fail.
 pub(crate) fn unhealthy(cluster: &Cluster) -> impl Iterator<Item = (ClusterCondition, &Condition)> {
     cluster.conditions.iter().filter(|it| !is_healthy(it)).filter_map(|it| Some((it.r#type.parse().ok()?, it)))
 }

@@ -1,5 +1,5 @@
-//! Formatting of pools and locks. A node holds a lock during a step that only one node may
-//! perform at a time.
+//! Formatting of pools and cluster locks. A node holds a lock while it performs an operation that
+//! only one node at a time may perform.
 
 use jiff::Timestamp;
 use muster_cluster::{Admission, Pool};

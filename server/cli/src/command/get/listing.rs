@@ -12,19 +12,21 @@ use crate::console::{Console, Document, Table, json_line, plain, yaml};
 use crate::exit::Failure;
 use crate::show::{self, PoolItem};
 
-/// Maximum commands shown below a table, so that they do not push it off the screen.
+/// Maximum number of suggested commands shown below a table, so that they do not push the table off
+/// the screen.
 const NEXT_SHOWN: usize = 8;
 
 /// A resource that `muster get` can list.
 pub(crate) trait Item: Serialize + Clone {
-    /// The `kind` in JSON and YAML output. Empty for a type with its own `kind` field, which is
-    /// always printed inside a list.
+    /// The `kind` in JSON and YAML output. Empty if the resource already has a field named `kind`;
+    /// such a resource is always printed inside a list.
     const KIND: &'static str;
     /// The `kind` of a list of this resource in JSON and YAML output.
     const LIST: &'static str;
     /// Minimum column widths for rows that are streamed one at a time.
     const WIDTHS: &'static [u16] = &[12, 12, 14, 12, 12, 12, 6, 6];
-    /// The kind to watch for changes. Events use a separate stream.
+    /// The resource kind to request from the `Watch` RPC. Unspecified for events, which have their
+    /// own stream.
     const WATCHED: Kind = Kind::Unspecified;
 
     /// Converts a watch item into the resources that it represents.
@@ -52,7 +54,7 @@ pub(crate) trait Item: Serialize + Clone {
         false
     }
 
-    /// Returns a note that the user should read before, or instead of, the next command.
+    /// Returns a note to print with this resource's suggested command, or in place of it.
     fn note(&self) -> Option<String> {
         None
     }
@@ -303,7 +305,8 @@ fn print_next_steps<T: Item>(items: &[T], console: &mut Console) {
 /// Prints resources as they change, as rows under a single header or as one document each.
 #[derive(Debug, Default)]
 pub(crate) struct WatchPrinter {
-    /// The last printed text of each resource, so that a reopened stream repeats nothing.
+    /// The text last printed for each resource. Used to avoid printing unchanged resources again
+    /// after the watch reconnects.
     printed: BTreeMap<String, String>,
     header: bool,
 }

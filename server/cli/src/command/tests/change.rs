@@ -108,7 +108,7 @@ async fn cluster_import_sends_only_current_kubeconfig_user() {
 }
 
 #[tokio::test]
-async fn kubeconfig_with_exec_plugin_is_rejected_locally() {
+async fn kubeconfig_with_exec_plugin_is_rejected_without_calling_the_server() {
     let (_directory, path) = mk_kubeconfig();
     let text = std::fs::read_to_string(&path).unwrap().replace("{token: abc}", "{exec: {command: aws}}");
     let (_directory, path) = mk_file(&text);
@@ -122,7 +122,7 @@ async fn kubeconfig_with_exec_plugin_is_rejected_locally() {
 }
 
 #[tokio::test]
-async fn cluster_credentials_replaces_kubeconfig() {
+async fn cluster_credentials_command_replaces_the_kubeconfig() {
     let (_directory, path) = mk_kubeconfig();
     let result = run(&format!("cluster credentials old --kubeconfig {path}"), mk_world()).await;
     assert_eq!(result.out, "cluster/old has new credentials\n", "{:?}", result.outcome);
@@ -137,7 +137,7 @@ fn mk_ca() -> String {
 }
 
 #[tokio::test]
-async fn apply_prints_enrolment_command_per_missing_named_node() {
+async fn apply_prints_an_enrolment_command_for_each_listed_node_that_has_not_enrolled() {
     let (_directory, path) = mk_file(FILE);
     let mut world = mk_world();
     world.nodes[0].cluster = "prod".into();
@@ -170,7 +170,7 @@ async fn apply_prints_enrolment_command_per_missing_named_node() {
 }
 
 #[tokio::test]
-async fn apply_replaces_valid_token_only_with_new_tokens_flag() {
+async fn apply_replaces_a_valid_token_only_if_the_new_tokens_flag_is_set() {
     let (_directory, path) = mk_file(FILE);
     let token = |id: &str, node: &str, state: &str| Token {
         id: id.into(),
@@ -228,7 +228,7 @@ async fn invalid_cluster_file_changes_nothing() {
 }
 
 #[tokio::test]
-async fn token_create_prints_secret_and_sends_only_hash() {
+async fn token_create_prints_the_secret_but_sends_only_a_hash_to_the_server() {
     let result = run("token create --pool w --uses 3 --selector serial=S1", mk_world()).await;
     let lines: Vec<&str> = result.out.lines().collect();
     assert_eq!(tokens_in(&result.out), [lines[0]]);
@@ -241,7 +241,7 @@ async fn token_create_prints_secret_and_sends_only_hash() {
 }
 
 #[tokio::test]
-async fn node_bound_token_prints_only_enrolment_command() {
+async fn creating_a_token_bound_to_a_node_prints_only_the_enrolment_command() {
     let result = run("token create --node n5 --ttl 1h", mk_world()).await;
     assert_eq!(result.out.lines().count(), 1);
     assert_eq!(tokens_in(&result.out).len(), 1);
@@ -270,7 +270,7 @@ async fn token_create_warns_if_approval_is_still_required() {
 }
 
 #[tokio::test]
-async fn token_json_output_has_token_command_and_record() {
+async fn token_create_json_output_has_the_token_its_enrolment_command_and_its_stored_record() {
     let result = run("token create -o json", mk_world()).await;
     let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     let token = value["token"].as_str().unwrap();
@@ -305,7 +305,7 @@ async fn token_revoke_accepts_prefix_and_requires_confirmation() {
 }
 
 #[tokio::test]
-async fn approval_sends_reviewed_fingerprint_and_facts_revision() {
+async fn approval_request_carries_the_fingerprint_and_facts_revision_that_the_user_saw() {
     let line = format!("node approve aa --fingerprint sha256:{} --role worker --name n5", "ab".repeat(32));
     let result = run(&line, mk_world()).await;
     assert_eq!((result.outcome.is_ok(), result.out.as_str()), (true, "node/aa01 approved\n"));
@@ -354,7 +354,7 @@ async fn only_irreversible_node_actions_require_confirmation() {
 }
 
 #[tokio::test]
-async fn join_command_output_and_approval_notes() {
+async fn join_command_prints_the_kubeadm_command_and_explains_how_the_csr_is_approved() {
     let result = run("join-command --role control-plane", mk_world()).await;
     assert_eq!(result.out, "kubeadm join …\n");
     assert!(result.err.contains("This command contains a secret"), "{}", result.err);

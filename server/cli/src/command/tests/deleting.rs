@@ -43,7 +43,7 @@ async fn cluster_delete_shows_summary_and_requires_confirmation() {
 }
 
 #[tokio::test]
-async fn cluster_delete_counts_only_own_nodes() {
+async fn cluster_delete_summary_does_not_count_nodes_of_other_clusters() {
     let mut world = world();
     world.clusters.push(mk_cluster("lab"));
     world.nodes.push(mk_node("bb02", "n9", "Ready"));
@@ -53,7 +53,7 @@ async fn cluster_delete_counts_only_own_nodes() {
 }
 
 #[tokio::test]
-async fn cluster_name_conflict_suggests_apply_or_delete() {
+async fn error_for_a_taken_cluster_name_suggests_apply_or_delete() {
     let taken = World { refuse: Some(Status::already_exists("cluster \"prod\" exists already")), ..world() };
     let result = run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2", taken).await;
     assert_eq!(result.failure().exit, Exit::Conflict);
@@ -63,7 +63,7 @@ async fn cluster_name_conflict_suggests_apply_or_delete() {
 }
 
 #[tokio::test]
-async fn node_remove_prints_cleanup_steps_and_former_placement() {
+async fn node_remove_prints_cleanup_steps_and_the_former_cluster_pool_and_name() {
     let mut world = world();
     world.nodes[0].pool = "worker".into();
     let result = run("node remove n1 --yes", world).await;

@@ -56,7 +56,7 @@ async fn etcd_list_shows_members_and_warns_when_stale() {
 }
 
 #[tokio::test]
-async fn etcd_list_explains_missing_observation() {
+async fn etcd_list_fails_with_an_explanation_if_no_members_have_been_observed() {
     let unobserved = World { clusters: vec![mk_cluster("prod")], ..World::default() };
     let result = run("etcd list prod", unobserved).await;
     assert_eq!(result.failure().exit, Exit::Conflict);
@@ -105,7 +105,7 @@ async fn etcd_remove_rejects_unknown_or_ambiguous_member() {
 }
 
 #[tokio::test]
-async fn lock_free_shows_etcd_members_and_requires_confirmation() {
+async fn lock_release_shows_etcd_members_and_requires_confirmation() {
     let lock =
         muster_proto::admin::v1::ClusterLock { kind: "etcd-join".into(), holder: "n2".into(), ..Default::default() };
     let world = || World { locks: vec![lock.clone()], ..mk_observed("") };

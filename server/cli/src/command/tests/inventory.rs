@@ -25,7 +25,7 @@ fn mk_rack() -> World {
 }
 
 #[tokio::test]
-async fn inventory_import_adds_named_nodes_without_approving() {
+async fn inventory_import_adds_nodes_to_the_cluster_spec_without_approving_them() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("rack.csv");
     std::fs::write(&path, "name,mac\nw2,52:54:00:00:00:02\n").unwrap();
@@ -38,7 +38,7 @@ async fn inventory_import_adds_named_nodes_without_approving() {
 }
 
 #[tokio::test]
-async fn approve_matching_shows_differences_and_approves_named_nodes() {
+async fn approve_matching_shows_differences_and_approves_machines_listed_in_the_cluster_file() {
     let result = run("node approve --matching --yes", mk_rack()).await;
     assert!(result.err.contains("it does not have 192.0.2.12"), "{}", result.err);
     let world = result.fake.world();
@@ -50,7 +50,7 @@ async fn approve_matching_shows_differences_and_approves_named_nodes() {
 }
 
 #[tokio::test]
-async fn approve_returned_replaces_former_workers() {
+async fn approve_with_returned_flag_approves_machines_as_the_workers_they_were_before() {
     let facts = |serial: &str| muster_cluster::Facts { serial: serial.into(), ..Default::default() };
     let of = |id: &str, name: &str, phase: &str, serial: &str| Node {
         cluster: "prod".into(),
@@ -79,7 +79,7 @@ async fn approve_returned_replaces_former_workers() {
 }
 
 #[tokio::test]
-async fn approve_matching_excludes_worker_missing_from_fingerprint_file() {
+async fn approve_with_matching_flag_skips_a_worker_missing_from_the_fingerprint_file() {
     let (directory, mut world, key) = (tempfile::tempdir().unwrap(), mk_rack(), format!("sha256:{}", "ab".repeat(32)));
     world.nodes[0].key_fingerprint.clone_from(&key);
     let path = directory.path().join("keys");

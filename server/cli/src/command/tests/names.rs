@@ -23,7 +23,7 @@ fn names(result: &CommandResult) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn hostname_is_suggested_but_never_used_without_prompt() {
+async fn hostname_becomes_the_node_name_only_if_the_user_accepts_it_at_the_prompt() {
     for (answers, name) in [("y\n\n", "h1"), ("y\nNo Name\nw7\n", "w7")] {
         let result = run_with("node approve h1 --role worker", rack(), Some(answers)).await;
         assert!(result.err.contains("Name [h1]: "), "{}", result.err);
@@ -34,7 +34,7 @@ async fn hostname_is_suggested_but_never_used_without_prompt() {
 }
 
 #[tokio::test]
-async fn approve_all_prompts_once_and_generates_names_on_conflict() {
+async fn approve_all_prompts_once_and_generates_names_for_machines_with_the_same_hostname() {
     let result = run_with("node approve --all --role worker", rack(), Some("y\n")).await;
     assert_eq!(result.err.matches("[y/N]").count(), 1);
     assert!(
@@ -48,7 +48,7 @@ async fn approve_all_prompts_once_and_generates_names_on_conflict() {
 }
 
 #[tokio::test]
-async fn fingerprint_file_excludes_missing_and_mismatched_machines() {
+async fn batch_approval_skips_machines_that_the_fingerprint_file_omits_or_contradicts() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("keys");
     std::fs::write(&file, format!("h1 sha256:{}\n", "cd".repeat(32))).unwrap();
@@ -85,7 +85,7 @@ async fn batch_actions_resolve_all_nodes_before_changing_any() {
 }
 
 #[tokio::test]
-async fn since_accepts_dates_times_and_durations() {
+async fn since_option_accepts_dates_times_and_durations() {
     for since in ["2026-11-22T11:00", "2026-11-22T12:00:00+01:00", "1h"] {
         let result = run(&format!("events --since {since}"), mk_world()).await;
         assert_eq!(result.fake.world().event_requests[0].since, at(3600), "{since}");
@@ -95,7 +95,7 @@ async fn since_accepts_dates_times_and_durations() {
 }
 
 #[tokio::test]
-async fn rejected_backup_leaves_no_key_file() {
+async fn failed_backup_leaves_no_key_file_behind() {
     let directory = tempfile::tempdir().unwrap();
     let result = run(&format!("backup {0}/b --key-file {0}/k", directory.path().display()), mk_world()).await;
     assert!(result.outcome.is_err());

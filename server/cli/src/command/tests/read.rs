@@ -24,7 +24,7 @@ async fn nodes_are_sorted_by_name_with_unnamed_last() {
 }
 
 #[tokio::test]
-async fn node_table_is_followed_by_next_commands() {
+async fn node_table_is_followed_by_suggested_commands() {
     let mut world = mk_world();
     world.nodes[2].next = "muster node approve aa01 --fingerprint sha256:ab".into();
     let result = run("get nodes", world).await;
@@ -50,7 +50,7 @@ async fn pool_role_and_phase_filters_apply_only_to_nodes() {
 }
 
 #[tokio::test]
-async fn hostname_selects_node_for_reads_but_not_changes() {
+async fn hostname_can_select_a_node_to_show_but_not_a_node_to_modify() {
     let mut world = mk_world();
     world.nodes[2].facts.as_mut().unwrap().hostname = "h17".into();
     let result = run("get nodes h17 -o name", World { nodes: world.nodes.clone(), ..mk_world() }).await;
@@ -74,7 +74,7 @@ async fn empty_list_prints_message_or_empty_json_list() {
 }
 
 #[tokio::test]
-async fn single_node_is_not_wrapped_in_list() {
+async fn getting_a_single_node_prints_it_without_a_list_wrapper() {
     let result = run("get nodes 7f3 -o json", mk_world()).await;
     let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["id"]), (&"Node".into(), &"7f3c".into()));
@@ -86,7 +86,7 @@ async fn single_node_is_not_wrapped_in_list() {
 }
 
 #[tokio::test]
-async fn ambiguous_or_unknown_node_id_is_conflict() {
+async fn ambiguous_or_unknown_node_id_exits_with_the_conflict_code() {
     let result = run("get node 7f", mk_world()).await;
     assert_eq!(result.failure().exit, Exit::Conflict);
     assert!(result.failure().message.contains("7f3c (n1), 7f99 (n2)"), "{}", result.failure());
@@ -95,7 +95,7 @@ async fn ambiguous_or_unknown_node_id_is_conflict() {
 }
 
 #[tokio::test]
-async fn label_selector_filters_nodes_and_is_rejected_for_locks() {
+async fn label_selector_filters_nodes_but_is_rejected_when_listing_locks() {
     let mut world = mk_world();
     world.nodes[1].facts.as_mut().unwrap().labels.insert("rack".into(), "r1".into());
     let result = run("get nodes -l rack=r1 -o name", world).await;
@@ -104,7 +104,7 @@ async fn label_selector_filters_nodes_and_is_rejected_for_locks() {
 }
 
 #[tokio::test]
-async fn token_keeps_own_kind_field_inside_list() {
+async fn single_token_is_printed_in_a_json_list_so_that_its_own_kind_field_is_kept() {
     let token = Token { id: "abcd1234".into(), kind: "enrolment".into(), ..Token::default() };
     let world = || World { tokens: vec![token.clone()], ..mk_world() };
     let value: serde_json::Value = serde_json::from_str(&run("get tokens abcd -o json", world()).await.out).unwrap();
@@ -126,7 +126,7 @@ async fn clusters_pools_and_locks_are_listed() {
 }
 
 #[tokio::test]
-async fn node_watch_prints_one_header_and_only_changes() {
+async fn node_watch_prints_the_header_once_and_then_only_changed_rows() {
     let mut world = mk_world();
     world.node_updates = vec![mk_node("7f3c", "n1", "Ready"), mk_node("7f99", "n2", "Ready")];
     let (out, _) = run_until("get nodes -w", world, |written| written.out().lines().count() == 5).await;
@@ -192,7 +192,7 @@ async fn watch_reports_additions_and_removals_across_reconnect() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn watch_warns_during_outage_and_names_removed_node() {
+async fn watch_warns_during_an_outage_and_reports_a_removed_node_by_name() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("get nodes -w");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -219,7 +219,7 @@ async fn watch_warns_during_outage_and_names_removed_node() {
 }
 
 #[tokio::test]
-async fn note_depends_on_matches_removed_node_field_not_message_text() {
+async fn get_nodes_prints_the_message_of_a_pending_machine_only_if_it_matches_a_removed_node() {
     for matches_removed_node in [false, true] {
         let mut world = mk_world();
         let node = &mut world.nodes[2];
@@ -327,7 +327,7 @@ async fn grpc_errors_map_to_exit_codes_and_keep_message() {
 }
 
 #[tokio::test]
-async fn status_without_quorum_is_printed_and_exits_unreachable() {
+async fn status_without_quorum_still_prints_output_and_exits_with_the_unreachable_code() {
     let status = Status { stale: true, ..mk_status() };
     let result = run("status", World { status, ..mk_world() }).await;
     assert_eq!(result.outcome, Ok(Exit::Unreachable));
@@ -336,7 +336,7 @@ async fn status_without_quorum_is_printed_and_exits_unreachable() {
 }
 
 #[tokio::test]
-async fn audit_list_prints_table_and_export_is_verbatim() {
+async fn audit_list_prints_a_table_and_audit_export_prints_the_log_unchanged() {
     let record = r#"{"sequence":1,"at_ms":1795305600000,"by":"spiffe://f/user/ann","action":"ApproveNode","what":"node n7","previous":"00"}"#;
     let record = record.replace("\"00\"", &format!("\"{}\"", "0".repeat(64)));
     let world = || World { audit: vec![record.clone(), "{\"signed\":1}".to_owned()], ..mk_world() };

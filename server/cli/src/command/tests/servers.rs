@@ -34,7 +34,7 @@ fn mk_servers() -> World {
 }
 
 #[tokio::test]
-async fn server_list_shows_log_positions_or_unknown() {
+async fn server_list_shows_raft_term_index_and_lag_or_marks_them_as_unknown() {
     let table = "ID   ADDRESS         STATE      ROLE      TERM      INDEX     LAG       VERSION\n\
                  1    10.0.0.1:9446   Leader     voter     3         100       0         0.2.0\n\
                  2    10.0.0.2:9446   Follower   voter     3         96        4         0.2.0\n\
@@ -68,7 +68,7 @@ async fn stale_server_list_is_marked_in_text_and_json() {
 }
 
 #[tokio::test]
-async fn server_list_prints_status_messages_except_for_pending() {
+async fn server_list_prints_status_messages_except_those_of_servers_pending_approval() {
     let mut world = mk_servers();
     world.servers.items[1].message = "its clock is 1 h ahead of the clocks of most voters: correct it".into();
     world.servers.items[3].message = "compare its key".into();
@@ -97,7 +97,7 @@ async fn server_remove_without_quorum_suggests_force_new_cluster() {
 }
 
 #[tokio::test]
-async fn server_token_create_sends_only_hash() {
+async fn server_token_create_sends_only_a_hash_of_the_token() {
     let result = run("server token create", mk_servers()).await;
     let lines: Vec<&str> = result.out.lines().collect();
     let sent = result.fake.world().new_server_tokens[0].clone();
@@ -149,7 +149,7 @@ async fn server_remove_requires_confirmation_and_prints_cleanup_hint() {
 }
 
 #[tokio::test]
-async fn promote_transfer_and_snapshot_print_their_outcome() {
+async fn promote_transfer_leader_and_snapshot_commands_print_their_outcome() {
     let result = run("server promote 3", mk_servers()).await;
     assert_eq!(
         (result.out.as_str(), result.fake.world().changes.clone()),
@@ -168,7 +168,7 @@ async fn promote_transfer_and_snapshot_print_their_outcome() {
 }
 
 #[tokio::test]
-async fn two_voters_trigger_warning_in_list_promote_and_status() {
+async fn list_promote_and_status_commands_warn_when_the_fleet_has_two_voters() {
     let warning = "2 voters are worse than one: if either is lost, the fleet stops; muster server promote";
     assert!(run("server list", mk_servers()).await.err.starts_with(warning));
     let founded = || {
@@ -201,7 +201,7 @@ async fn describe_server_shows_events_and_status_lists_servers() {
 }
 
 #[tokio::test]
-async fn upgrade_status_is_shown_and_finish_requires_confirmation() {
+async fn server_upgrade_status_is_shown_and_finishing_the_upgrade_requires_confirmation() {
     let world = || {
         let mut world = mk_servers();
         world.servers.upgrade = "the upgrade waits for server 2".into();

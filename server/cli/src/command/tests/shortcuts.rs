@@ -19,7 +19,7 @@ async fn list_and_describe_aliases_match_canonical_commands() {
 }
 
 #[tokio::test]
-async fn describe_resolves_bare_name_or_lists_ambiguous_matches() {
+async fn describe_finds_a_resource_by_name_alone_or_lists_the_matches_if_ambiguous() {
     for (name, found) in [("n1", "node/"), ("aa0", "node/"), ("prod", "cluster/prod")] {
         let result = run(&format!("describe {name} -o name"), mk_world()).await;
         assert!(result.out.starts_with(found), "{name}: {:?} {}", result.outcome, result.out);
@@ -35,7 +35,7 @@ async fn describe_resolves_bare_name_or_lists_ambiguous_matches() {
 }
 
 #[tokio::test]
-async fn names_are_completed_only_for_name_arguments() {
+async fn shell_completion_offers_resource_names_only_for_arguments_that_take_one() {
     let mut world = mk_world();
     world.nodes.push(mk_node("bb02", "n$(reboot)", "Ready"));
     let (session, _fake) = mk_session(world).await;

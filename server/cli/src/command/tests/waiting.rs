@@ -12,7 +12,7 @@ async fn wait_returns_immediately_if_condition_already_holds() {
 }
 
 #[tokio::test]
-async fn wait_json_output_is_the_node() {
+async fn wait_with_json_output_prints_the_node() {
     let result = run("wait node/n1 --for phase=Ready -o json", mk_world()).await;
     let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     assert_eq!((&value["kind"], &value["id"]), (&"Node".into(), &"7f3c".into()));
@@ -38,7 +38,7 @@ async fn node_wait_timeout_reports_last_observed_state() {
 }
 
 #[tokio::test]
-async fn wait_covers_node_that_has_not_enrolled_yet() {
+async fn wait_keeps_waiting_for_a_node_that_has_not_enrolled_yet() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("wait node/n7 --for phase=Ready");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -136,7 +136,7 @@ async fn cluster_wait_times_out_with_too_few_nodes() {
 }
 
 #[tokio::test]
-async fn wait_rejects_condition_for_wrong_subject_kind() {
+async fn wait_rejects_a_condition_that_does_not_apply_to_the_resource_kind() {
     assert_eq!(run("wait node/n1 --for workers=1", mk_world()).await.failure().exit, Exit::Usage);
     assert_eq!(run("wait cluster/prod --for phase=Ready", mk_world()).await.failure().exit, Exit::Usage);
     assert_eq!(run("wait cluster/zz --for workers=1", mk_world()).await.failure().exit, Exit::Conflict);
@@ -160,7 +160,7 @@ fn mk_world_with(kind: &str) -> World {
 }
 
 #[tokio::test]
-async fn cluster_ready_requires_healthy_control_plane_and_dns() {
+async fn cluster_counts_as_ready_only_when_its_control_plane_and_dns_are_healthy() {
     for (goal, kind) in
         [("ready", "DNSReady"), ("control-planes=1", "EtcdQuorum"), ("condition=nodesready", "NodesReady")]
     {
@@ -184,7 +184,7 @@ async fn cluster_ready_requires_healthy_control_plane_and_dns() {
 }
 
 #[tokio::test]
-async fn wait_accepts_only_condition_types_of_its_subject() {
+async fn wait_accepts_only_condition_types_defined_for_the_resource_kind() {
     let mut world = mk_world();
     world.nodes[0].conditions = vec![mk_condition("NodeReady", True, "Ready", &[])];
     assert_eq!(

@@ -11,7 +11,8 @@ use crate::dashboard::choices::{clusters, pools};
 use crate::dashboard::machines;
 use crate::show;
 
-/// Maximum number of tokens listed. There is one token for every joining machine.
+/// Maximum number of tokens listed. The limit is needed because every joining machine has its own
+/// token.
 const TOKENS_MAX: usize = 100;
 
 pub(super) fn page(view: &View<'_>) -> Markup {

@@ -1,5 +1,6 @@
-//! Forms for approving machines, either after comparing keys or in bulk for machines that the fleet
-//! recognizes. Each request carries the values that were displayed.
+//! Forms for approving machines, either after comparing key fingerprints or in bulk for machines
+//! that the fleet recognizes. Each approval request includes the values that the user saw, so that
+//! the server can reject it if they have changed.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +20,7 @@ use crate::dashboard::machines::{display_name, status_reason};
 
 /// Separator between the fields of an encoded approval. No name, ID or fingerprint contains it.
 const SEPARATOR: char = '|';
-/// Maximum number of listed machines that must be approved individually.
+/// Maximum number of entries in the list of machines that cannot be approved in bulk.
 const INDIVIDUAL_MAX: usize = 100;
 
 /// Encodes an approval as a form value. The server rejects it if the machine's key or facts have
@@ -48,8 +49,9 @@ fn decode_approval(text: &str) -> Option<ApproveNodeRequest> {
 
 /// Parses a submitted form into approval requests and the page to return to.
 ///
-/// The fields after a `machine` field apply to that machine. A machine submitted as `stranger` is
-/// included only if it is ticked, or if the user chose to approve without comparing keys.
+/// The fields after a `machine` field apply to that machine. A `stranger` field holds a machine
+/// that the fleet does not recognize. Such a machine is included only if its checkbox is ticked, or
+/// if the user chose to approve without comparing key fingerprints.
 pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
     let fields: Vec<(String, String)> = serde_urlencoded::from_bytes(form).ok()?;
     let field = |wanted: &str| fields.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.as_str());

@@ -14,7 +14,8 @@ use crate::dashboard::machines::{StatusCategory, age, display_name, status_reaso
 use crate::dashboard::racks::natural_sort_key;
 use crate::show;
 
-/// Maximum number of machines listed. The others have the same buttons on their own pages.
+/// Maximum number of machines listed on the cluster page. For the remaining machines, the
+/// maintenance buttons are available on each machine's own page.
 const MACHINES_MAX: usize = 50;
 
 /// Renders the page of the named cluster, with status 404 if there is none.

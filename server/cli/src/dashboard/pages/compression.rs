@@ -16,11 +16,11 @@ use crate::dashboard::auth::Viewer;
 /// Maximum page size in bytes, enough for the tiles of the largest fleet.
 const PAGE_MAX: usize = 64 * 1024 * 1024;
 
-/// Responds with 304 if an open page is already up to date, and compresses other responses.
+/// Responds with 304 if the browser's copy of a page is up to date, and compresses other responses.
 ///
 /// The size of a compressed page can leak a secret to an attacker who can trigger many requests
-/// (BREACH). Nothing is therefore compressed before sign-in, and a token appears on a page only
-/// once.
+/// (BREACH). To prevent this, nothing is compressed before sign-in, and a new token is shown in
+/// only one response.
 pub(super) async fn compress_or_not_modified(request: Request, next: Next) -> Response {
     let (headers, path) = (request.headers(), request.uri().path());
     let if_none_match = headers.get(header::IF_NONE_MATCH).cloned();

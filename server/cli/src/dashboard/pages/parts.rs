@@ -149,8 +149,8 @@ pub(super) fn phase(node: &Node) -> Markup {
     html! { span class=(class(kind)) { span aria-hidden="true" { (kind.mark()) " " } (plain(&show::shown_phase(node))) } }
 }
 
-/// Renders a select field. If the first option is empty, the browser requires another one before it
-/// submits the form.
+/// Renders a `<select>` field. If the first option has an empty value, the user must choose another
+/// option before the browser submits the form.
 pub(super) fn select(name: &str, options: &[Choice]) -> Markup {
     html! {
         select name=(name) required { @for (label, option_value) in options { option value=(option_value) { (plain(label)) } } }

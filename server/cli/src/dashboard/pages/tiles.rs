@@ -1,8 +1,8 @@
 //! Renders the fleet as an HTML grid of tiles, each of which links to a machine.
 //!
-//! Refreshes are incremental. An open page sends the name of its tile set and receives the new
-//! tiles, references to those it already has, and one letter for each tile's state. `page.js`
-//! merges them.
+//! Refreshes are incremental. The browser sends the name of the tile set that it is showing. The
+//! response contains the new tiles, references to the tiles that the browser already has, and one
+//! letter per tile that encodes the machine's state. `page.js` merges them into the page.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
@@ -16,7 +16,8 @@ use crate::dashboard::machines::Search;
 use crate::dashboard::racks::{Group, Tile, counts, groups};
 use crate::verdict::MachineState;
 
-/// Number of tile sets remembered. A page with an older one receives all tiles.
+/// Number of recently sent tile sets to remember for incremental refreshes. A browser that shows an
+/// older set receives all tiles again.
 const TILE_SETS_MAX: usize = 32;
 /// With more machines than this, links use ID prefixes, which halves the page size.
 const FULL_IDS_MAX: usize = 200;
@@ -41,8 +42,8 @@ pub(crate) struct SentTileSets {
 type SentTileSet = (String, Vec<u64>);
 
 impl SentTileSets {
-    /// Records a tile set. Returns its name and each tile's position in the earlier set named
-    /// `shown`.
+    /// Remembers `tiles` (tile hashes) as a sent set. Returns the name of that set, and the
+    /// position of each tile in `shown`, the set that the browser already has.
     fn compare(&self, tiles: Vec<u64>, shown: &str) -> (String, Vec<Option<usize>>) {
         let name = format!("{:x}", self.hasher.hash_one(&tiles));
         let mut all = self.pictures.lock().unwrap_or_else(PoisonError::into_inner);
@@ -86,8 +87,8 @@ fn height(groups: &[Group], size: usize) -> usize {
     above + line
 }
 
-/// Chooses the tile size. Sizes above 12 pixels must fit in half of the height of `PHONE_VIEWPORT`, smaller
-/// ones in all of it.
+/// Chooses the tile size in pixels. A size above 12 is used only if the grid then fits in half the
+/// height of `PHONE_VIEWPORT`. With smaller sizes, the grid may use the full height.
 fn size(groups: &[Group]) -> usize {
     let fits = |size: &usize| height(groups, *size) <= if *size > 12 { PHONE_VIEWPORT.1 / 2 } else { PHONE_VIEWPORT.1 };
     SIZES.into_iter().find(fits).unwrap_or(6)

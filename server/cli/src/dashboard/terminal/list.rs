@@ -204,8 +204,8 @@ impl Columns {
         Self { name, place, address, rest: width.saturating_sub(name + Self::PHASE + Self::AGE + place + address) }
     }
 
-    /// Returns the width of the host name column, which is taken from the last column if that is
-    /// wide enough.
+    /// Returns the width of the host name column, or 0 to hide it. The column is shown only if the
+    /// last column is wide enough to give up that space.
     fn host(&self) -> usize {
         if self.rest >= 36 && self.place > 0 { 16 } else { 0 }
     }
@@ -263,7 +263,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn generated_name_is_shown_with_host_name() {
+    fn generated_node_name_is_shown_together_with_the_host_name() {
         let facts = Some(muster_cluster::Facts { hostname: "a1".into(), ..Default::default() }.into());
         let node = Node { id: "7f3c".into(), name: "w-n7f3c".into(), pool: "w".into(), facts, ..Node::default() };
         let line = |width| Columns::of(width).cells(&node, 1, 0).concat();

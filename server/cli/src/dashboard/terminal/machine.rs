@@ -44,7 +44,7 @@ pub(super) fn head(node: &Node, palette: Palette, max_width: usize) -> Lines {
     lines
 }
 
-/// Renders the machine's steps and timeline.
+/// Renders the machine's join steps and timeline.
 pub(super) fn state(node: &Node, palette: Palette, max_width: usize) -> Lines {
     let mut lines = vec![title("Steps")];
     if node.steps.is_empty() {

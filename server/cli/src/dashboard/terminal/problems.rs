@@ -8,8 +8,8 @@ use crate::verdict::{Problem, Verdict};
 
 /// Maximum number of lines for the health summary.
 const SUMMARY_LINES: usize = 2;
-/// Maximum number of lines each for the reason and the fix below the summary. The problems page
-/// shows them in full.
+/// Maximum number of lines for the first problem's reason, and likewise for its fix, below the
+/// health summary. The problems page shows both in full.
 const BRIEF: usize = 2;
 
 /// Renders the health summary, followed by the first problem's reason and fix if `has_space_below` is

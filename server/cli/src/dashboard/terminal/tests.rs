@@ -191,7 +191,7 @@ fn selection_is_kept_when_list_changes() {
 }
 
 #[test]
-fn pasted_text_is_searched_not_run_as_commands() {
+fn pasted_text_goes_to_the_search_field_and_is_not_run_as_key_commands() {
     let mut ui = mk_terminal([mk_waiting(1), mk_node(2, "Ready")], (80, 24));
     assert!(ui.on(&Event::Paste("q\n".into())).is_none());
     assert!(!ui.text().contains("Steps"), "{}", ui.text());

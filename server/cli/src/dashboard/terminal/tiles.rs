@@ -47,8 +47,8 @@ fn state_symbol(state: MachineState, palette: Palette) -> Span<'static> {
     Span::styled(mark, palette.colour(colour))
 }
 
-/// Lays out cells of `each` machines in lines of `max_width` columns, with each group preceded by its
-/// title.
+/// Lays out the cells in lines of `max_width` columns, with each group preceded by its title.
+/// `each` is the number of machines per cell.
 fn lay_out_with_titles(groups: &[Group], each: usize, max_width: usize) -> Vec<Cell> {
     // Give all rack titles the same width, so that racks line up in columns.
     let racks = groups.iter().filter(|group| group.search.rack.is_some());
@@ -134,8 +134,8 @@ impl Tiles {
         true
     }
 
-    /// Renders the legend and the tiles in at most `height` lines. With `chooses`, highlights the
-    /// selected cell and names its worst machine on the last line.
+    /// Renders the legend and the tiles in at most `height` lines. If `chooses` is set, highlights
+    /// the selected cell, and the last line names the machine with the worst state in that cell.
     pub(super) fn lines(
         &mut self,
         palette: Palette,

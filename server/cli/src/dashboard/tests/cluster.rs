@@ -29,7 +29,7 @@ async fn operations(pages: &Pages, path: &str) -> String {
 }
 
 #[tokio::test]
-async fn cluster_page_shows_and_escapes_observed_state() {
+async fn cluster_page_shows_the_observed_cluster_state_with_html_escaped() {
     let (pages, _) = mk_seen_by(Role::Viewer);
     add(&pages.fleet_cache, [mk_joined(1, Step::Idle)]);
     change_cluster(&pages, |cluster| {
@@ -66,7 +66,7 @@ async fn only_administrator_sees_applicable_maintenance_buttons() {
 }
 
 #[tokio::test]
-async fn safety_pause_hides_resume_button() {
+async fn resume_button_is_hidden_while_muster_has_paused_the_cluster_for_safety() {
     let (pages, _) = mk_seen_by(Role::Admin);
     add(&pages.fleet_cache, []);
     for (safety_pauses, offered) in [(vec![], "Resume"), (vec![SafetyPause::default()], "")] {
@@ -77,7 +77,7 @@ async fn safety_pause_hides_resume_button() {
 }
 
 #[tokio::test]
-async fn large_cluster_lists_machines_in_maintenance_first() {
+async fn page_of_a_large_cluster_lists_machines_under_maintenance_first() {
     let (pages, _) = mk_seen_by(Role::Viewer);
     add(
         &pages.fleet_cache,
@@ -88,7 +88,7 @@ async fn large_cluster_lists_machines_in_maintenance_first() {
 }
 
 #[tokio::test]
-async fn maintenance_forms_allow_only_basic_same_origin_operations() {
+async fn maintenance_forms_reject_unsupported_operations_and_cross_origin_requests() {
     let Some(Action::Maintain(drain)) = Action::maintenance("Drain", "7f".into()) else { panic!() };
     assert_eq!(
         (drain.action(), drain.force, drain.now, drain.nodes),

@@ -13,7 +13,7 @@ pub(super) async fn refused(pages: &Pages, path: &str, form: &str) -> (String, S
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn form_redirects_back_and_never_to_other_site() {
+async fn form_redirects_to_the_originating_page_and_never_to_another_site() {
     let pages = mk_open().await;
     let (text, next) = refused(&pages, "/approve", "back=%2F%3Fq%3Dr7").await;
     assert!(next.starts_with("/?q=r7&done=") && text.contains("No machine was ticked"), "{next}: {text}");
@@ -26,7 +26,7 @@ async fn form_redirects_back_and_never_to_other_site() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn bulk_approval_offers_only_plain_workers_unticked() {
+async fn bulk_approval_lists_only_workers_that_need_no_special_review_and_preselects_none() {
     let pages = mk_open().await;
     let waits = |number| mk_node(number, "PendingApproval");
     add(
@@ -48,7 +48,7 @@ async fn bulk_approval_offers_only_plain_workers_unticked() {
 }
 
 #[tokio::test]
-async fn approval_waits_until_cache_reflects_it() {
+async fn approval_response_is_delayed_until_the_cache_shows_the_approval() {
     let (fleet_cache, node) = (FleetCache::default(), mk_node(1, "PendingApproval"));
     let ids = [node.id.clone()];
     add(&fleet_cache, [node]);

@@ -14,7 +14,7 @@ fn ago(seconds: i64) -> Option<Timestamp> {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn upgrade_shows_progress_blockers_timeline_and_retry_button() {
+async fn upgrade_is_shown_with_its_progress_blockers_timeline_and_a_retry_button() {
     let pages = mk_open().await;
     let stage = |name: &str, seconds| Stage { version: "v1.37.0".into(), name: name.into(), began: ago(seconds) };
     let stages = vec![stage("control-planes", 600), stage("kubelets", 300)];

@@ -67,7 +67,7 @@ async fn stale_records_are_marked_with_timestamp() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn pages_omit_backticks_and_commands_that_duplicate_buttons() {
+async fn pages_show_no_backticks_and_omit_cli_commands_for_which_there_is_a_button() {
     let pages = mk_open().await;
     let with_message = |number, phase, message: &str| Node { message: message.into(), ..mk_node(number, phase) };
     let waits = with_message(1, "PendingApproval", "compare the fingerprint, then `muster node approve 000001`");
@@ -80,7 +80,7 @@ async fn pages_omit_backticks_and_commands_that_duplicate_buttons() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn access_page_shows_completed_init_and_sorts_certificates() {
+async fn access_page_shows_which_node_ran_kubeadm_init_and_sorts_certificates_by_expiry() {
     let pages = mk_open().await;
     add(&pages.fleet_cache, []);
     pages.fleet_cache.change(|records| {
@@ -99,7 +99,7 @@ async fn access_page_shows_completed_init_and_sorts_certificates() {
 }
 
 #[test]
-fn axis_ticks_are_round_and_long_names_keep_suffix() {
+fn axis_ticks_are_round_numbers_and_shortened_names_keep_their_suffix() {
     let mut picture = TimelineChart::for_node(&mk_node(1, "Ready")).unwrap();
     for (span, labels) in [(8_300, "0s 2s 4s 6s 8s"), (215_000, "0m 1m 2m 3m"), (900, "0ms 200ms 400ms 600ms 800ms")] {
         picture.span = span;

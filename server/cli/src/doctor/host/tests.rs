@@ -109,7 +109,7 @@ fn running_server_is_diagnosed_from_its_health_page() {
 }
 
 #[test]
-fn startup_blockers_are_reported_before_start() {
+fn problems_that_would_prevent_startup_are_reported_before_the_server_starts() {
     check(
         |host, _| host.refusal = Ok(Some("d has no log".into())),
         Problem,
@@ -131,7 +131,7 @@ fn startup_blockers_are_reported_before_start() {
 }
 
 #[test]
-fn stopped_server_with_data_is_problem() {
+fn stopped_server_that_has_data_is_reported_as_a_problem() {
     check(|host, _| host.has_data = true, Problem, "the server on this host is not running", "systemctl start muster");
 }
 
@@ -222,7 +222,7 @@ fn unsynchronized_clock_and_low_file_limit_are_reported() {
 }
 
 #[test]
-fn invalid_settings_are_finding_but_absent_server_is_not() {
+fn invalid_server_settings_are_reported_but_a_host_without_a_server_is_not() {
     let judged = |inspection: HostInspection| {
         let mut diagnosis = Diagnosis::default();
         diagnose_host(&inspection, &mk_probes(), &mut diagnosis);

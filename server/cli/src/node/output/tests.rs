@@ -56,7 +56,7 @@ fn mk_waiting() -> Node {
 }
 
 #[test]
-fn table_marks_simulated_nodes_and_falls_back_to_id() {
+fn table_marks_simulated_nodes_and_shows_the_id_of_a_node_without_a_name() {
     assert_eq!(
         node_table(&[mk_node(), mk_waiting()], false, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    MESSAGE\n\

@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn even_voter_counts_and_no_spare_voter_produce_warnings() {
+    fn warning_is_given_for_an_even_number_of_voters_or_if_no_voter_may_fail() {
         let warnings = |count, lost| mk_voters(count, lost).warning().unwrap_or_default();
         for (count, lost) in [(0, 0), (1, 0), (3, 0), (5, 0), (5, 1)] {
             assert_eq!(warnings(count, lost), "", "{count} {lost}");

@@ -126,7 +126,7 @@ fn lost_etcd_quorum_is_one_problem_listing_its_effects() {
 }
 
 #[test]
-fn effects_are_folded_into_their_cause() {
+fn conditions_caused_by_another_condition_are_reported_as_part_of_its_problem() {
     let cause = |planes, conditions: &[Condition]| mk_fleet(planes, conditions).only().condition.unwrap();
     let (lease, access) = (failed("SchedulerReady", "LeaseExpired", &[]), failed("APIAccess", "Unreachable", &[]));
     let endpoint = failed("EndpointReady", "EndpointUnreachable", &[]);
@@ -159,7 +159,7 @@ fn independent_faults_are_ordered_by_condition_type() {
 }
 
 #[test]
-fn every_pair_of_unhealthy_conditions_has_root_cause() {
+fn root_cause_search_terminates_for_every_pair_of_unhealthy_conditions() {
     let reasons = ["Unreachable", "Failing", "NotReady", "MemberDown", "EndpointNotReady", "LeaseExpired"];
     let states = reasons.map(|reason| (False, reason)).into_iter().chain([(Unknown, "Stale")]);
     let kinds = ClusterCondition::VARIANTS.iter().filter(|kind| **kind != ClusterCondition::NodesReady);
@@ -203,7 +203,7 @@ fn down_etcd_member_is_attributed_to_disconnected_machine() {
 }
 
 #[test]
-fn disconnected_machine_explains_only_lost_api_access() {
+fn disconnected_sole_control_plane_explains_an_unreachable_api_but_not_etcd_failures() {
     let unreachable = [failed("APIAccess", "Unreachable", &[]), unknown("DNSReady", 60)];
     assert_eq!(
         mk_fleet(1, &unreachable).disconnected(0, DisconnectCause::Silent, 40).headings(),
@@ -217,7 +217,7 @@ fn disconnected_machine_explains_only_lost_api_access() {
 }
 
 #[test]
-fn maintenance_downgrades_only_affected_control_plane_to_notice() {
+fn failure_during_maintenance_is_only_a_notice_if_the_maintenance_explains_it() {
     let severity =
         |planes, condition: Condition| mk_fleet(planes, &[condition]).at_step(0, Step::Working).only().severity;
     assert_eq!(severity(3, failed("APIServersReady", "NotReady", &["w0"])), Severity::Notice);
@@ -239,7 +239,7 @@ fn maintenance_downgrades_only_affected_control_plane_to_notice() {
 }
 
 #[test]
-fn dns_has_startup_grace_and_depends_on_ready_node() {
+fn dns_gets_a_grace_period_at_startup_and_is_not_blamed_while_no_node_is_ready() {
     let starting = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "Starting", &[]) };
     assert_eq!([299, 300].map(|it| mk_fleet(1, &[starting(it)]).only().severity), [Severity::Notice, Severity::Broken]);
     let down = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "NoEndpoints", &[]) };
@@ -267,7 +267,7 @@ fn deleted_and_unmanaged_nodes_are_reported() {
 }
 
 #[test]
-fn stopped_static_pod_is_reported_until_condition_covers_it() {
+fn stopped_static_pod_is_reported_only_until_a_cluster_condition_reports_the_failure() {
     let headings = |conditions: &[Condition]| {
         let mut fleet = mk_fleet(1, conditions);
         fleet.nodes[0].conditions =
@@ -279,7 +279,7 @@ fn stopped_static_pod_is_reported_until_condition_covers_it() {
 }
 
 #[test]
-fn held_renewal_and_overdue_snapshot_are_notices() {
+fn blocked_certificate_renewal_and_overdue_etcd_snapshot_are_only_notices() {
     let mut fleet = mk_fleet(1, &[mk_condition("CertificatesValid", True, "RenewalHeld", &["w0"])]);
     let plane = ControlPlaneCertificates { node_name: "w0".into(), next: "resume it".into(), ..Default::default() };
     fleet.cluster.control_plane_certificates = vec![plane];

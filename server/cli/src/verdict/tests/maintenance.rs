@@ -5,7 +5,7 @@ use muster_proto::admin::v1::{ClusterMaintenance, ClusterUpgrade, NodeMaintenanc
 use super::*;
 
 #[test]
-fn upgrade_needs_attention_when_stopped_or_stalled_30_minutes() {
+fn upgrade_needs_attention_when_it_has_stopped_or_has_stalled_for_30_minutes() {
     let summarize = |stopped: &str, moved_s| {
         let (upgrade, moved) = (Some(ClusterUpgrade::default()), ago(moved_s));
         let maintenance = Some(ClusterMaintenance { upgrade, moved, stopped: stopped.into(), ..Default::default() });
@@ -24,7 +24,7 @@ fn upgrade_needs_attention_when_stopped_or_stalled_30_minutes() {
 }
 
 #[test]
-fn partly_applied_cancelled_upgrade_needs_attention() {
+fn upgrade_that_was_cancelled_after_being_partly_applied_needs_attention() {
     let needs = |stage: &str, runs: &str| {
         let stages = vec![Stage { version: "v1.37.0".into(), name: stage.into(), began: None }];
         let upgrade = Some(ClusterUpgrade { stages, cancelled: true, ended: ago(1), ..Default::default() });
@@ -46,7 +46,7 @@ fn partly_applied_cancelled_upgrade_needs_attention() {
 }
 
 #[test]
-fn rebooting_machines_are_ignored_until_deadline() {
+fn rebooting_machines_are_not_reported_as_disconnected_until_their_reconnect_deadline() {
     let summarize = |left_s: i64| {
         let mut pool = mk_pool(10, &[(DisconnectCause::Stopped, 400); 2]);
         let maintenance = NodeMaintenance { reconnect_deadline: ago(-left_s), ..NodeMaintenance::default() };

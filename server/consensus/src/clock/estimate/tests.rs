@@ -138,7 +138,7 @@ fn brief_jumps_of_two_clocks_are_ignored() {
 }
 
 #[test]
-fn time_continues_from_last_entry_without_clock_quorum() {
+fn time_continues_from_last_log_entry_while_too_few_voter_clocks_are_known() {
     let mut world = World::started(3, 60 * SECOND, signed(30 * DAY));
     assert_eq!(world.pass(10 * SECOND).ahead(), -signed(60 * SECOND));
     assert_eq!(world.reckoning.offset(1), None);
@@ -158,7 +158,7 @@ fn two_disagreeing_voters_do_not_adjust_fleet_time() {
 }
 
 #[test]
-fn time_ahead_of_clocks_runs_at_half_speed() {
+fn fleet_time_runs_at_half_speed_while_it_is_ahead_of_the_wall_clocks() {
     let mut world = World::started(1, 0, signed(3600 * SECOND));
     assert_eq!(world.pass(10 * SECOND).ahead(), signed(3600 * SECOND));
     world.wrong_by.insert(1, 0);

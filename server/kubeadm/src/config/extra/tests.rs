@@ -84,7 +84,7 @@ fn unknown_fields_are_rejected_at_every_depth() {
 }
 
 #[test]
-fn unavailable_field_error_names_supporting_version() {
+fn error_for_an_unavailable_field_mentions_the_version_that_supports_it() {
     for (version, extra, problem) in [
         (
             "v1.30.1",
@@ -110,7 +110,7 @@ fn unavailable_field_error_names_supporting_version() {
 }
 
 #[test]
-fn type_errors_name_expected_type() {
+fn type_errors_mention_the_expected_type() {
     for (extra, problem) in [
         (json!({ "init": [] }), "kubeadm.init: must be an object"),
         (json!({ "init": { "skipPhases": "addon" } }), "kubeadm.init.skipPhases: must be a list of strings"),

@@ -47,7 +47,7 @@ fn control_plane_join_config_matches_golden_files() {
 }
 
 #[test]
-fn join_command_pipes_same_config_through_posix_shell() {
+fn join_command_run_in_a_posix_shell_pipes_the_rendered_config_to_kubeadm() {
     let mut inputs = join_control_plane("v1.36.2");
     inputs.node.kubelet_args.push(("note".into(), r"it's \n and $HOME".into()));
     let line = render_join_command(&inputs).unwrap();

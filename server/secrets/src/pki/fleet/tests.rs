@@ -71,7 +71,7 @@ fn server_certificate_records_voter_status() {
 }
 
 #[test]
-fn node_certificate_lasts_one_day_and_is_role_restricted() {
+fn node_certificate_lasts_one_day_and_is_valid_only_for_the_node_role() {
     let fleet = mk_fleet();
     let request = mk_request(&mk_plain()).unwrap();
     let certified = fleet.certify(&request, &LeafParams::node(NODE), NOW_MS).unwrap();
@@ -90,7 +90,7 @@ fn node_certificate_lasts_one_day_and_is_role_restricted() {
 }
 
 #[test]
-fn user_certificate_lasts_one_year_and_is_role_restricted() {
+fn user_certificate_lasts_one_year_and_is_valid_only_for_the_user_role() {
     let fleet = mk_fleet();
     let issued = fleet.issue(&LeafParams::user("admin"), NOW_MS).unwrap();
     let leaf = &issued.certified.chain[0];
@@ -101,7 +101,7 @@ fn user_certificate_lasts_one_year_and_is_role_restricted() {
 }
 
 #[test]
-fn csr_may_name_its_own_identity() {
+fn csr_may_contain_the_identity_of_its_requester() {
     let fleet = mk_fleet();
     let mut params = mk_plain();
     params.distinguished_name.push(DnType::CommonName, NODE);
@@ -147,7 +147,7 @@ fn invalid_certificate_parameters_are_rejected() {
 }
 
 #[test]
-fn long_id_is_issued_without_common_name() {
+fn certificate_for_a_long_id_is_issued_without_a_common_name() {
     let fleet = mk_fleet();
     let id = "n".repeat(65);
     let certified = fleet.issue(&LeafParams::node(&id), NOW_MS).unwrap().certified;
@@ -219,7 +219,7 @@ fn parts_of(fleet: &FleetPki) -> FleetParts {
 }
 
 #[test]
-fn stored_cas_issue_certificates_under_new_fleet_id() {
+fn cas_loaded_under_a_new_fleet_id_issue_certificates_only_for_the_new_fleet() {
     let fleet = mk_fleet();
     let restored = FleetPki::from_parts("restored", parts_of(&fleet)).unwrap();
     assert_eq!(restored.anchors().unwrap().pin(), fleet.anchors().unwrap().pin());
@@ -254,7 +254,7 @@ fn inconsistent_cas_are_rejected() {
 }
 
 #[test]
-fn root_key_matches_root_and_debug_redacts_keys() {
+fn root_key_matches_the_root_certificate_and_debug_output_redacts_keys() {
     let new = FleetPki::generate(FLEET, NOW_MS).unwrap();
     CertificateAuthority::from_parts(new.pki.root().clone(), &new.root_key).unwrap();
     let issued = new.pki.issue(&LeafParams::user("o"), NOW_MS).unwrap();
@@ -345,7 +345,7 @@ fn rotated_server_certificate_verifies_with_old_or_new_pin() {
 /// A removed learner, or anyone with an intermediate's key, can create a root and present it along
 /// with the old one.
 #[test]
-fn only_old_root_can_designate_successor_root() {
+fn successor_root_is_accepted_only_if_the_old_root_signed_it() {
     let NewFleet { pki: old, root_key: _ } = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let pin = old.anchors().unwrap().pin();
     let attacker = FleetPki::generate(FLEET, NOW_MS).unwrap();

@@ -85,7 +85,7 @@ fn all_kubeadm_key_formats_are_accepted() {
 }
 
 #[test]
-fn ed25519_ca_is_accepted_only_without_key() {
+fn ed25519_ca_certificate_is_accepted_only_without_its_private_key() {
     let certificate = ("ca.crt", bytes("ca/openssl/req-ed25519.crt"));
     let both = only(&[certificate.clone(), ("ca.key", bytes("ca/openssl/req-ed25519.key"))]);
     assert_eq!(problems(&both, NOW_MS), [("ca.key", Problem::Ed25519)]);
@@ -93,7 +93,7 @@ fn ed25519_ca_is_accepted_only_without_key() {
 }
 
 #[test]
-fn expired_ca_is_allowed_after_first_in_bundle() {
+fn expired_ca_is_accepted_unless_it_is_first_in_the_bundle() {
     let ca = |not_after: i32| {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -124,7 +124,7 @@ fn multiple_service_account_public_keys_are_kept() {
 }
 
 #[test]
-fn bundle_key_must_match_first_certificate() {
+fn ca_key_must_match_the_first_certificate_in_the_bundle() {
     let bundle = bytes("ca/openssl/bundle-intermediate-root.crt");
     let good = only(&[("ca.crt", bundle.clone()), ("ca.key", bytes("ca/openssl/intermediate.key"))]);
     let imported = import(&good, NOW_MS).unwrap();
@@ -146,7 +146,7 @@ fn ca_without_key_is_external() {
 }
 
 #[test]
-fn ca_certificate_alone_imports_and_reports_missing_files() {
+fn import_of_only_the_ca_certificate_succeeds_and_reports_the_missing_files() {
     let imported = import(&only(&[("ca.crt", bytes("cluster-rsa/pki/ca.crt"))]), NOW_MS).unwrap();
     let missing = ["front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key", "sa.key", "sa.pub"];
     assert_eq!(imported.report.missing, missing);
@@ -191,7 +191,7 @@ fn mismatched_keys_are_rejected() {
 }
 
 #[test]
-fn missing_ca_or_key_without_certificate_is_rejected() {
+fn import_fails_if_ca_crt_is_missing_or_a_key_has_no_certificate() {
     assert_eq!(problems(&BTreeMap::new(), NOW_MS), [("ca.crt", Problem::Missing)]);
     let mut files = kubeadm();
     files.remove("etcd/ca.crt");
@@ -234,7 +234,7 @@ fn certificate_that_cannot_sign_is_rejected() {
 }
 
 #[test]
-fn malformed_file_errors_name_file_without_content() {
+fn errors_name_the_malformed_file_but_do_not_leak_its_content() {
     let ca = bytes("cluster-rsa/pki/ca.crt");
     let broken = b"-----BEGIN CERTIFICATE-----\ncanary!\n-----END CERTIFICATE-----\n".to_vec();
     let unknown = b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n".to_vec();

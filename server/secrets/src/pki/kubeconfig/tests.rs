@@ -79,7 +79,7 @@ fn kubeadm_style_yaml_kubeconfig_is_accepted() {
 }
 
 #[test]
-fn forbidden_fields_are_rejected_by_name() {
+fn forbidden_fields_are_rejected_and_named_in_the_error() {
     let pki = mk_pki();
     let of_user: &[(&str, Value)] = &[
         ("exec", json!({ "command": "aws" })),
@@ -209,7 +209,7 @@ mod field {
     use super::*;
 
     #[test]
-    fn redacted_kubectl_output_is_rejected_with_raw_hint() {
+    fn redacted_kubectl_output_is_rejected_with_a_hint_to_use_the_raw_flag() {
         let pki = mk_pki();
         let omitted = json!({ "client-certificate-data": "DATA+OMITTED", "client-key-data": "DATA+OMITTED" });
         for user in [omitted, json!({ "token": "REDACTED" })] {

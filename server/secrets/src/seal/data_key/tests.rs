@@ -33,7 +33,7 @@ fn wrong_seal_key_is_distinguished_from_corruption() {
 }
 
 #[test]
-fn wrapped_key_is_bound_to_fleet_server_and_epoch() {
+fn wrapped_key_is_bound_to_its_fleet_server_and_key_version() {
     let wrapped = DataKey::generate(5).unwrap().wrap(&raw(1), &CONTEXT).unwrap();
     for (context, epoch) in [
         (WrapContext { fleet: "g", ..CONTEXT }, 5),
@@ -73,7 +73,7 @@ fn only_same_passphrase_unwraps_data_key() {
 }
 
 #[test]
-fn salt_is_reused_per_server_and_differs_between_servers() {
+fn salt_is_reused_within_a_server_but_differs_between_servers() {
     let salt = |wrapped: &WrappedDataKey| wrapped.bytes[6..22].to_vec();
     let seal_key = phrase("correct horse battery");
     let first = DataKey::generate(1).unwrap().wrap(&seal_key, &CONTEXT).unwrap();
@@ -113,7 +113,7 @@ fn unknown_wrapping_format_is_rejected() {
 
 /// Golden data: all future versions must be able to unwrap keys written by version 0.1.
 #[test]
-fn key_wrapped_by_earlier_version_still_unwraps() {
+fn key_wrapped_by_an_earlier_muster_version_can_still_be_unwrapped() {
     let by_key = concat!(
         "0100d9be9da4c928ab951314fbf57b75ef26d2a994fd3a77861a14beafce427f01a2334dd2b67cc0",
         "c0677daceb740969f08412df1a18382cd9e548e8169becad20e4aef84276"

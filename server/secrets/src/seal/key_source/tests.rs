@@ -76,7 +76,7 @@ fn key_file_accessible_to_others_is_rejected_with_hint() {
 }
 
 #[test]
-fn missing_file_and_directory_errors_name_path() {
+fn errors_for_a_missing_file_or_a_directory_include_the_path() {
     let directory = tempfile::tempdir().unwrap();
     let missing_path = directory.path().join("gone");
     let error = load(&KeySource::File(missing_path.clone())).unwrap_err();
@@ -129,7 +129,7 @@ fn short_or_non_utf8_passphrase_is_rejected_without_quoting_it() {
 }
 
 #[test]
-fn new_key_file_is_private_and_loads_same_key() {
+fn new_key_file_is_private_and_loads_as_the_generated_key() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("seal.key");
     let key = create_key_file(&path).unwrap();

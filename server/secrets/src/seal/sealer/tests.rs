@@ -55,7 +55,7 @@ fn other_fleet_cannot_open_secret_with_same_key() {
 }
 
 #[test]
-fn secret_does_not_open_under_other_epoch_or_format() {
+fn secret_does_not_open_if_its_key_version_or_format_number_is_changed() {
     let sealer = mk_sealer(&[1, 2]);
     let sealed = sealer.seal(&CONTEXT, b"secret").unwrap();
     let moved = |epoch, format| Sealed { epoch, format, ..sealed.clone() };
@@ -78,7 +78,7 @@ fn format_is_included_in_associated_data() {
 }
 
 #[test]
-fn newest_epoch_seals_and_all_epochs_open() {
+fn newest_data_key_seals_secrets_and_older_keys_still_open_theirs() {
     let mut sealer = mk_sealer(&[1]);
     let old = sealer.seal(&CONTEXT, b"old").unwrap();
     sealer.add(DataKey::generate(3).unwrap()).unwrap();
@@ -94,7 +94,7 @@ fn newest_epoch_seals_and_all_epochs_open() {
 }
 
 #[test]
-fn old_epoch_can_be_removed_but_current_cannot() {
+fn old_data_key_can_be_removed_but_the_current_one_cannot() {
     let mut sealer = mk_sealer(&[1]);
     let old = sealer.seal(&CONTEXT, b"old").unwrap();
     assert_eq!(sealer.forget(1), Err(SealError::CurrentEpoch { epoch: 1 }));
@@ -104,7 +104,7 @@ fn old_epoch_can_be_removed_but_current_cannot() {
 }
 
 #[test]
-fn sealer_rejects_empty_or_duplicate_keys() {
+fn keyring_rejects_an_empty_key_list_and_duplicate_key_versions() {
     assert_eq!(Sealer::new(FLEET, []).unwrap_err(), SealError::NoDataKey);
     let twice = [DataKey::generate(1).unwrap(), DataKey::generate(1).unwrap()];
     assert_eq!(Sealer::new(FLEET, twice).unwrap_err(), SealError::EpochTaken { epoch: 1 });
@@ -128,7 +128,7 @@ fn sealing_twice_gives_different_ciphertexts() {
 
 /// Golden data: all future versions must be able to open secrets written by version 0.1.
 #[test]
-fn secret_sealed_by_earlier_version_still_opens() {
+fn secret_sealed_by_an_earlier_muster_version_still_opens() {
     let sealer = Sealer::new(FLEET, [DataKey::from_bytes(1, &[7; 32]).unwrap()]).unwrap();
     let bytes = hex::decode("48a1776a0f46410a45969a39e27d6e2a3a12b2b3316d5b9f76d232a599e21925bc3a").unwrap();
     let sealed = Sealed { epoch: 1, format: 1, bytes: bytes.into() };

@@ -71,7 +71,7 @@ fn short_text_never_matches_as_id_prefix() {
 }
 
 #[test]
-fn id_prefix_equal_to_another_hostname_is_ambiguous() {
+fn text_matching_one_nodes_id_prefix_and_another_nodes_hostname_is_ambiguous() {
     let mut state = mk_two();
     pending(&mut state, "db01cafe-0000-4000-8000-000000000003");
     assert!(node(&state, "node", "db01cafe").is_ok());
@@ -81,7 +81,7 @@ fn id_prefix_equal_to_another_hostname_is_ambiguous() {
 }
 
 #[test]
-fn requested_node_name_does_not_resolve() {
+fn node_is_not_found_by_a_name_that_it_has_only_requested() {
     let mut state = mk_two();
     state.nodes.get_mut(&B.into()).unwrap().facts.wanted_node_name = "cp-2".into();
     assert!(find_nodes(&state, "node", "cp-2").unwrap().is_empty());
@@ -95,7 +95,7 @@ fn full_id_of_removed_node_is_accepted() {
 }
 
 #[test]
-fn ambiguity_error_limits_listed_candidates() {
+fn ambiguity_error_lists_a_limited_number_of_candidates() {
     let mut state = mk_state();
     for n in 0..20 {
         pending(&mut state, &format!("6e0f3a51-0000-4000-8000-{n:012}"));

@@ -56,7 +56,7 @@ async fn apply_creates_updates_or_leaves_cluster_unchanged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn request_id_is_idempotent_and_rejects_different_body() {
+async fn reused_request_id_is_idempotent_for_the_same_body_and_rejected_for_another() {
     let served = AdminHarness::start().await;
     let create = async |spec: ClusterSpec| {
         let body = CreateClusterRequest { request_id: "r1".into(), spec: Some((&spec).into()), manifests: None };
@@ -96,7 +96,7 @@ async fn import_of_invalid_pki_creates_no_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn imported_pki_creates_cluster_with_ca_pins() {
+async fn import_of_valid_pki_creates_a_cluster_with_ca_pins() {
     let served = AdminHarness::start().await;
     let created =
         muster_secrets::pki::ClusterPki::generate(muster_secrets::pki::KeyAlgorithm::EcdsaP256, crate::clock::now_ms())
@@ -118,7 +118,7 @@ async fn imported_pki_creates_cluster_with_ca_pins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn node_approve_lock_deny_and_remove_lifecycle() {
+async fn nodes_can_be_approved_locked_unlocked_denied_and_removed() {
     let served = AdminHarness::start().await;
     served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap();
     served.enrol(A).await;
@@ -200,7 +200,7 @@ async fn tokens_are_created_listed_renewed_and_revoked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn join_command_requires_control_plane() {
+async fn join_command_is_refused_until_the_cluster_has_a_control_plane() {
     let served = AdminHarness::start().await;
     served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap();
     let body = CreateJoinCommandRequest { request_id: "r2".into(), ..CreateJoinCommandRequest::default() };

@@ -12,7 +12,7 @@ fn delete(request_id: &str, cluster: &str, force: bool) -> DeleteClusterRequest 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cluster_deletion_removes_nodes_and_frees_name() {
+async fn deleting_a_cluster_removes_its_nodes_and_frees_its_name() {
     let served = AdminHarness::start().await;
     let first = served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap().into_inner();
     let first = first.cluster.unwrap().id;

@@ -16,7 +16,7 @@ fn all_encodings<T: prost::Message + serde::Serialize + std::fmt::Debug>(view: &
 }
 
 #[test]
-fn canary_secrets_are_present_and_detectable() {
+fn leak_detector_finds_the_canary_secrets_planted_in_the_test_state() {
     let stored = serde_json::to_vec(&mk_state()).unwrap();
     assert_eq!(canaries_in(&stored).len(), CANARIES.len(), "{:?}", canaries_in(&stored));
     for canary in CANARIES {

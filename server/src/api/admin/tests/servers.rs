@@ -92,7 +92,7 @@ async fn pending_server_is_listed_approved_and_promoted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn server_lookup_by_id_marks_stale_reads() {
+async fn server_is_listed_by_id_and_the_response_is_marked_stale_for_a_stale_read() {
     let served = served().await;
     let one = list(&served, ListServersRequest { server: 2, stale: true, removed: false }).await;
     assert_eq!((one.items.len(), one.items[0].id, one.stale), (1, 2, true));
@@ -127,7 +127,7 @@ async fn pending_server_is_removable_but_last_voter_is_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn single_voter_keeps_leadership_and_takes_raft_snapshot() {
+async fn sole_voter_cannot_transfer_leadership_but_can_take_a_raft_snapshot() {
     let served = served().await;
     let transfer = |request_id: &str, from: u64, server: u64| TransferLeaderRequest {
         request_id: request_id.into(),

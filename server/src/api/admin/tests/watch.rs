@@ -150,7 +150,7 @@ async fn watch_reports_node_updates_and_removal() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn watch_removes_node_leaving_filter_and_ignores_others() {
+async fn watch_reports_a_removal_only_for_a_node_that_previously_matched_its_filter() {
     let served = AdminHarness::start().await;
     served.enrol(A).await;
     served.enrol(B).await;
@@ -202,7 +202,7 @@ async fn resumed_watch_sends_only_changes_and_removals() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unknown_revision_resets_watch_and_relists() {
+async fn watch_resumed_from_an_unknown_revision_is_reset_and_lists_everything_again() {
     let served = AdminHarness::start().await;
     served.enrol(A).await;
     let mut watcher = Watcher::open(&served, watch_request(&[Kind::Node], "1-1")).await;
@@ -225,7 +225,7 @@ async fn watch_reports_token_expiry_without_state_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn watch_hides_admin_commands_from_non_administrators() {
+async fn watch_suggests_admin_only_commands_to_administrators_only() {
     let served = AdminHarness::start().await;
     served.admin.apply_cluster(served.request(apply("r0", spec(), false))).await.unwrap();
     served.enrol(A).await;

@@ -116,7 +116,7 @@ async fn logs_of_unknown_node_return_not_found() {
 }
 
 #[tokio::test]
-async fn events_since_timestamp_include_on_disk_history() {
+async fn listing_events_since_a_timestamp_includes_older_events_stored_on_disk() {
     let (mut served, temp_dir) = (AdminHarness::start().await, tempfile::tempdir().unwrap());
     for number in 0..3 {
         served.enrol(&format!("6e0f3a51-0000-4000-8000-00000000000{number}")).await;

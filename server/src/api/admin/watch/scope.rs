@@ -47,8 +47,8 @@ impl Scope {
         })
     }
 
-    /// Returns the watched objects that a state change refers to. Every removal of an object
-    /// produces such a change.
+    /// Returns the kind and id of each watched object that `change` affects. Removals are always
+    /// detected this way.
     pub(super) fn affected_by(&self, change: &Change) -> Vec<(Kind, String)> {
         let mut named = match change {
             Change::Node(id) => vec![(Kind::Node, id.to_string())],
@@ -67,8 +67,8 @@ impl Scope {
         self.cluster.as_ref().is_none_or(|(only, _)| only == id)
     }
 
-    /// Returns the ids of the objects of `kind` whose view can change without a journal entry, or
-    /// all ids if `all` is set.
+    /// Returns the ids of the objects of `kind` that must be polled, because their rendered form
+    /// can change without a change notification. If `all` is set, returns every id of that kind.
     pub(super) fn ids(&self, kind: Kind, (seen, _): &Group, all: bool) -> Vec<String> {
         self.server.store.read(|state| {
             let clusters = state.clusters.keys().filter(|id| self.includes_cluster(id));
@@ -119,7 +119,8 @@ fn to_strings(ids: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     ids.into_iter().map(|id| id.to_string()).collect()
 }
 
-/// Returns the ids of a cluster's locks.
+/// Returns the ids of a cluster's locks, such as those that serialise `kubeadm init` and etcd
+/// joins.
 fn locks(cluster: &ClusterId) -> impl Iterator<Item = String> {
     lock::KINDS.into_iter().map(move |kind| format!("{cluster}/{kind}"))
 }
@@ -130,8 +131,8 @@ fn lock(state: &State, id: &str) -> Option<Item> {
     Some(Item::Lock(lock::render(state, state.clusters.get(&ClusterId::from(cluster))?, kind)))
 }
 
-/// Computes a digest that changes when an object must be sent again. Clocks and log positions are
-/// excluded because they change constantly.
+/// Computes the digest that a watch compares to decide whether to resend an object. Clock readings
+/// and Raft log positions are excluded because they change constantly.
 pub(super) fn digest(item: &Item) -> [u8; 32] {
     let steady = |server: &mut ServerView| {
         (server.index, server.last_contact_age_ms, server.clock_offset_ms) = (None, None, None)

@@ -79,7 +79,7 @@ async fn apply_warns_when_pod_subnet_is_too_small() {
 }
 
 #[tokio::test]
-async fn apply_rejects_node_specific_address_in_shared_args() {
+async fn apply_rejects_a_node_specific_address_in_cluster_wide_extra_args() {
     let test_server = TestServer::start(UrlSettings::default()).await;
     let mut file = mk_file(json!({ "name": "c", "role": "control-plane" }));
     file["kubeadm"]["cluster"] = json!({
@@ -114,7 +114,7 @@ async fn kubespray_cluster_imports_as_workers_only() {
 }
 
 #[tokio::test]
-async fn import_rejects_missing_kubeadm_config_even_with_version() {
+async fn import_fails_without_kubeadm_config_even_if_the_version_is_given() {
     let (test_server, pki) = (TestServer::start(UrlSettings::default()).await, mk_pki());
     let found = |configuration| Survey { version: "v1.34.3".into(), configuration, ..Survey::default() };
     let mut provided = bare();
@@ -129,7 +129,7 @@ async fn import_rejects_missing_kubeadm_config_even_with_version() {
 }
 
 #[tokio::test]
-async fn version_mismatch_imports_as_workers_only_with_fix() {
+async fn cluster_with_outdated_kubeadm_config_version_is_imported_workers_only_with_a_hint() {
     let test_server = TestServer::start(UrlSettings::default()).await;
     let written = ClusterConfiguration { kubernetes_version: "v1.33.1".into(), ..mk_found("192.0.2.11:6443") };
     let found = Survey { version: "v1.34.3".into(), ..written.into() };
@@ -142,7 +142,7 @@ async fn version_mismatch_imports_as_workers_only_with_fix() {
 }
 
 #[tokio::test]
-async fn import_warns_about_shared_cas() {
+async fn import_warns_if_a_ca_is_reused_for_another_purpose_or_cluster() {
     let test_server = TestServer::start(UrlSettings::default()).await;
     let (pki, found) = (mk_pki(), || Survey::from(mk_found("192.0.2.11:6443")));
     assert_eq!(import(&test_server, &pki, bare(), found()).await.unwrap().1, "");

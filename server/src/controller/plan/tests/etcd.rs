@@ -62,7 +62,7 @@ impl World {
 }
 
 #[test]
-fn leftover_learner_is_removed_before_next_join() {
+fn etcd_learner_left_by_a_failed_join_is_removed_before_the_next_join() {
     let mut world = World::after_a_failed_join();
     let (first, left) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true));
     world.observe_etcd(EtcdObserved::Members(vec![first.clone(), left]));
@@ -76,7 +76,7 @@ fn leftover_learner_is_removed_before_next_join() {
 }
 
 #[test]
-fn foreign_learner_is_kept_and_blocks_joins() {
+fn etcd_learner_not_added_by_muster_is_kept_and_blocks_joins() {
     let mut world = World::after_a_failed_join();
     let (first, other) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.9", true));
     world.observe_etcd(EtcdObserved::Members(vec![first, other]));
@@ -84,7 +84,7 @@ fn foreign_learner_is_kept_and_blocks_joins() {
 }
 
 #[test]
-fn learner_removal_requires_current_observation_and_etcd_ca_key() {
+fn etcd_learner_is_removed_only_with_a_current_member_list_and_the_etcd_ca_key() {
     let mut world = World::after_a_failed_join();
     world.observe_etcd(EtcdObserved::Members(vec![
         watched("a", "cp0", "192.0.2.1", false),
@@ -99,7 +99,7 @@ fn learner_removal_requires_current_observation_and_etcd_ca_key() {
 }
 
 #[test]
-fn node_waiting_for_old_member_removal_gets_no_lock() {
+fn node_does_not_get_the_etcd_join_lock_while_its_old_etcd_member_exists() {
     let mut world = World::after_a_failed_join();
     let third = watched("c", "cp2", "192.0.2.3", false);
     world.observe_etcd(EtcdObserved::Members(vec![watched("a", "cp0", "192.0.2.1", false), third]));
@@ -109,7 +109,7 @@ fn node_waiting_for_old_member_removal_gets_no_lock() {
 }
 
 #[test]
-fn freed_etcd_lock_skips_disconnected_holder() {
+fn released_etcd_join_lock_goes_to_another_node_if_its_last_holder_is_disconnected() {
     let removed_id = NodeId::from("id-cp1");
     for has_begun in [false, true] {
         let mut world = World::new("v1.36.2", 3, 0);

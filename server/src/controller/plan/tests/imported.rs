@@ -5,7 +5,7 @@ use muster_state::record::{Certificates, Credentials, Origin};
 use super::{World, sealed};
 
 #[test]
-fn nodes_join_imported_cluster_once_leader_connects() {
+fn nodes_join_an_imported_cluster_once_the_leader_has_connected_to_its_api_server() {
     let mut world = World::new("v1.36.2", 1, 1);
     let cluster = world.state.clusters.get_mut(&world.cluster).unwrap();
     (cluster.origin, cluster.initialised) = (Origin::Imported, true);

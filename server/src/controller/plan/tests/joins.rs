@@ -6,7 +6,7 @@ use muster_state::command::ReleaseLock;
 use super::*;
 
 #[test]
-fn join_is_single_step_without_etcd_join_phase() {
+fn control_plane_joins_in_one_step_if_kubeadm_has_no_etcd_join_phase() {
     let mut world = World::new("v1.33.4", 3, 1).with_whole_joins();
     world.run(30);
     assert!(world.all_ready());
@@ -14,7 +14,7 @@ fn join_is_single_step_without_etcd_join_phase() {
 }
 
 #[test]
-fn join_is_single_step_when_feature_gate_is_off() {
+fn control_plane_joins_in_one_step_if_the_kubelet_local_mode_feature_gate_is_off() {
     for (gate, first) in [(false, JobKind::JoinWhole), (true, JobKind::JoinPrepare)] {
         let mut world = World::new("v1.34.3", 2, 0);
         let cluster = world.state.clusters.get_mut(&world.cluster).expect("the cluster");
@@ -26,7 +26,7 @@ fn join_is_single_step_when_feature_gate_is_off() {
 }
 
 #[test]
-fn freed_init_lock_skips_disconnected_holder() {
+fn released_init_lock_goes_to_another_node_if_its_last_holder_is_disconnected() {
     let (mut world, holder) = (World::new("v1.36.2", 2, 0), NodeId::from("id-cp0"));
     world.reconcile();
     world.attached.remove(&holder);
@@ -37,7 +37,7 @@ fn freed_init_lock_skips_disconnected_holder() {
 }
 
 #[test]
-fn node_whose_lock_was_freed_retries_after_reconnect() {
+fn node_that_lost_its_lock_while_disconnected_retries_its_join_after_reconnecting() {
     for (kind, step, name) in [(LockKind::Init, JobKind::Init, "cp0"), (LockKind::EtcdJoin, JobKind::JoinEtcd, "cp1")] {
         let mut world = World::new("v1.36.2", 2, 0);
         world.reconcile();
@@ -71,7 +71,7 @@ fn node_whose_lock_was_freed_retries_after_reconnect() {
 }
 
 #[test]
-fn kubelet_certificate_is_issued_only_when_usable() {
+fn kubelet_certificate_is_issued_only_with_the_ca_key_and_compatible_kubelet_flags() {
     for (has_ca_key, flags, is_issued) in [
         (true, serde_json::json!({}), true),
         (false, serde_json::json!({}), false),
@@ -89,7 +89,7 @@ fn kubelet_certificate_is_issued_only_when_usable() {
 }
 
 #[test]
-fn failed_etcd_join_keeps_lock_until_learner_is_gone() {
+fn failed_etcd_join_blocks_other_joins_until_its_etcd_learner_is_removed() {
     let mut world = World::new("v1.36.2", 3, 0);
     world.run(3);
     world.etcd.push(EtcdMember { id: "f".into(), name: String::new(), peer_urls: Vec::new(), learner: true });

@@ -17,7 +17,7 @@ fn requirements(world: &mut World, name: &str) -> Requirements {
 }
 
 #[test]
-fn preflight_report_without_cluster_settings_starts_nothing() {
+fn init_does_not_start_until_preflight_has_checked_the_cluster_settings() {
     let mut world = World::new("v1.34.3", 1, 0);
     let mut report_findings = |findings: Vec<Finding>| {
         let node = world.state.nodes.values_mut().next().expect("a node");
@@ -30,7 +30,7 @@ fn preflight_report_without_cluster_settings_starts_nothing() {
 }
 
 #[test]
-fn requirements_follow_each_nodes_kubeadm_settings() {
+fn preflight_requirements_are_derived_from_the_kubeadm_settings_of_each_node() {
     let mut world = World::new("v1.34.3", 1, 1);
     let usual = requirements(&mut world, "cp0");
     assert_eq!((usual.etcd_dir.as_str(), usual.api_port, usual.refuses_swap), ("/var/lib/etcd", 6443, true));
@@ -99,7 +99,7 @@ fn node_address_in_pod_subnet_blocks_join() {
 }
 
 #[test]
-fn shared_nat_address_blocks_control_planes() {
+fn control_planes_with_the_same_nat_address_fail_preflight() {
     let mut world = World::new("v1.34.3", 2, 0);
     set_addresses(&mut world, "cp0", &["10.0.2.15", "192.168.56.11"]);
     set_addresses(&mut world, "cp1", &["10.0.2.15", "192.168.56.12"]);
@@ -113,7 +113,7 @@ fn shared_nat_address_blocks_control_planes() {
 }
 
 #[test]
-fn nat_address_shared_with_worker_blocks_init() {
+fn first_control_plane_fails_preflight_if_a_worker_has_the_same_nat_address() {
     let mut world = World::new("v1.34.3", 1, 1);
     set_addresses(&mut world, "cp0", &["10.0.2.15", "192.168.56.11"]);
     set_addresses(&mut world, "w0", &["10.0.2.15", "192.168.56.21"]);
@@ -121,7 +121,7 @@ fn nat_address_shared_with_worker_blocks_init() {
 }
 
 #[test]
-fn control_plane_requirements_list_endpoints_and_files() {
+fn control_plane_preflight_requires_the_external_etcd_endpoints_and_configured_files() {
     let mut world = World::new("v1.34.3", 1, 1);
     let flags = json!({"audit-policy-file": "/in/audit.yaml", "oidc-ca-file": "/etc/kubernetes/pki/oidc.crt"});
     spec_of(&mut world).kubeadm.cluster = json!({
@@ -140,7 +140,7 @@ fn control_plane_requirements_list_endpoints_and_files() {
 }
 
 #[test]
-fn imported_cluster_requires_only_known_settings() {
+fn preflight_for_an_imported_cluster_does_not_assume_default_kubelet_settings() {
     let mut world = World::new("v1.34.3", 1, 1);
     world.state.clusters.get_mut(&world.cluster).expect("the cluster").origin = Origin::Imported;
     let unknown = requirements(&mut world, "w0");
@@ -151,7 +151,7 @@ fn imported_cluster_requires_only_known_settings() {
 }
 
 #[test]
-fn requirements_list_both_ports_of_joined_etcd_members() {
+fn control_plane_preflight_requires_the_client_and_peer_ports_of_joined_etcd_members() {
     let mut world = World::new("v1.34.3", 2, 1);
     set_addresses(&mut world, "cp0", &["192.0.2.11"]);
     set_addresses(&mut world, "cp1", &["192.0.2.12"]);

@@ -18,7 +18,7 @@ fn omitted_token_fields_use_defaults() {
 }
 
 #[test]
-fn invalid_token_request_error_names_field() {
+fn error_for_an_invalid_token_request_names_the_invalid_field() {
     for id in ["", "abc", "ABCD1234", "abcd-123", "abcd12345"] {
         assert!(refusal(CreateTokenRequest { id: id.into(), ..mk_request() }).starts_with("id: "), "{id}");
     }
@@ -35,7 +35,7 @@ fn invalid_token_request_error_names_field() {
 }
 
 #[test]
-fn enrolment_token_shows_uses_and_state() {
+fn rendered_enrolment_token_shows_its_use_count_and_state() {
     let mut state = mk_state();
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000001");
     let token = state.enrolment_tokens[&TOKEN.into()].clone();
@@ -74,7 +74,7 @@ fn bootstrap_token_shows_lifecycle_state() {
 }
 
 #[test]
-fn bootstrap_token_shows_observed_in_cluster_state() {
+fn rendered_bootstrap_token_shows_whether_it_was_observed_in_the_cluster() {
     let mut state = mk_state();
     let token = state.bootstrap_tokens[&JOIN_COMMAND_TOKEN.into()].clone();
     let rendered = |state: &State, now, differs| {

@@ -1,5 +1,6 @@
-//! Detects server faults from agent data: an agent's log position reveals a rollback of the
-//! servers' data, and its clock reveals a jump of the servers' clock.
+//! Uses data from agents to detect server faults. The last Raft log position that an agent saw
+//! reveals whether the servers' data was rolled back, and the agent's clock reveals whether the
+//! servers' clock has jumped.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -9,13 +10,16 @@ use tonic::Status;
 use super::{NodeStream, ToAgent, last_hello};
 use crate::{api::status, join::log_position};
 
-/// How long this server may take to catch up with a log position that an agent presents.
+/// How long this server may take to catch up with the Raft log position that a connecting agent
+/// last saw.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
-/// The smallest change in clock offset that is recorded, in milliseconds. The state compares
-/// offsets in whole minutes, rounded towards zero, so it might ignore a smaller change.
+/// The smallest change in an agent's clock offset that is recorded, in milliseconds. The state
+/// machine truncates offsets to whole minutes before comparing them, so it might ignore a smaller
+/// change.
 const OFFSET_STEP_MS: u64 = 120_000;
 
-/// Sends the agent this server's log position if it has changed.
+/// Sends the agent this server's Raft log position, if the position has changed since it was last
+/// sent.
 pub(super) async fn send_position(stream: &NodeStream) -> Result<(), Status> {
     let position = stream.server.store.position();
     if stream.sent_index.swap(position.index, Ordering::Relaxed) == position.index {
@@ -27,10 +31,10 @@ pub(super) async fn send_position(stream: &NodeStream) -> Result<(), Status> {
     }
 }
 
-/// Records a rollback if the Raft log lacks the position in an agent's hello. A position that
-/// cannot be unsealed is ignored.
+/// Records that the servers' data was rolled back if the Raft log lacks the position that a
+/// connecting agent last saw. A position that cannot be decrypted is ignored.
 ///
-/// Must be called before the agent receives an instruction.
+/// Must be called before any jobs are sent to the agent.
 pub(super) async fn check_position(stream: &NodeStream, presented: &[u8]) -> Result<(), Status> {
     let (server, node) = (&stream.server, &stream.node.id);
     let Some((position, issued_ms)) = log_position::open(server, node, presented) else { return Ok(()) };
@@ -43,7 +47,8 @@ pub(super) async fn check_position(stream: &NodeStream, presented: &[u8]) -> Res
     Ok(())
 }
 
-/// Records the offset of the agent's clock if it has changed, and refreshes its log position.
+/// Records the offset of the agent's clock if the offset has changed, and sends the agent the
+/// latest Raft log position.
 pub(super) async fn compare_clock(stream: &NodeStream, agent_unix_ms: u64) -> Result<(), Status> {
     let store = &stream.server.store;
     let offset_ms = i64::try_from(i128::from(agent_unix_ms) - i128::from(store.clock_ms())).unwrap_or(i64::MAX);

@@ -85,7 +85,7 @@ async fn kubelet_certificate_has_node_name_and_capped_lifetime() {
 }
 
 #[tokio::test]
-async fn kubelet_certificate_checks_key_attempt_quota_and_lock() {
+async fn kubelet_certificate_is_refused_for_wrong_key_or_join_attempt_over_quota_or_in_quarantine() {
     let (test_server, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &test_server.server;
     let node = joining(server, &machine, "").await;
@@ -109,7 +109,7 @@ async fn kubelet_certificate_checks_key_attempt_quota_and_lock() {
 }
 
 #[tokio::test]
-async fn kubelet_certificate_is_refused_for_name_of_ready_node() {
+async fn kubelet_certificate_is_refused_if_a_ready_node_already_has_the_name() {
     let (test_server, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &test_server.server;
     let node = joining(server, &machine, "").await;

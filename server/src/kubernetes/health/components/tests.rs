@@ -39,7 +39,7 @@ fn lease_check_tolerates_cluster_clock_skew() {
 }
 
 #[test]
-fn new_leader_keeps_recorded_failure_but_not_success() {
+fn new_leader_keeps_a_false_condition_but_resets_a_true_one_to_unknown() {
     let mut cluster = mk_cluster().1;
     for (status, expected) in [(False, "False Earlier"), (True, "Unknown NotObserved")] {
         cluster.health.conditions.insert(SchedulerReady, Condition::new(status, "Earlier", ""));
@@ -48,7 +48,7 @@ fn new_leader_keeps_recorded_failure_but_not_success() {
 }
 
 #[test]
-fn missing_lease_fails_unless_component_does_not_need_one() {
+fn component_without_a_lease_is_unhealthy_unless_it_or_its_leader_election_is_disabled() {
     let evaluate = |cluster: &Cluster, static_pods| {
         scheduler(&mut Components { static_pods, ..Components::default() }, cluster, None)
     };
@@ -64,7 +64,7 @@ fn missing_lease_fails_unless_component_does_not_need_one() {
 }
 
 #[test]
-fn missing_or_unready_node_fails_nodes_ready() {
+fn nodes_ready_condition_is_false_if_a_node_is_missing_or_not_ready() {
     let (state, cluster) = mk_cluster();
     let evaluate = |nodes: &[(&str, bool)]| {
         let node = |&(name, ready): &(&str, bool)| {
@@ -80,7 +80,7 @@ fn missing_or_unready_node_fails_nodes_ready() {
 }
 
 #[test]
-fn dns_requires_ready_endpoint_unless_never_installed() {
+fn dns_is_unhealthy_without_a_ready_endpoint_unless_it_was_never_installed() {
     let slices = |ready| [json!({ "endpoints": [{ "nodeName": "w1", "conditions": { "ready": ready } }] })];
     let (mut cluster, mut components) = (mk_cluster().1, Components::default());
     assert_eq!(summary(&components.update_dns_condition(&cluster, &[])), "False Starting");

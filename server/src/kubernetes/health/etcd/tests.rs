@@ -53,7 +53,7 @@ fn etcd_faults_report_reason_and_affected_member() {
 }
 
 #[test]
-fn member_without_node_is_reported_only_if_nodes_are_known() {
+fn etcd_member_without_a_node_is_reported_only_if_the_node_list_is_available() {
     let (state, cluster) = mk_cluster();
     let members =
         |nodes| summary(&conditions(&state, &cluster, &mk_report(|_| {}), &BTreeMap::new(), nodes)[&EtcdMembersReady]);
@@ -62,7 +62,7 @@ fn member_without_node_is_reported_only_if_nodes_are_known() {
 }
 
 #[test]
-fn quorum_is_lost_only_if_agents_report_quorum_down() {
+fn quorum_is_reported_lost_only_if_agents_confirm_that_most_members_are_down() {
     let failed = |evidence: [Evidence; 3]| {
         let errors = (1..)
             .zip(evidence)
@@ -75,7 +75,7 @@ fn quorum_is_lost_only_if_agents_report_quorum_down() {
 }
 
 #[test]
-fn silent_etcd_has_lost_quorum_if_no_api_server_can_read_from_it() {
+fn unreachable_etcd_is_reported_as_quorum_lost_if_no_api_server_can_read_from_it() {
     let with_failing = |nodes: &[&str]| {
         evaluate(&Observed::Failed(Default::default()), |cluster| {
             let servers = Condition::new(False, "NotReady", "fails its readiness checks: etcd");
@@ -87,7 +87,7 @@ fn silent_etcd_has_lost_quorum_if_no_api_server_can_read_from_it() {
 }
 
 #[test]
-fn quorum_is_inferred_from_api_servers_without_etcd_access() {
+fn quorum_is_inferred_from_api_servers_when_muster_cannot_access_etcd() {
     let unobserved = evaluate(&Observed::NoAccess, |_| {});
     assert!(unobserved[0] == "Unknown APIUnavailable" && unobserved[1..] == ["NotApplicable NoAccess"; 3]);
     for (status, message, expected) in [

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn foreign_cordon_is_not_annotated_or_removed() {
+    fn cordon_set_by_someone_else_is_not_annotated_or_removed() {
         for why in [Some("reboot"), None] {
             assert_eq!(patch(&mk_node(Some("kubectl"), false), why), None);
             assert_eq!(patch(&mk_node(Some(MANAGER), false), why), None, "somebody has taken it over");

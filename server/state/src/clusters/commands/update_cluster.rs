@@ -22,10 +22,10 @@ pub struct UpdateCluster {
     pub revision: u64,
     /// The new spec.
     pub spec: ClusterSpec,
-    /// Enrolment tokens for the nodes that the spec names.
+    /// Enrolment tokens for the nodes that are listed by name in the spec.
     pub tokens: NodeTokens,
-    /// Whether the running cluster has confirmed the spec's endpoint. Otherwise the endpoint cannot
-    /// change once the cluster has a control plane.
+    /// Whether the running cluster has confirmed that it uses the API endpoint in the new spec.
+    /// Once the cluster has a control plane, the endpoint can be changed only if this is `true`.
     pub endpoint_confirmed: bool,
 }
 

@@ -1,17 +1,18 @@
-//! The status of the leader's link to a cluster's API, and the decisions on the cluster's CSRs.
+//! The status of the leader's connection to a cluster's API, and the decisions on the cluster's
+//! CSRs.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Digest, TokenId};
 
-/// The condition of the leader's link to a cluster's API.
+/// The condition of the leader's connection to a cluster's Kubernetes API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum LinkCondition {
     /// The API server responds and authorises the leader's requests.
     Connected,
-    /// No address responds in time.
+    /// None of the API server addresses responds in time.
     Unreachable,
-    /// The server's certificate is not from the cluster's CA.
+    /// The API server's certificate was not issued by the cluster's CA.
     Untrusted,
     /// The API server rejects the leader's credentials (401).
     Unauthorized,
@@ -25,15 +26,15 @@ pub enum LinkCondition {
     NoKey,
 }
 
-/// The last known status of the link to a cluster's API.
+/// The last known status of the leader's connection to a cluster's Kubernetes API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinkStatus {
-    /// The condition of the link.
+    /// The condition of the connection to the cluster's API.
     pub condition: LinkCondition,
-    /// The route of a connected link, or the error.
+    /// How the leader reaches the cluster's API if it is connected, or else the connection error.
     pub message: String,
-    /// When the link entered this condition, in Unix milliseconds.
+    /// When the connection entered its current condition, in Unix milliseconds.
     pub since_ms: u64,
     /// Whether `kube-public/cluster-info` is readable without authentication. `None` while that is
     /// unknown.
@@ -53,15 +54,17 @@ pub struct CsrRecord {
     /// The bootstrap token that authenticated the CSR. `None` if a kubelet used its own
     /// certificate.
     pub token: Option<TokenId>,
-    /// Whether the CSR was approved. Otherwise it was denied or is still held.
+    /// Whether the CSR was approved. Otherwise it was denied, or its approval is still being
+    /// delayed.
     pub approved: bool,
     /// When the CSR was last evaluated, in Unix milliseconds.
     pub at_ms: u64,
-    /// The CSR's stage in strict mode.
+    /// The CSR's progress through the delayed approval of strict mode.
     pub hold: Hold,
 }
 
-/// The stage of a CSR in strict mode. The transitions are in `csr/strict.rs`.
+/// The stage of a CSR in strict mode, which delays approval until no other CSR can be submitted
+/// with the same bootstrap token. The transitions are in `csr/strict.rs`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Hold {
     /// The cluster is not in strict mode, or the CSR was denied.
@@ -69,16 +72,19 @@ pub enum Hold {
     NotHeld,
     /// The machine has not yet reported that its kubelet is starting.
     AwaitingKubelet,
-    /// The kubelet has a few seconds to submit its own CSR, in case this one is from someone else.
+    /// Approval is delayed for a few seconds. If this CSR came from an attacker, the real kubelet
+    /// submits a second one in that time.
     GracePeriod,
-    /// The token is deleted, but API servers may still accept it from their caches.
+    /// The CSR's bootstrap token is deleted, but API servers may still accept the token from their
+    /// caches.
     TokenRevoked,
-    /// The CSR was the token's only one, and was approved.
+    /// The CSR was approved, because no other CSR was submitted with its bootstrap token.
     Approved,
 }
 
 impl Hold {
-    /// Checks whether the CSR is still held, and so neither approved nor denied.
+    /// Checks whether the CSR's approval is still being delayed, so that it is neither approved nor
+    /// denied.
     #[must_use]
     pub fn is_waiting(self) -> bool {
         match self {

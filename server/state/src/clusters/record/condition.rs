@@ -26,7 +26,8 @@ pub struct Condition {
     pub status: ConditionStatus,
     /// A machine-readable reason in upper camel case, such as `QuorumLost`.
     pub reason: String,
-    /// A human-readable message from the last transition. It may contain text from the cluster.
+    /// A human-readable message, set when the condition last changed. It may contain text from the
+    /// cluster.
     pub message: String,
     /// The names of the first few nodes that cause an unhealthy status.
     pub nodes: BTreeSet<String>,

@@ -23,11 +23,11 @@ pub struct Manifests {
 /// The result of applying one revision of a cluster's manifests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ManifestsOutcome {
-    /// No attempt has been made yet.
+    /// Muster has not tried to apply the manifests yet.
     Waiting,
     /// The API server has accepted every object. The manifests are not applied again.
     Applied,
-    /// The last attempt failed with this error, and will be retried.
+    /// Applying the manifests failed with this error, and will be retried.
     Failed(String),
 }
 

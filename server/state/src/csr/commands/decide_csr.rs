@@ -174,8 +174,9 @@ fn emit_rate_limited_event(
     }
 }
 
-/// Checks whether the token has other CSRs and all of them are still held. In that case the token
-/// was revoked for one of them, and the theft has not been reported yet.
+/// Checks whether the token has CSRs other than `uid`, all of which are still awaiting delayed
+/// approval. If so, the token was revoked as a routine part of that delay, and its theft has not
+/// been reported yet.
 fn is_held_by_another(token: &BootstrapToken, uid: &str) -> bool {
     let mut others = token.requests.iter().filter(|seen| seen.uid != uid);
     others.clone().any(|seen| seen.hold.is_waiting()) && others.all(|seen| seen.hold.is_waiting())
@@ -190,7 +191,7 @@ fn event_kind(decision: &CsrDecision) -> (bool, Reason) {
     }
 }
 
-/// Revokes the token of a held CSR once its grace period has ended.
+/// Revokes the bootstrap token of a CSR whose approval is delayed, once the grace period has ended.
 fn revoke_held_token(state: &mut State, judgement: &Judgement) {
     if judgement.hold == Hold::TokenRevoked {
         judgement.token.iter().for_each(|token| state.revoke_bootstrap_token(token));
@@ -201,7 +202,7 @@ fn revoke_held_token(state: &mut State, judgement: &Judgement) {
 enum RecordOutcome {
     /// The CSR was already recorded, or the limit of recorded CSRs is reached.
     Nothing,
-    /// A recorded CSR has moved to the next stage of its hold.
+    /// A recorded CSR has moved to the next stage of its approval delay.
     Step,
     /// The CSR or the decision is new, and causes an event.
     News,

@@ -28,8 +28,9 @@ pub struct ApproveNode {
     /// The node name. Defaults to the suggested name, then to the pool's `names:` pattern, then to
     /// a name built from the pool and the node ID.
     pub name: Option<NodeName>,
-    /// Whether the machine replaces the nodes with the same hardware or name. If one of them is the
-    /// machine's own record from a backup, the machine resumes as that node and takes its ID.
+    /// Whether the machine replaces existing nodes that have the same hardware or name. If one of
+    /// them is this same machine, restored from a backup, the machine resumes as that node and
+    /// takes its ID.
     pub replace: bool,
     /// Whether to keep existing nodes that have the same hardware identifiers, because they are
     /// different machines.
@@ -41,8 +42,8 @@ pub struct ApproveNode {
     /// Whether to proceed even if the approval removes a working node.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub force: bool,
-    /// Whether the user is not an administrator, in which case control planes and `force` are
-    /// rejected.
+    /// Whether the approval is limited to workers and may not use `force`. Set if the user is not
+    /// an administrator.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub workers_only: bool,
 }
@@ -81,7 +82,7 @@ impl ApproveNode {
         self.finish(state, former.as_ref().unwrap_or(&self.node), is_there)
     }
 
-    /// Completes the approval. `is_there` is true if the machine has no unanswered probe.
+    /// Completes the approval. `is_there` is true if the machine has no unanswered liveness probe.
     fn finish(&self, state: &mut State, id: &NodeId, is_there: bool) -> Result<(), Refusal> {
         state.bind_device_key(id);
         if is_there {
@@ -123,9 +124,9 @@ impl ApproveNode {
         Err(Refusal::NeedsForce(why))
     }
 
-    /// Returns the removed node that the machine resumes as, if any. For a cluster's only control
-    /// plane this happens even without `undo`: a new join would need a reset, which would delete
-    /// the cluster's data.
+    /// Returns the removed node that the machine resumes as, if any. Resuming requires `undo`,
+    /// unless the node was its cluster's only control plane: joining that machine afresh would need
+    /// a reset, which would delete the cluster's data.
     fn node_to_restore<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
         let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
             let problem = msg::undo_impossible();
@@ -144,8 +145,8 @@ impl ApproveNode {
         }
     }
 
-    /// Checks that the record still matches what the user reviewed. Returns the suggested
-    /// placement.
+    /// Checks that the machine's key and facts still match what the user reviewed. Returns the
+    /// suggested placement.
     fn check_unchanged<'a>(&self, node: &'a Node) -> Result<Option<&'a Suggestion>, Refusal> {
         if node.identity.key != self.key {
             return Err(Refusal::FactsChanged { what: msg::key_fingerprint() });
@@ -233,7 +234,8 @@ impl State {
 }
 
 /// Checks that a node has no etcd member left, which is required before it is replaced. If the
-/// leader cannot list the members, a user confirms this by removing the node.
+/// leader cannot list etcd's members, the check fails, and a user must verify this manually and
+/// remove the node.
 fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let Some(place) = node.placement().filter(|place| place.role == Role::ControlPlane && may_be_in_etcd(state, node))
@@ -254,8 +256,8 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     Err(Refusal::WrongPhase { phase: node.phase, problem })
 }
 
-/// Checks whether the node may have an etcd member. Returns `false` if the node was powered off
-/// before its turn to join etcd. A record from a backup may predate that turn.
+/// Checks whether the node may have an etcd member. Returns `false` if the node never started to
+/// join etcd, unless its record was restored from a backup and may be outdated.
 fn may_be_in_etcd(state: &State, node: &Node) -> bool {
     let had_turn = |step: &Job| step.state != JobState::Waiting || step.released_to.is_some();
     let has_lock = |cluster: &Cluster| cluster.locks.values().any(|lock| lock.holder.as_ref() == Some(&node.id));

@@ -16,13 +16,14 @@ pub struct VerifiedDeviceKey {
     pub in_firmware: bool,
 }
 
-/// A device key that is bound to a worker, or that a pending machine has proved.
+/// A device key that is bound to a worker, or that a pending machine has proved it holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeviceKey {
-    /// The key, as it was proved when it was bound.
+    /// The key, as verified when it was bound to the node.
     pub proved: VerifiedDeviceKey,
-    /// Whether a second machine has proved the key, in which case it no longer admits any machine.
+    /// Whether a second machine has proved that it holds the key. A copied key no longer admits any
+    /// machine.
     #[serde(default, skip_serializing_if = "is_default")]
     pub copied: bool,
     /// When the machine re-enrolled with this key, in Unix milliseconds. `None` once the node is
@@ -52,9 +53,9 @@ impl Node {
         self.returning_since_ms().is_some()
     }
 
-    /// Completes a re-enrolment once the node is Ready, and schedules a check of its labels,
-    /// because its Node object may be new. The Node may not exist any earlier. The machine's own
-    /// settings need no check, because the join has just written them.
+    /// Completes a re-enrolment once the node is Ready. Its Node object now exists and may be new,
+    /// so a check of its labels is scheduled. The machine's settings are marked as checked, because
+    /// the join has just written them.
     pub(crate) fn end_return(&mut self, now_ms: u64) {
         if self.identity.device_key.as_mut().and_then(|device| device.returning_since_ms.take()).is_some() {
             self.drift.settings = DriftCheck { changed_ms: now_ms, checked_ms: now_ms + 1 };

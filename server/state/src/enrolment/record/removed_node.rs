@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Digest, NodeName, facts::Facts, message::Message};
 
-/// A machine that was removed or denied. No pool token admits it again, and its kubelet's
-/// certificate is not renewed.
+/// A machine that was removed or denied. A pool's enrolment token cannot admit the machine again,
+/// and its kubelet's certificate is not renewed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemovedNode {

@@ -16,8 +16,8 @@ use crate::{
 pub struct ObserveEtcd {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The sequence number of the last event before etcd was queried. The observation counts as
-    /// evidence only for things that happened before the query.
+    /// The sequence number of Muster's last event before etcd was queried. The result is not used
+    /// to decide about anything that happened after that event.
     pub after: u64,
     /// The result of the query.
     pub seen: EtcdObserved,
@@ -33,7 +33,8 @@ pub enum EtcdObserved {
 }
 
 impl ObserveEtcd {
-    /// Checks whether the command would change the state. Only then is it proposed.
+    /// Checks whether the command would change the state. If not, it need not be written to the
+    /// Raft log.
     pub fn changes_state(&self, state: &State) -> bool {
         let Some(cluster) = state.clusters.get(&self.cluster) else { return false };
         let view = cluster.etcd.as_ref();
@@ -73,8 +74,8 @@ fn is_learner(watched: &WatchedMember) -> bool {
     watched.member.learner
 }
 
-/// Returns the `etcd-join` lock holder for which this observation counts as evidence, if any: one
-/// whose join ended before the observation began.
+/// Returns the holder of the `etcd-join` lock if its join ended before etcd was queried. Only then
+/// can this member list show whether the lock is safe to release.
 fn holder_awaiting_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId> {
     let lock = state.clusters.get(cluster)?.locks.get(&LockKind::EtcdJoin)?;
     lock.holder.clone().filter(|_| lock.etcd_check_requested && after >= lock.evidence_after)
@@ -147,8 +148,8 @@ fn removal_outcome(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reas
     Some((true, Reason::EtcdMemberRemovalAborted, msg::etcd_member_not_removed(&id, &problem)))
 }
 
-/// Releases the `etcd-join` lock if no learner is left. The next node may then join, regardless
-/// of the holder's outcome.
+/// Releases the `etcd-join` lock if etcd has no learner left. The next node may then join, whether
+/// or not the holder's join succeeded.
 fn release_lock_if_safe(state: &mut State, cluster: &ClusterId, about: &NodeId, members: &[EtcdMember]) {
     let learners: Vec<&EtcdMember> = members.iter().filter(|member| member.learner).collect();
     let is_awaited = |record| matches!(&learners[..], [only] if state.is_reusable_learner(record, only));

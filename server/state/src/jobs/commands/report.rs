@@ -12,8 +12,8 @@ use crate::{
     state::Context,
 };
 
-/// Records a job's progress, as reported by the node that runs it. Duplicate reports have no
-/// effect, and neither do reports on steps of earlier attempts or on dropped tasks.
+/// Records a job's progress, as reported by the node that runs it. A report is ignored if it is a
+/// duplicate, belongs to an earlier join attempt, or concerns a job that the leader has dropped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Report {
@@ -55,7 +55,7 @@ pub enum JobOutcome {
         cause: String,
         /// The last error output, with secrets redacted.
         message: String,
-        /// Whether the machine is in the same state as before the attempt.
+        /// Whether the machine is in the same state as before the join attempt.
         clean: bool,
     },
 }
@@ -69,7 +69,7 @@ struct ReportedJob<'a> {
 }
 
 impl Report {
-    /// Creates a report on a job that is not a join step, and so belongs to no attempt.
+    /// Creates a report on a job that is not part of a join, and so has no join attempt number.
     pub fn new(node: NodeId, job: JobId, outcome: JobOutcome) -> Self {
         Self { node, attempt: 0, job, outcome, elapsed_ms: 0 }
     }
@@ -155,7 +155,8 @@ impl Report {
 }
 
 impl JobOutcome {
-    /// Rejects a success report that lacks the evidence required for this kind of job.
+    /// Rejects a success report for a `WaitReady` job unless the report shows that the Node is
+    /// Ready.
     fn check(&self, kind: JobKind) -> Result<(), Refusal> {
         match self {
             Self::Succeeded { observation, .. }
@@ -168,7 +169,7 @@ impl JobOutcome {
     }
 }
 
-/// Emits the event for a finished task or user-requested job.
+/// Emits the event for a finished job that the leader planned or a user requested.
 fn emit_job_finished(state: &mut State, job: &Job) {
     let Job { id, kind, evidence, node, .. } = job;
     if job.state == JobState::Failed {

@@ -15,7 +15,7 @@ use crate::{
 pub struct Instruct {
     /// The node.
     pub node: NodeId,
-    /// The steps of the attempt, in order.
+    /// The steps of the join attempt, in order.
     pub steps: Vec<JobKind>,
     /// The bootstrap token that was created for the node. `None` for the first control plane.
     pub token: Option<TokenId>,
@@ -58,7 +58,7 @@ impl Instruct {
         Ok(attempt)
     }
 
-    /// Returns why the node cannot start an attempt now, if there is a reason.
+    /// Returns why the node cannot start a join attempt now, or `None` if it can.
     fn problem(&self, state: &State, node: &Node, context: Context) -> Option<Message> {
         let Some(place) = node.placement() else { return Some(msg::node_not_approved()) };
         if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed || !node.has_verified_key() {

@@ -23,8 +23,8 @@ use crate::{
 const MOVES_MAX: usize = 500;
 /// The number of stage entries kept per upgrade: enough for every stage of every version, twice.
 const STAGES_KEPT: usize = 48;
-/// The maximum age of etcd's survey results just before the first control plane is stopped, in
-/// milliseconds.
+/// The maximum age, in milliseconds, that the last inspection of etcd may have when an upgrade
+/// stops its first control plane.
 const ETCD_SURVEY_AGE_MAX_MS: u64 = 60_000;
 
 /// Runs the maintenance planner for a cluster and applies the resulting moves, if any.
@@ -166,8 +166,8 @@ fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) 
     state.refresh_if_exclusive(kind, id);
 }
 
-/// Builds the upgrade target for a node's job. After a cancellation, this is still the version of
-/// the cancelled upgrade.
+/// Builds the upgrade target (the version to install) for a node's job. If the upgrade was
+/// cancelled, the target is still that upgrade's version.
 fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Target> {
     let upgrade = cluster.maintenance.upgrade.as_ref()?;
     let (release, spec, control_plane) = (upgrade.releases.get(upgrade.at)?, &cluster.spec, node.is_control_plane());

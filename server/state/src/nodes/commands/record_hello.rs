@@ -13,11 +13,12 @@ use crate::{
 };
 use crate::{command, join};
 
-/// Records the hello message of a node's agent: the agent's version and the machine's current
-/// facts.
+/// Records the message that a node's agent sends when it connects (its hello): the agent's version
+/// and the machine's current facts.
 ///
-/// If `key` is set, the command first confirms the node's identity, so that connecting takes only
-/// one command. If that locks the node, nothing else is recorded.
+/// If `key` is set, the command first verifies the node's identity, so that connecting takes only
+/// one command. If that reveals a copied key, the node is locked (quarantined) and nothing else is
+/// recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordHello {
@@ -27,7 +28,7 @@ pub struct RecordHello {
     pub boot_id: String,
     /// The agent's version.
     pub agent_version: String,
-    /// The hardware facts that the machine claims.
+    /// The hardware facts that the machine reports. They are unverified.
     pub facts: Facts,
     /// The result of the agent's preflight check.
     pub preflight: Preflight,
@@ -35,7 +36,7 @@ pub struct RecordHello {
     pub simulated: bool,
     /// The kinds of jobs that the agent supports.
     pub job_kinds: JobKinds,
-    /// The stream on which the hello arrived.
+    /// The gRPC stream on which the agent's message arrived.
     pub stream: Option<Attachment>,
     /// The SHA-256 of the SPKI of the agent's key. Set only at the start of a stream.
     pub key: Option<Digest>,
@@ -97,7 +98,7 @@ impl RecordHello {
     }
 }
 
-/// Records that the node's agent has sent a hello on the given stream.
+/// Records that the node's agent is connected on the given stream.
 fn record_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
     // The agent that was given the job may have been replaced by an older version.
     let (known, why) = (node.job_kinds, msg::job_kind_unsupported());
@@ -111,7 +112,8 @@ fn record_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, ..
     }
 }
 
-/// Updates the node's phase, and similar pending machines, after the node's agent has responded.
+/// Refreshes a node, and the pending machines that share its hardware identifiers, after the node's
+/// agent has responded.
 fn record_responsive(state: &mut State, id: &NodeId) {
     state.record_probe_answer(id);
     state.detect_pending_clone(id);

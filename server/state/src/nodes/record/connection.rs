@@ -1,6 +1,4 @@
-//! Identifies the stream by which a node's agent is connected.
-//!
-//! How and when the stream of a node's agent ended.
+//! The gRPC stream by which a node's agent is connected, and how and when that stream ended.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct Attachment {
     /// The ID of the server.
     pub server: u64,
-    /// The server's start counter. No stream survives a restart.
+    /// The server's start counter, which distinguishes streams from before and after a restart.
     pub start: u64,
     /// The stream's sequence number within that run of the server.
     pub stream: u64,
@@ -26,8 +24,8 @@ impl Attachment {
 /// How an agent's stream ended, as observed by its server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StreamEnd {
-    /// The end reveals nothing about the machine: the server closed the stream, stopped or was
-    /// lost.
+    /// The server closed the stream, stopped or failed, so nothing is known about the state of the
+    /// machine.
     #[default]
     Unseen,
     /// The agent stopped responding, as after a power loss or a network failure.

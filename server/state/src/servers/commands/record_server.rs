@@ -93,8 +93,8 @@ impl RecordServer {
         Ok(())
     }
 
-    /// Registers the fleet's first server, which is recognised by the data key that it wrapped for
-    /// itself. Every other server must request to join.
+    /// Registers the fleet's first server, which is recognised by already having a copy of the data
+    /// key. Every other server must request to join.
     fn register_founder(&self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.server;
         let epochs = state.fleet.as_ref().map(|fleet| &fleet.epochs);

@@ -8,9 +8,9 @@ use crate::{
     version::Version,
 };
 
-/// Records a server's request to join: redeems its token *and* assigns an ID bound to its keys, in
-/// one atomic step. The same key gets the same reply again, with or without a token, so an
-/// interrupted join can resume.
+/// Records a server's request to join. In one atomic step, redeems the server token and assigns an
+/// ID that is bound to the server's keys. A repeated request with the same key gets the same reply,
+/// even without a token, so an interrupted join can resume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RequestServer {

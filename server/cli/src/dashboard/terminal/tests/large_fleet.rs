@@ -24,7 +24,7 @@ fn failed_machine_is_findable_among_2000_tiles() {
 }
 
 #[test]
-fn stale_screen_is_dimmed_and_shows_timestamp() {
+fn screen_is_dimmed_and_shows_a_timestamp_when_its_data_is_stale() {
     let mut ui = mk_terminal([mk_node(1, "Ready")], (80, 24));
     let is_grey = |ui: &mut TestTerminal| {
         ui.refresh();

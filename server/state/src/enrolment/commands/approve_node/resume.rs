@@ -6,12 +6,15 @@ use crate::{
     state::Change,
 };
 
-/// Finds the record from a backup that an approved machine resumes as, if any.
+/// Finds the node record, restored from a backup, that an approved machine resumes as. Without such
+/// a record the machine joins from scratch.
 ///
-/// The record must be among the nodes that the machine replaces, have the placement that the
-/// machine is approved for, have no verified key since the restore, and be the node that the
-/// machine reports as its previous identity. Any other machine has not done the recorded steps, so
-/// it joins from scratch.
+/// The record must:
+///
+/// - be among the nodes that the machine replaces,
+/// - have the placement that the machine is approved for,
+/// - have had no key verified since the restore, and
+/// - be the node that the machine reports as its previous identity.
 pub(super) fn find_backup_record(state: &State, machine: &Node, replaced: &[NodeId], to: &Placement) -> Option<NodeId> {
     let is_former = |node: &&Node| {
         let was = node.placement();

@@ -168,11 +168,12 @@ impl Enrol {
     }
 }
 
-/// Returns the former node and placement of a machine that lost its keys but still has the token
-/// that admitted it. A token delivered over a private channel is trusted like a key.
+/// Returns the former node and placement of a machine that lost its keys but still has the
+/// enrolment token that admitted it. The token is accepted as proof of identity, because it was
+/// delivered over a private channel.
 ///
-/// The node must have been disconnected for [`limits::NODE_DISCONNECTED_MS`]. An agent that only switches
-/// servers reconnects sooner, so a clone cannot replace it in the meantime.
+/// The node must have been disconnected for [`limits::NODE_DISCONNECTED_MS`]. This is longer than
+/// an agent needs to switch servers, so a clone cannot replace the node during a switch.
 pub(super) fn find_returning_node(
     state: &State,
     token: &EnrolmentToken,
@@ -204,8 +205,8 @@ fn node_bound_to_token<'a>(state: &'a State, token: &EnrolmentToken, facts: &Fac
 }
 
 impl State {
-    /// Explains why the token that a machine reports as rejected does not admit it. Show this only
-    /// to users: an unapproved client must not learn which tokens exist.
+    /// Explains why a machine's enrolment token was rejected, if the machine reports that it was.
+    /// Show this only to users: an unapproved client must not learn which tokens exist.
     pub fn why_token_was_refused(&self, facts: &Facts) -> Option<String> {
         let id = match facts.refused_token.as_str() {
             "" => return None,
@@ -275,8 +276,8 @@ fn as_decided(token: &EnrolmentToken) -> &EnrolmentToken {
     token
 }
 
-/// Returns the token as the proposer read it earlier, still unused. This deliberate bug splits
-/// redemption into a read and a write, to verify that the tests detect it.
+/// Returns a stale copy of the token that appears unused. This deliberate bug makes token
+/// redemption non-atomic, to verify that the tests detect it.
 #[cfg(feature = "planted-bug-split-redemption")]
 fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
     EnrolmentToken { used_by: Vec::new(), ..token.clone() }

@@ -1,5 +1,6 @@
-//! Re-enrolment by device key. A machine that lost its keys and proves a worker's device key
-//! resumes as that worker, with its ID, placement and jobs. Only the join is repeated.
+//! Re-enrolment by device key (a key in a TPM or in firmware). A machine that lost its other keys
+//! but proves possession of a worker's device key resumes as that worker, with the same ID,
+//! placement and jobs. Only the cluster join is repeated.
 
 use super::Enrol;
 use crate::{
@@ -21,8 +22,8 @@ impl Enrol {
         state.node_of_key(&self.key).is_none_or(|known| known.pending_from().is_some()).then_some(worker)
     }
 
-    /// Re-admits the machine as its worker, if the conditions are met. `machine` is its ID in the
-    /// approval queue, or the ID that it would get there.
+    /// Re-admits the machine as the worker whose device key it holds, if the conditions are met.
+    /// `machine` is the ID that the machine has, or would get, in the approval queue.
     pub(super) fn readmit_by_device_key(
         &self,
         state: &mut State,

@@ -1,6 +1,6 @@
-//! Handles machines that enrolled again, with their node's token or device key, before the loss of
-//! their old stream was detected. They stay pending and are admitted once the old node is known to
-//! be gone.
+//! Handles machines that re-enrol, with their node's token or device key, while that node still
+//! appears to be connected. Such a machine stays pending, and is admitted once the old node is
+//! known to be gone.
 
 use super::{admission::find_returning_node, device_key, remove_replaced_node};
 use crate::{

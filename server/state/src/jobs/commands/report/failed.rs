@@ -18,8 +18,8 @@ pub(super) struct Failure<'a> {
     pub(super) clean: bool,
 }
 
-/// Records a failed step with its retry rule, and ends the attempt unless the machine has already
-/// joined or the step is to be resumed.
+/// Records a failed join step and its retry policy. Ends the join attempt, unless the machine has
+/// already joined or a retry can resume the step.
 pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, failure: Failure<'_>) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
     let is_expected = is_caused_by_stale_node(node, at, &failure);
@@ -64,14 +64,14 @@ pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, failure: Failure<'_
     state.refresh_cluster(&cluster);
 }
 
-/// Checks whether a retry resumes the step instead of starting a new join. A new join would need a
-/// reset, which is unsafe because the node's etcd member is, or may be, a voter.
+/// Checks whether a retry must resume the failed step instead of restarting the join. Restarting
+/// needs `kubeadm reset`, which is unsafe once the node's etcd member may be a voter.
 fn is_resumed(at: &ReportedJob<'_>, failure: &Failure<'_>) -> bool {
     at.kind.is_resumable() && !failure.clean
 }
 
-/// Checks whether kubeadm rejected a returning worker only because its Node from before the reboot
-/// is still Ready. This resolves itself and does not count as a failure.
+/// Checks whether kubeadm rejected a re-enrolled worker only because its Node from before the
+/// reboot is still Ready. This resolves itself and does not count as a failure.
 fn is_caused_by_stale_node(node: &Node, at: &ReportedJob<'_>, failure: &Failure<'_>) -> bool {
     let is_early = |since_ms: u64| at.now_ms.saturating_sub(since_ms) < limits::OLD_NODE_TIMEOUT_MS;
     node.returning_since_ms().is_some_and(is_early)
@@ -81,8 +81,8 @@ fn is_caused_by_stale_node(node: &Node, at: &ReportedJob<'_>, failure: &Failure<
 }
 
 /// Checks whether another node of the pool has the same configuration failure. An error in the
-/// cluster file fails every machine of a pool, so it causes only one event; each node's record
-/// still has it.
+/// cluster file affects every machine of a pool, so only the first failure emits an event. The
+/// failure is still recorded on each node.
 fn is_already_reported_for_pool(state: &State, id: &NodeId) -> bool {
     let told = |node: &Node| {
         let failure =
@@ -94,8 +94,8 @@ fn is_already_reported_for_pool(state: &State, id: &NodeId) -> bool {
     state.nodes.values().any(|node| node.id != *id && told(node).as_ref() == Some(&own))
 }
 
-/// Returns a warning if the join failed although the token's only CSR was approved. That CSR may
-/// have come from an attacker, with the kubelet's own arriving too late.
+/// Returns a warning if the join failed although the only CSR made with its bootstrap token was
+/// approved. An attacker may have submitted that CSR before the kubelet could submit its own.
 fn suspicious_csr_warning(node: &Node) -> Option<Message> {
     let token = node.bootstrap_token.as_ref()?;
     let is_it = |seen: &&CsrRecord| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;
@@ -136,8 +136,8 @@ fn forget_attempt(node: &mut Node) {
     node.preflight_judged = 0;
 }
 
-/// Releases the init lock after a reported reset. Without such a report, only a user can release
-/// it.
+/// Releases the init lock after the agent has reported that it reset the machine. Without such a
+/// report, only a user can release the lock.
 fn release_init_lock(state: &mut State, cluster: &ClusterId, at: &ReportedJob<'_>) {
     let record = state.clusters.get_mut(cluster).filter(|record| !record.initialised);
     let lock = record.and_then(|record| record.locks.get_mut(&LockKind::Init));

@@ -6,7 +6,7 @@ use crate::{
     state::Change,
 };
 
-/// Applies the consequences of a task that has ended.
+/// Updates the state after a task (a job planned by the leader) has ended.
 pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutcome) {
     let Some(cluster) = state.nodes.get(&job.node).and_then(Node::placement).map(|it| it.cluster.clone()) else {
         return;
@@ -23,7 +23,7 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutc
 }
 
 /// Handles the end of an etcd snapshot job, which counts as failed unless a server has stored the
-/// snapshot. Snapshots run hourly, so only the first consecutive failure causes an event.
+/// snapshot. Snapshots run hourly, so only the first in a series of failures emits an event.
 fn end_snapshot(state: &mut State, cluster: &ClusterId, job: &Job, id: &str) {
     let Some(snapshots) = state.clusters.get_mut(cluster).map(|cluster| &mut cluster.snapshots) else { return };
     if snapshots.pending.take_if(|key| key.id == id).is_none() {

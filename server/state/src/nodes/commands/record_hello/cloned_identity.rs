@@ -8,12 +8,13 @@ use crate::{
     record::Instances,
 };
 
-/// The number of times that a displaced agent process may reconnect before the node is locked. Once
-/// is not enough, because a hello that was applied late looks the same.
+/// The number of reconnections by a superseded agent process at which the node is locked
+/// (quarantined) as cloned. One is not enough, because a delayed connect message looks the same as
+/// a reconnection.
 const RETURNS_MAX: u32 = 2;
 
-/// Rejects the node's key on different hardware while the original machine is connected. The
-/// original continues, and the clone enrols as a new machine.
+/// Rejects a connection that uses the node's key from different hardware while the original machine
+/// is connected. The original is unaffected, and the clone enrols as a new machine.
 pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let is_attached = node.attached.is_some() && node.instances.last != instance;
@@ -23,8 +24,8 @@ pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance
     }
 }
 
-/// Locks the node if its key is used on different hardware and the original machine cannot be
-/// determined, or if two agents keep displacing each other.
+/// Locks (quarantines) the node if its key is used on different hardware and the original machine
+/// cannot be determined, or if two agents keep taking over each other's connection.
 pub(super) fn detect_clone(state: &mut State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     if let Some(differs) = other_hardware(&node.facts, facts) {
@@ -42,8 +43,8 @@ pub(super) fn detect_clone(state: &mut State, id: &NodeId, facts: &Facts, instan
     Ok(())
 }
 
-/// Records which agent process has connected, and locks the node if two keep displacing each other.
-/// `hostname` is the host name that the process reports.
+/// Records which agent process has connected, and locks (quarantines) the node if two processes
+/// keep taking over each other's connection. `hostname` is the host name that the process reports.
 fn record_agent_instance(state: &mut State, id: &NodeId, hostname: &str, instance: u64) {
     let Some(node) = state.nodes.get_mut(id) else { return };
     let returns = node.instances.record(instance);

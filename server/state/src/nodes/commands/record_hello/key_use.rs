@@ -12,8 +12,8 @@ use crate::{
 /// The number of keys from earlier generations that are kept to detect a copied key.
 pub(crate) const PREVIOUS_KEYS_KEPT: usize = 8;
 
-/// Records that the node used `key`. Activates the key if it is the node's next key, and locks the
-/// node if it is from an earlier generation.
+/// Records that the node used `key`. A renewed key becomes the current key. A key that was already
+/// replaced indicates a clone, so the node is locked (quarantined).
 pub(crate) fn confirm_key(state: &mut State, id: &NodeId, key: &Digest) -> Result<(), Refusal> {
     let node = state.node(id)?;
     node.check_unlocked()?;
@@ -51,8 +51,9 @@ pub(crate) fn confirm_key(state: &mut State, id: &NodeId, key: &Digest) -> Resul
 
 /// Binds a device key that is stored in firmware to the node.
 ///
-/// This happens only on first use of the identity key that the device key signed. If an attacker
-/// requested both, the real machine then has an older key, which locks the node.
+/// The binding waits for the first use of the new identity key that the device key signed, which
+/// retires the old identity key. If an attacker registered the new keys, the real machine's next
+/// use of the old key reveals this, and the node is locked (quarantined).
 fn bind_firmware_key(state: &mut State, id: &NodeId, proved: VerifiedDeviceKey) -> Result<(), Refusal> {
     state.change_node(id, |node| node.identity.device_key = Some(proved.into()))?;
     state.bind_device_key(id);
