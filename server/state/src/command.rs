@@ -2,8 +2,8 @@
 //! module, and listed here.
 //!
 //! A command performs all checks before it changes anything, so a rejected command has no effect.
-//! To add a command, add a file, a `mod` line, an entry in `commands!` with its effect on the state
-//! size, and a golden encoding.
+//! To add a command, re-export it here, list it in `commands!` with its effect on the state size,
+//! and add a golden encoding.
 
 use serde::{Deserialize, Serialize};
 
@@ -60,7 +60,7 @@ impl<V: TypedCommand> From<V> for CommandEnvelope {
 
 /// A command with its typed reply.
 pub trait TypedCommand: Into<Command> + Clone + Send + 'static {
-    /// The reply that is returned to the proposer.
+    /// The reply that is returned to the caller that submitted the command.
     type Reply: Send + 'static;
 
     /// Returns the command's name, for logs and traces.
