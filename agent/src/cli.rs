@@ -189,7 +189,7 @@ struct RunArgs {
     #[arg(long)]
     simulate: bool,
     /// With --simulate, derive fake hardware facts from this name, so that agents can share a host
-    #[arg(long, requires = "demo", value_name = "NAME")]
+    #[arg(long, requires = "simulate", value_name = "NAME")]
     simulate_as: Option<String>,
 }
 

@@ -166,7 +166,7 @@ pub(crate) fn deprioritise_address(url: &ServerUrl) {
 }
 
 #[cfg(test)]
-mod field {
+mod regression_tests {
     use muster_trust::{Anchor, Pin, client_config};
     use tokio::io::AsyncReadExt as _;
     use tokio::net::TcpListener;

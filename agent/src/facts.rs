@@ -99,7 +99,7 @@ fn machine_id(sources: &Sources) -> String {
 }
 
 #[cfg(test)]
-mod field {
+mod regression_tests {
     use std::fs;
 
     use muster_cluster::Selector;

@@ -68,7 +68,7 @@ tests:
             exp_annotations:
               summary: "The newest etcd snapshot of 1 clusters in muster is on too few servers"
               action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
-              runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotlackscopies"
+              runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotunderreplicated"
 
   - name: an upgrade waits for a Pod, and later stops at a machine
     interval: 1m
@@ -140,7 +140,7 @@ tests:
             exp_annotations:
               summary: "muster will lose quorum if another server fails"
               action: "Find the failed server with muster server list. Start or replace it."
-              runbook: "docs/troubleshooting/alerts.md#musternoservertospare"
+              runbook: "docs/troubleshooting/alerts.md#musternofaulttolerance"
       - eval_time: 20m
         alertname: MusterServerDown
         exp_alerts:
@@ -194,7 +194,7 @@ tests:
             exp_annotations:
               summary: "muster had 15 leader changes in 15 minutes"
               action: "Check disk and network latency: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds."
-              runbook: "docs/troubleshooting/alerts.md#musterleaderchangesoften"
+              runbook: "docs/troubleshooting/alerts.md#musterfrequentleaderchanges"
       - eval_time: 30m
         alertname: MusterSealed
         exp_alerts:
@@ -226,7 +226,7 @@ tests:
             exp_annotations:
               summary: "Commands in muster are failing to commit"
               action: "Find the unreachable server with muster server list."
-              runbook: "docs/troubleshooting/alerts.md#mustercommandsfail"
+              runbook: "docs/troubleshooting/alerts.md#musterproposalsfailing"
 
   - name: failed, stuck and pending machines are counted once across servers
     interval: 1m
@@ -262,7 +262,7 @@ tests:
             exp_annotations:
               summary: "A machine has been waiting for approval for 40m 0s"
               action: "Run muster get nodes, then muster node approve or muster node deny."
-              runbook: "docs/troubleshooting/alerts.md#mustermachinewaitsforapproval"
+              runbook: "docs/troubleshooting/alerts.md#mustermachinependingapproval"
 
   - name: certificate renewal is overdue in one fleet and completes in another
     interval: 1m
@@ -287,7 +287,7 @@ tests:
             exp_annotations:
               summary: "A control plane certificate expires in 2d 0h 0m 0s and has not been renewed"
               action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
-              runbook: "docs/troubleshooting/alerts.md#mustercertificatesrunout"
+              runbook: "docs/troubleshooting/alerts.md#mustercontrolplanecertificatesexpiring"
 
   - name: an expiring certificate, token guessing and file descriptor exhaustion
     interval: 1m
@@ -304,7 +304,7 @@ tests:
             exp_annotations:
               summary: "Certificate front-proxy-ca.crt of muster expires in 10d 0h 0m 0s"
               action: "Find the cluster with muster cluster describe. Rotate cluster CAs with the Kubernetes procedure."
-              runbook: "docs/troubleshooting/alerts.md#mustercertificateends"
+              runbook: "docs/troubleshooting/alerts.md#mustercertificateexpiring"
       - eval_time: 2h
         alertname: MusterAuthenticationFailures
         exp_alerts:
@@ -312,7 +312,7 @@ tests:
             exp_annotations:
               summary: "30 identities were rejected in 15 minutes: token"
               action: "Check muster get events. Someone is guessing tokens, or an image contains an old token."
-              runbook: "docs/troubleshooting/alerts.md#musterstrangers"
+              runbook: "docs/troubleshooting/alerts.md#musterauthenticationfailures"
       - eval_time: 2h
         alertname: MusterFileDescriptorsLow
         exp_alerts:
@@ -320,7 +320,7 @@ tests:
             exp_annotations:
               summary: "a has used 90% of its file descriptor limit"
               action: "Raise LimitNOFILE in the unit. Each agent uses 1 descriptor."
-              runbook: "docs/troubleshooting/alerts.md#musterfewfilesleft"
+              runbook: "docs/troubleshooting/alerts.md#musterfiledescriptorslow"
 
   - name: all servers are down
     interval: 1m
@@ -350,7 +350,7 @@ tests:
             exp_annotations:
               summary: "muster has lost quorum; changes and joins are blocked"
               action: "List the servers with muster server list --stale. Start those that are down."
-              runbook: "docs/troubleshooting/alerts.md#musternomajority"
+              runbook: "docs/troubleshooting/alerts.md#musternoquorum"
 
   - name: a rack is disconnected, and other machines are unhealthy
     interval: 1m
@@ -370,7 +370,7 @@ tests:
             exp_annotations:
               summary: "25% of a pool in muster is disconnected"
               action: "Find the pool with muster status. Check shared switches and power supplies."
-              runbook: "docs/troubleshooting/alerts.md#mustermanymachinesaway"
+              runbook: "docs/troubleshooting/alerts.md#mustermanymachinesdisconnected"
       - eval_time: 20m
         alertname: MusterMachineDisconnected
         exp_alerts:
@@ -378,7 +378,7 @@ tests:
             exp_annotations:
               summary: "A machine in muster has been disconnected for 19m 0s"
               action: "Run muster status to see the machine, and whether it is unresponsive or its agent exited."
-              runbook: "docs/troubleshooting/alerts.md#mustermachineaway"
+              runbook: "docs/troubleshooting/alerts.md#mustermachinedisconnected"
       - eval_time: 20m
         alertname: MusterKubeletDown
         exp_alerts:
@@ -402,7 +402,7 @@ tests:
             exp_annotations:
               summary: "4 machines in muster fail preflight checks"
               action: "Run muster status, or muster-agent preflight on each machine."
-              runbook: "docs/troubleshooting/alerts.md#mustermachineunfit"
+              runbook: "docs/troubleshooting/alerts.md#mustermachinepreflightfailing"
       - eval_time: 20m
         alertname: MusterMachineLocked
         exp_alerts:

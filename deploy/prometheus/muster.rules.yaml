@@ -37,7 +37,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has lost quorum; changes and joins are blocked"
           action: "List the servers with muster server list --stale. Start those that are down."
-          runbook: "docs/troubleshooting/alerts.md#musternomajority"
+          runbook: "docs/troubleshooting/alerts.md#musternoquorum"
 
       - alert: MusterNoFaultTolerance
         expr: >-
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} will lose quorum if another server fails"
           action: "Find the failed server with muster server list. Start or replace it."
-          runbook: "docs/troubleshooting/alerts.md#musternoservertospare"
+          runbook: "docs/troubleshooting/alerts.md#musternofaulttolerance"
 
       - alert: MusterFrequentLeaderChanges
         expr: max by (job) (increase(muster_raft_leader_changes_total[15m])) > 3
@@ -56,7 +56,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} had {{ $value | printf \"%.0f\" }} leader changes in 15 minutes"
           action: "Check disk and network latency: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds."
-          runbook: "docs/troubleshooting/alerts.md#musterleaderchangesoften"
+          runbook: "docs/troubleshooting/alerts.md#musterfrequentleaderchanges"
 
       - alert: MusterSealed
         expr: muster_sealed == 1
@@ -93,7 +93,7 @@ groups:
         annotations:
           summary: "Commands in {{ $labels.job }} are failing to commit"
           action: "Find the unreachable server with muster server list."
-          runbook: "docs/troubleshooting/alerts.md#mustercommandsfail"
+          runbook: "docs/troubleshooting/alerts.md#musterproposalsfailing"
 
       # Agents reconnect within 2 minutes after all servers restart.
       - alert: MusterManyMachinesDisconnected
@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of a pool in {{ $labels.job }} is disconnected"
           action: "Find the pool with muster status. Check shared switches and power supplies."
-          runbook: "docs/troubleshooting/alerts.md#mustermanymachinesaway"
+          runbook: "docs/troubleshooting/alerts.md#mustermanymachinesdisconnected"
 
       - alert: MusterMachineDisconnected
         expr: time() - min by (job) (muster_node_disconnected_since_timestamp_seconds > 0) > 300
@@ -112,7 +112,7 @@ groups:
         annotations:
           summary: "A machine in {{ $labels.job }} has been disconnected for {{ $value | humanizeDuration }}"
           action: "Run muster status to see the machine, and whether it is unresponsive or its agent exited."
-          runbook: "docs/troubleshooting/alerts.md#mustermachineaway"
+          runbook: "docs/troubleshooting/alerts.md#mustermachinedisconnected"
 
       - alert: MusterKubeletDown
         expr: max by (job) (muster_nodes_unhealthy{problem="KubeletDown"}) > 0
@@ -139,7 +139,7 @@ groups:
         annotations:
           summary: "{{ $value }} machines in {{ $labels.job }} fail preflight checks"
           action: "Run muster status, or muster-agent preflight on each machine."
-          runbook: "docs/troubleshooting/alerts.md#mustermachineunfit"
+          runbook: "docs/troubleshooting/alerts.md#mustermachinepreflightfailing"
 
       - alert: MusterClusterDown
         expr: max by (job, cluster, type) (muster_cluster_condition{status="false", type=~"EtcdQuorum|EtcdWritable|APIAccess|EndpointReady|DNSReady"}) == 1
@@ -203,7 +203,7 @@ groups:
         annotations:
           summary: "The newest etcd snapshot of {{ $value }} clusters in {{ $labels.job }} is on too few servers"
           action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
-          runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotlackscopies"
+          runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotunderreplicated"
 
       - alert: MusterMachineLocked
         expr: sum by (job) (max by (job, role) (muster_nodes{phase="Locked"})) > 0
@@ -238,7 +238,7 @@ groups:
         annotations:
           summary: "A machine has been waiting for approval for {{ $value | humanizeDuration }}"
           action: "Run muster get nodes, then muster node approve or muster node deny."
-          runbook: "docs/troubleshooting/alerts.md#mustermachinewaitsforapproval"
+          runbook: "docs/troubleshooting/alerts.md#mustermachinependingapproval"
 
       # External tools often renew web certificates 30 days before expiry. The other certificates are rotated manually.
       - alert: MusterCertificateExpiring
@@ -250,7 +250,7 @@ groups:
         annotations:
           summary: "Certificate {{ $labels.name }} of {{ $labels.job }} expires in {{ $value | humanizeDuration }}"
           action: "Find the cluster with muster cluster describe. Rotate cluster CAs with the Kubernetes procedure."
-          runbook: "docs/troubleshooting/alerts.md#mustercertificateends"
+          runbook: "docs/troubleshooting/alerts.md#mustercertificateexpiring"
 
       - alert: MusterCertificatesNotRenewed
         expr: max by (job) (muster_control_planes_due_for_renewal) > 0
@@ -270,7 +270,7 @@ groups:
         annotations:
           summary: "A control plane certificate expires in {{ $value | humanizeDuration }} and has not been renewed"
           action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
-          runbook: "docs/troubleshooting/alerts.md#mustercertificatesrunout"
+          runbook: "docs/troubleshooting/alerts.md#mustercontrolplanecertificatesexpiring"
 
       - alert: MusterAuthenticationFailures
         expr: sum by (job, reason) (increase(muster_authentication_failures_total{reason!="handshake"}[15m])) > 20
@@ -278,7 +278,7 @@ groups:
         annotations:
           summary: "{{ $value | printf \"%.0f\" }} identities were rejected in 15 minutes: {{ $labels.reason }}"
           action: "Check muster get events. Someone is guessing tokens, or an image contains an old token."
-          runbook: "docs/troubleshooting/alerts.md#musterstrangers"
+          runbook: "docs/troubleshooting/alerts.md#musterauthenticationfailures"
 
       - alert: MusterFileDescriptorsLow
         expr: process_open_fds{job=~"muster.*"} / process_max_fds{job=~"muster.*"} > 0.8
@@ -287,4 +287,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its file descriptor limit"
           action: "Raise LimitNOFILE in the unit. Each agent uses 1 descriptor."
-          runbook: "docs/troubleshooting/alerts.md#musterfewfilesleft"
+          runbook: "docs/troubleshooting/alerts.md#musterfiledescriptorslow"

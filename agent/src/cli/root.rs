@@ -35,7 +35,7 @@ pub(super) fn missing_root_error(command: &Command, is_root: bool, has_variables
 }
 
 #[cfg(test)]
-mod field {
+mod regression_tests {
     use clap::Parser as _;
 
     use super::*;

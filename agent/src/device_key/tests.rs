@@ -11,11 +11,11 @@ const SUBJECT: Subject<'static> = Subject::Renewal { certificate: b"c", csr: b"r
 #[test]
 fn tpm_key_template_is_stable_across_releases() {
     let known = [
-        "8002 00000056 00000131 40000001", // CreatePrimary in the storage hierarchy,
+        "8002 00000055 00000131 40000001", // CreatePrimary in the storage hierarchy,
         "00000009 40000009 0000 00 0000",  // with the empty password,
         "0004 0000 0000",                  // of a key without a password:
-        "002d 0023 000b 00040472 0000 0010 0018 000b 0003 0010",
-        "0015 6d75737465722f6c617374696e672d6b65792f7631 0000",
+        "002c 0023 000b 00040472 0000 0010 0018 000b 0003 0010",
+        "0014 6d75737465722f6465766963652d6b65792f7631 0000",
         "0000 00000000",
     ];
     assert_eq!(

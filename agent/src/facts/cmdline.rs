@@ -84,7 +84,7 @@ fn words(line: &str) -> Vec<String> {
 }
 
 #[cfg(test)]
-mod field {
+mod regression_tests {
     use super::*;
 
     #[test]

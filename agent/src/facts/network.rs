@@ -91,7 +91,7 @@ fn is_global(address: &IpAddr) -> bool {
 }
 
 #[cfg(test)]
-mod field {
+mod regression_tests {
     use super::*;
 
     #[test]

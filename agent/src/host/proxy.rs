@@ -48,7 +48,7 @@ impl Proxy {
 }
 
 #[cfg(test)]
-mod field {
+mod regression_tests {
     use super::*;
 
     #[test]

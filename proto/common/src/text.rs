@@ -95,7 +95,7 @@ pub fn suspicious_character_hint(arguments: impl IntoIterator<Item = OsString>) 
 }
 
 #[cfg(test)]
-mod field {
+mod regression_tests {
     use super::*;
 
     const FILE: &str = "pools:\n  - name: \"gpu-1\"\n    taints: ['a']\n";

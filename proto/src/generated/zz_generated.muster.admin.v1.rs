@@ -805,7 +805,7 @@ pub struct UpgradeRelease {
     /// The Kubernetes version, such as v1.34.3.
     #[prost(string, tag = "1")]
     pub version: ::prost::alloc::string::String,
-    /// A JSON list of `NamedFile` objects (proto/cluster/src/upgrade.rs). If empty, each machine uses
+    /// A JSON list of `NamedFile` objects (proto/cluster/src/maintenance/upgrade.rs). If empty, each machine uses
     /// its own packages.
     #[prost(string, tag = "2")]
     pub files_json: ::prost::alloc::string::String,

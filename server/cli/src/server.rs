@@ -49,7 +49,7 @@ pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut
         }
         ServerCommand::Ca => ca(session, console).await?,
         ServerCommand::TransferLeader(args) => transfer_leader(&args, session, console).await?,
-        ServerCommand::FinishServerUpgrade(args) => finish_server_upgrade(&args, session, console).await?,
+        ServerCommand::FinishUpgrade(args) => finish_server_upgrade(&args, session, console).await?,
         ServerCommand::Snapshot => snapshot(session, console).await?,
     }
     Ok(Exit::Done)

@@ -120,7 +120,7 @@ fn ipxe_metacharacters_in_query_are_rejected() {
     assert!(script().answer(&none, &mk_query(&"a".repeat(1025), "b", "")).is_err());
 }
 
-mod field {
+mod regression_tests {
     use super::*;
     use crate::config::Config;
 

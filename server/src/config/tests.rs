@@ -98,7 +98,7 @@ fn unknown_key_error_has_location_and_suggestion() {
 #[test]
 fn duplicate_port_is_rejected() {
     assert_eq!(
-        parse("[server.ports]\noperators = 9443\n").unwrap_err(),
+        parse("[server.ports]\nusers = 9443\n").unwrap_err(),
         "server.toml:2: server.ports.users: port 9443 is already used by enrolment"
     );
     assert_eq!(

@@ -262,7 +262,7 @@ impl Servers {
         let data = directory.join("data");
         let text = format!(
             "[server]\ndata_dir = \"{}\"\nlisten = \"127.0.0.1\"\nadvertise = \"127.0.0.1\"\npromote_after = \"{PROMOTE_AFTER}\"\n\
-             [server.ports]\nenrolment = {enrolment}\nnodes = {nodes}\noperators = {users}\npeers = {peers}\nhttp = {http}\n",
+             [server.ports]\nenrolment = {enrolment}\nnodes = {nodes}\nusers = {users}\npeers = {peers}\nhttp = {http}\n",
             data.display(),
         );
         let config = directory.join("server.toml");

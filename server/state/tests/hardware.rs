@@ -1,6 +1,6 @@
 //! Tests of machine identity with shared hardware identifiers and replaced components.
 
-mod field {
+mod regression_tests {
     use muster_state::{
         Likeness, NodeId, Reason,
         command::{ApproveNode, Enrol, RecordHello, RemoveNode, UnlockNode},

@@ -74,7 +74,7 @@ const COMPONENTS: &[(&str, &str)] = &[
     ("kubeadm", "seal"),
     ("sessions", ""),
     ("releases", ""),
-    ("sign_in", "telemetry"),
+    ("sign_in", "web"),
     // Cross-cutting components. `pki`: reads the expiry of
     // a web certificate.
     ("web", "clock pki telemetry"),

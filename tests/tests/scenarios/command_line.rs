@@ -82,7 +82,7 @@ fn server_startup_failure_prints_cause_and_fix() -> Result<()> {
     let host = Server::prepared("info")?;
     // Even root cannot create a directory in `/sys`.
     let settings = host.home().join("elsewhere.toml");
-    let ports = "enrolment = 0\nnodes = 0\noperators = 0\npeers = 0\nhttp = 0";
+    let ports = "enrolment = 0\nnodes = 0\nusers = 0\npeers = 0\nhttp = 0";
     fs::write(
         &settings,
         format!("[server]\nlisten = \"127.0.0.1\"\ndata_dir = \"/sys/muster\"\n[server.ports]\n{ports}\n"),

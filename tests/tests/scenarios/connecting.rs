@@ -1,6 +1,6 @@
 //! Tests the binaries on realistic site networks. Each test runs in its own namespaces.
 
-mod field {
+mod regression_tests {
     use std::fs;
     use std::net::Ipv4Addr;
     use std::os::unix::fs::PermissionsExt as _;

@@ -32,7 +32,7 @@ fn cli_context_works_when_copied_and_the_local_context_is_updated_when_the_port_
     // next start.
     let settings = server.settings_file();
     let text = fs::read_to_string(&settings)?;
-    fs::write(&settings, text.replace("[log]", "[server.ports]\noperators = 9455\n[log]"))?;
+    fs::write(&settings, text.replace("[log]", "[server.ports]\nusers = 9455\n[log]"))?;
     server.start()?;
     server.wait_ready()?;
     let output = server.muster(&["status"])?;

@@ -203,9 +203,7 @@ fn for_server(command: &ServerCommand) -> AcceptedOptions {
         ServerCommand::Init(_) => accepts(&["timeout"], TEXT),
         ServerCommand::Join(_) => accepts(HOST, TEXT),
         ServerCommand::List(_) => accepts(CLIENT, TABLE),
-        ServerCommand::Token(_) | ServerCommand::Ca | ServerCommand::FinishServerUpgrade(_) => {
-            accepts(CLIENT, DOCUMENT)
-        }
+        ServerCommand::Token(_) | ServerCommand::Ca | ServerCommand::FinishUpgrade(_) => accepts(CLIENT, DOCUMENT),
         ServerCommand::Snapshot => accepts(CLIENT, NAMED),
         ServerCommand::Approve(_)
         | ServerCommand::Promote(_)

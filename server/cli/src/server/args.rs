@@ -40,7 +40,7 @@ pub enum ServerCommand {
     /// Finalise a server upgrade and enable the new version's features
     ///
     /// Servers cannot be downgraded afterwards.
-    FinishServerUpgrade(FinishServerUpgradeArgs),
+    FinishUpgrade(FinishServerUpgradeArgs),
     /// Take a Raft snapshot on the contacted server, which compacts its log
     Snapshot,
 }

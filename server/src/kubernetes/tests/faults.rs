@@ -125,7 +125,7 @@ async fn hanging_api_server_is_reported_unreachable() {
     world.stop().await;
 }
 
-mod field {
+mod regression_tests {
     use muster_dial::testing::{BlackHole, name};
 
     use super::*;

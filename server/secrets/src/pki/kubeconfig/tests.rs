@@ -205,7 +205,7 @@ fn debug_output_redacts_credentials() {
     assert_eq!(format!("{:?}", config.render()), "[redacted]");
 }
 
-mod field {
+mod regression_tests {
     use super::*;
 
     #[test]

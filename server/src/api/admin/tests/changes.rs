@@ -230,8 +230,8 @@ async fn status_reports_servers_nodes_and_certificates() {
         [
             "fleet/root",
             "fleet/node",
-            "fleet/user",
             "fleet/server",
+            "fleet/user",
             "prod/ca.crt",
             "prod/etcd/ca.crt",
             "prod/front-proxy-ca.crt"
