@@ -180,7 +180,7 @@ fn event_table_shows_node_name_or_id() {
     };
     assert_eq!(
         event_table(&[event("cp2"), event("")], false, now()).render(false),
-        "AGE   TYPE     REASON          NODE   MESSAGE\n\
+        "AGE   TYPE     REASON        NODE   MESSAGE\n\
          90s   Normal   LockGranted   cp2    cp2 may join etcd\n\
          90s   Normal   LockGranted   7f3c   cp2 may join etcd\n"
     );

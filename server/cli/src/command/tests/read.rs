@@ -343,7 +343,7 @@ async fn audit_list_prints_a_table_and_audit_export_prints_the_log_unchanged() {
     let listed = run("audit list", world()).await;
     assert_eq!(
         listed.out,
-        "AT                     BY                        ACTION        WHAT\n\
+        "AT                     BY                    ACTION        WHAT\n\
          2026-11-22T00:00:00Z   spiffe://f/user/ann   ApproveNode   node n7\n"
     );
     let exported = run("audit export", world()).await;
