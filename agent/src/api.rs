@@ -120,7 +120,8 @@ pub(crate) async fn api_ready(host: &dyn Host) -> Tristate {
     if passes_readyz(host, ADMIN).await { Tristate::Yes } else { Tristate::Unknown }
 }
 
-/// Checks whether the local API server is ready, and accepts the controller manager's certificate.
+/// Checks whether this node's own API server passes `/readyz`. The request authenticates with the
+/// controller manager's kubeconfig, so that certificate is checked too.
 pub(crate) async fn own_api_ready(host: &dyn Host) -> bool {
     passes_readyz(host, CONTROLLER_MANAGER).await
 }
@@ -153,7 +154,8 @@ pub(crate) async fn observe_node(host: &dyn Host, name: &str) -> Result<NodeObse
     })
 }
 
-/// Checks whether the Node is Ready, as reported by a kubelet that started during the current boot.
+/// Checks whether the Node `name` is Ready and reports `boot_id` as its boot ID. A Ready status
+/// from before a reboot therefore does not count.
 pub(crate) async fn is_ready_in_boot(host: &dyn Host, name: &str, boot_id: &str) -> bool {
     let Ok(Some(node)) = call(host, KUBELET, &Request::get_node(name)).await else { return false };
     node["status"]["nodeInfo"]["bootID"] == boot_id && ready_condition(&node)["status"] == "True"

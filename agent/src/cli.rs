@@ -152,17 +152,17 @@ struct EnrolmentArgs {
     /// Labels that selectors can match: k=v,…
     #[arg(long)]
     labels: Option<String>,
-    /// Refuse tunnels from servers to this machine's etcd
+    /// Do not let Muster servers connect to this machine's etcd through the agent
     ///
     /// Muster still monitors etcd, but can remove members only if a server reaches etcd directly.
-    /// Also MUSTER_AGENT_NO_ETCD_TUNNEL=true, muster.no-etcd-tunnel=true on the kernel command
-    /// line, or no_etcd_tunnel = true in /etc/muster/agent.toml.
+    /// Can also be set with MUSTER_AGENT_NO_ETCD_TUNNEL=true, muster.no-etcd-tunnel=true on the
+    /// kernel command line, or no_etcd_tunnel = true in /etc/muster/agent.toml.
     #[arg(long)]
     no_etcd_tunnel: bool,
     /// File that contains the enrolment token, or `-` for standard input
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Always rejected, because every local user can read process arguments
+    /// Not supported, because every local user can read process arguments; use --token-file
     #[arg(long, hide = true, value_name = "TOKEN")]
     token: Option<String>,
 }
@@ -176,7 +176,7 @@ struct RunArgs {
     /// Exit once the server has recorded that the node is Ready
     #[arg(long)]
     once: bool,
-    /// Exit after this many seconds without a server (default: never; 600 with --once)
+    /// Exit if no server is reachable for this many seconds (default: never; 600 with --once)
     #[arg(long, value_name = "SECONDS")]
     connect_timeout: Option<u64>,
     /// TPM that holds the device key: a device, a swtpm socket, or `none`

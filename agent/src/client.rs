@@ -1,5 +1,6 @@
-//! gRPC channels over rustls. This module establishes the TLS connection and passes it to tonic, so
-//! that only `muster-trust` verifies the server, with the pin as the only trust anchor.
+//! Opens gRPC channels over rustls. This module establishes the TLS connection itself and passes it
+//! to tonic, so that the server is verified only by `muster-trust`, against the fleet's pinned root
+//! CA.
 
 pub mod kubelet_signer;
 
@@ -24,8 +25,8 @@ use crate::url::ServerUrl;
 /// within milliseconds, or within seconds over a bad link.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The interval of HTTP/2 keep-alive pings. A dead server or a lost route is noticed within this
-/// plus [`KEEP_ALIVE_TIMEOUT`].
+/// The interval between HTTP/2 keep-alive pings. A dead server or a lost route is detected within
+/// this interval plus [`KEEP_ALIVE_TIMEOUT`].
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
 /// The timeout for the response to a keep-alive ping.
@@ -178,7 +179,8 @@ mod regression_tests {
         connect_server(&address.to_string().parse().unwrap(), Arc::new(config)).await.unwrap_err().to_string()
     }
 
-    /// If large packets are dropped, TCP connects but the server's certificate never arrives.
+    /// A stalled TLS handshake suggests an MTU problem: if large packets are dropped, TCP connects
+    /// but the server's certificate never arrives.
     #[tokio::test]
     async fn error_suggests_an_mtu_problem_for_a_stalled_handshake_but_not_for_a_connect_timeout() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -89,7 +89,8 @@ impl DeviceKey {
         self.0.is_some()
     }
 
-    /// Starts deriving the TPM key in the background.
+    /// Starts deriving the device key in the TPM in the background, so that a later signature does
+    /// not have to wait for it.
     pub(crate) fn prepare(&self) {
         self.send(Request::Prepare);
     }
@@ -99,8 +100,9 @@ impl DeviceKey {
         self.send(Request::Release);
     }
 
-    /// Signs `subject` with the device key. If `may_create` is set, a machine without a TPM first
-    /// creates a key in a UEFI variable.
+    /// Signs `subject`, the keys that the machine submits for enrolment or renewal, with the device
+    /// key. If `may_create` is set, a machine without a TPM first creates a device key in a UEFI
+    /// variable.
     pub(crate) async fn sign(&self, subject: Subject<'_>, may_create: bool) -> SignResult {
         if !self.may_exist() {
             return SignResult::NoKey;

@@ -41,7 +41,7 @@ pub enum Error {
     Unreachable {
         /// The time spent trying to reach a server.
         after: Duration,
-        /// The last connection error.
+        /// The error from the last attempt to connect to a server.
         last: String,
     },
     /// The fleet rejected this machine.
@@ -93,14 +93,15 @@ pub(crate) enum LinkError {
     /// The connection is open, but the server does not respond.
     #[error("{STALLED}")]
     Stalled,
-    /// The fleet currently rejects this machine.
+    /// The Muster servers rejected this machine. They may accept it later.
     #[error("the fleet refuses this machine ({reason}): {message}")]
     Refused {
         /// The machine-readable reason code.
         reason: String,
         /// The server's explanation, including how to fix the problem.
         message: String,
-        /// Whether the rejection is transient and unrelated to this machine.
+        /// Whether the server's rejection is temporary and not caused by this machine, so that a
+        /// retry may succeed.
         passes: bool,
     },
     /// The fleet no longer recognises this machine under its stored node ID.
@@ -169,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn status_with_reason_is_displayed_without_grpc_code() {
+    fn grpc_code_is_omitted_from_the_error_message_if_the_status_has_a_muster_reason_code() {
         let mut status = tonic::Status::permission_denied("the node is locked: new disk");
         assert!(LinkError::from(status.clone()).to_string().starts_with("The caller does not have permission"));
         status.metadata_mut().insert(REASON, "Locked".parse().unwrap());

@@ -28,8 +28,8 @@ const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
 
 /// The request timeout. A local etcd responds within milliseconds, except during an election.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout for an etcd member's status request. Together with [`REQUEST_TIMEOUT`] for the
-/// member list, it ensures that collecting the etcd status report takes less than 8 seconds.
+/// The timeout for a status request to one etcd member. This timeout and [`REQUEST_TIMEOUT`] add up
+/// to less than 8 seconds, the time allowed for [`Host::etcd_report`].
 const STATUS_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// An error while querying etcd.
@@ -55,7 +55,8 @@ pub enum EtcdError {
     Request(String),
 }
 
-/// Lists the etcd members through the local etcd of `host`.
+/// Lists the etcd members through the local etcd of `host`. If `linearizable` is set, the request
+/// succeeds only if etcd has a quorum.
 ///
 /// # Errors
 /// Returns an [`EtcdError`] if the client certificates are unusable or etcd does not respond.

@@ -17,8 +17,8 @@ use crate::phase::{Evidence, Mode};
 use crate::preflight::{ControlPlane, JoinProgress, KUBELET_DOWN, Preflight, Requirements};
 use crate::report::{JobResult, Progress};
 
-/// The capacity of the event queue from jobs to the session. When the queue is full, output lines
-/// are dropped, but results never are.
+/// The capacity of the queue that carries events from running jobs to the agent's main loop. When
+/// the queue is full, output lines are dropped, but job results never are.
 pub const JOB_EVENT_CAPACITY: usize = 1024;
 
 /// A job to execute, with all its inputs.
@@ -28,13 +28,13 @@ pub struct Job {
     pub key: Key,
     /// The kind of job.
     pub kind: JobKind,
-    /// Whether the job is run from the start, resumed, or abandoned.
+    /// Whether to run the job from the start or, after an interruption, to resume or abandon it.
     pub mode: Mode,
     /// The node's name, which is fixed once assigned.
     pub node_name: String,
     /// The cluster's Kubernetes version. A simulated machine reports it as its own.
     pub kubernetes_version: String,
-    /// The decrypted payload.
+    /// The decrypted files and secrets that the server sent for this job.
     pub payload: Payload,
     /// A non-secret argument whose meaning depends on the job kind. May be empty.
     pub argument: String,
@@ -48,7 +48,7 @@ pub struct Job {
     pub stop: CancellationToken,
 }
 
-/// An event that a job sends to the session.
+/// An event that a running job sends to the agent's main loop.
 #[derive(Debug)]
 pub enum JobEvent {
     /// The job made progress. The number is the elapsed time in milliseconds.
@@ -84,13 +84,15 @@ impl JobReporter {
         Self { upload: upload.map(Arc::new), ..self }
     }
 
-    /// Adds the signer for a job that needs the kubelet's client certificate.
+    /// Adds the client through which the job requests the kubelet's client certificate from a
+    /// server.
     #[must_use]
     pub fn with_signer(self, signer: Option<Arc<dyn KubeletSigner>>) -> Self {
         Self { signer, ..self }
     }
 
-    /// Returns the signer, if a server was connected when the job started.
+    /// Returns the client that requests kubelet certificates, or `None` if no server was connected
+    /// when the job started.
     pub(crate) fn signer(&self) -> Option<&dyn KubeletSigner> {
         self.signer.as_deref()
     }
@@ -137,7 +139,7 @@ pub trait SimulatedMachine: Send + Sync {
     fn has_fault(&self, name: &str) -> bool;
     /// Returns the injected faults of the simulated cluster, separated by spaces.
     fn cluster_faults(&self) -> String;
-    /// Returns the machine to its state before the join.
+    /// Resets the simulated machine to its state before it joined a cluster.
     fn clean(&self, state_dir: &Path);
     fn preflight(&self, joined: bool, kubernetes_version: Option<&str>) -> Preflight;
     fn control_plane(&self) -> ControlPlane;
@@ -166,8 +168,8 @@ impl Executor {
         matches!(self, Self::Simulated(_))
     }
 
-    /// Sets the requirements for the preflight checks. `None` means that the server has not sent
-    /// them yet.
+    /// Sets the cluster's requirements that the preflight checks verify. Pass `None` if the server
+    /// has not sent any yet.
     pub fn require(&self, requirements: Option<Requirements>) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.require(requirements);
@@ -182,8 +184,8 @@ impl Executor {
         }
     }
 
-    /// Prepares the machine to join under a different node ID. A simulated machine is reset to its
-    /// state before the join. A real machine is left unchanged, and its preflight report tells the
+    /// Prepares the machine to join again after it was assigned a different node ID. Resets a
+    /// simulated machine. Does nothing on a real machine, whose preflight report asks the
     /// administrator to reset it.
     pub fn prepare_for_new_node(&self, state_dir: &Path) {
         if let Self::Simulated(machine) = self {
@@ -225,8 +227,8 @@ impl Executor {
         }
     }
 
-    /// Returns a hash that changes when a file covered by the preflight report is modified, or 0 if
-    /// there are no such files. Cheap enough to call every few seconds.
+    /// Returns a hash that changes whenever a file that the preflight checks depend on is modified,
+    /// or 0 if there are no such files. Cheap enough to call every few seconds.
     pub fn stamp(&self) -> u64 {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.stamp(),

@@ -218,8 +218,8 @@ pub trait Host: Send + Sync + 'static {
         self.read(path).map_or(0, |content| content.len() as u64)
     }
 
-    /// Returns the status of the file system that contains `path`, or would contain it if it
-    /// existed.
+    /// Returns the mount options and free space of the file system that contains the given path.
+    /// The path need not exist.
     fn volume(&self, _path: &str) -> Volume {
         Volume::default()
     }
@@ -284,11 +284,11 @@ pub trait Host: Send + Sync + 'static {
     /// Deletes a file. A missing file is not an error.
     fn remove(&self, path: &str) -> io::Result<()>;
 
-    /// Moves the content of the regular file `path` to the sibling file `name`, and replaces `path`
-    /// with a symlink to it. Does nothing if `path` is not a regular file.
+    /// Turns the regular file `path` into a symlink: moves its content to the file `name` in the
+    /// same directory, and links `path` to that file. Does nothing if `path` is not a regular file.
     ///
-    /// The default implementation is a no-op, because an in-memory machine has neither symlinks nor
-    /// Pods.
+    /// The default implementation does nothing, because the in-memory hosts used in tests have no
+    /// symlinks.
     fn replace_with_symlink(&self, _path: &str, _name: &str) -> io::Result<()> {
         Ok(())
     }
@@ -381,7 +381,8 @@ pub trait Host: Send + Sync + 'static {
     /// Runs a command to completion. On timeout or cancellation, its whole process group is killed.
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output>;
 
-    /// Returns whether a call of [`Self::run`] is running kubeadm or a package manager.
+    /// Returns whether a kubeadm or package manager process started by [`Self::run`] is still
+    /// running.
     fn has_critical_child(&self) -> bool {
         false
     }

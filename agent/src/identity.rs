@@ -32,22 +32,24 @@ pub struct Identity {
     pub fleet: String,
     /// The certificate generation, incremented on each renewal.
     pub generation: u64,
-    /// The number `N` of the key file `identity-N.key`.
+    /// The number of the private key that belongs to this certificate: `N` in the file name
+    /// `identity-N.key`.
     pub key: u64,
     /// The certificate chain as hex-encoded DER, leaf first.
     chain: Vec<String>,
     /// The fleet's root CA certificate as hex-encoded DER.
     root: String,
-    /// The HTTPS URLs of the servers' node listeners.
+    /// The HTTPS URLs at which the Muster servers accept connections from enrolled nodes.
     pub node_urls: Vec<String>,
-    /// The HTTPS URLs of the enrolment listeners, which can provide current node listener URLs.
+    /// The HTTPS URLs at which the Muster servers accept enrolments. The agent can also fetch
+    /// up-to-date `node_urls` from them.
     #[serde(default)]
     pub enrolment_urls: Vec<String>,
     /// The IDs of the servers that were removed from the fleet.
     #[serde(default)]
     pub removed_servers: BTreeSet<u64>,
-    /// The pins of the fleet's previous root CAs. The machine may still be configured with one of
-    /// them.
+    /// The public key hashes (pins) of the fleet's previous root CAs. The machine's `--ca-hash`
+    /// setting may still be one of them.
     #[serde(default)]
     former_pins: BTreeSet<String>,
 }
@@ -105,9 +107,9 @@ fn decode(text: &str) -> Result<CertificateDer<'static>, KeyError> {
     hex::decode(text).map(CertificateDer::from).map_err(|error| KeyError::Certificate(error.to_string()))
 }
 
-/// Returns when to renew a certificate, in milliseconds since the Unix epoch: after 2/3 of its
-/// lifetime, minus a jitter of up to 5%. `share` is a random byte that scales the jitter, which
-/// spreads the renewals of machines that enrolled together.
+/// Returns the time at which to renew a certificate, in milliseconds since the Unix epoch: after
+/// 2/3 of its lifetime, minus a jitter. `share` is a random byte that sets the jitter, from none
+/// (0) to 5% of the lifetime (255), so that machines that enrolled together do not renew together.
 pub fn renew_at_ms((not_before, not_after): (u64, u64), share: u8) -> u64 {
     let lifetime = not_after.saturating_sub(not_before);
     let early = lifetime / 20 / 255 * u64::from(share);
@@ -239,8 +241,8 @@ impl Keyring {
         Ok(IdentityKey { pair })
     }
 
-    /// Loads the key that decrypts secrets sealed to this machine, generating and storing it if it
-    /// does not exist.
+    /// Loads the private key that decrypts the secrets that servers send to this machine. Generates
+    /// and stores the key if it does not exist.
     ///
     /// # Errors
     /// Fails on an I/O error or if the stored key is corrupt.
@@ -273,8 +275,8 @@ impl Keyring {
         Ok(())
     }
 
-    /// Deletes the identity keys numbered below `current`. Call this only after a server has
-    /// accepted the current key.
+    /// Deletes the old key files `identity-N.key` whose `N` is less than `current`. Call this only
+    /// after a server has accepted the key numbered `current`.
     pub fn delete_keys_before(&self, current: u64) {
         for number in (current.saturating_sub(8)..current).rev() {
             let path = self.dir.join(format!("identity-{number}.key"));

@@ -12,10 +12,12 @@ use crate::preflight::Requirements;
 
 pub use muster_cluster::JobKind;
 
-/// The stable identifier of a step within a join attempt.
+/// Identifies a step by its step ID and the number of the attempt to join the cluster that it
+/// belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Key {
-    /// The number of the join attempt.
+    /// The number of the machine's attempt to join the cluster. It increases each time the join
+    /// restarts.
     pub attempt: u32,
     /// The step's ID within the join attempt.
     pub step: String,
@@ -39,7 +41,7 @@ pub struct Step {
     pub open: bool,
     /// Whether the server has recorded the step's success.
     pub done: bool,
-    /// The step's files and secrets, encrypted to this node's sealing key.
+    /// The step's files and secrets, encrypted so that only this node can read them.
     pub payload: Option<SealedToNode>,
     /// The job's timeout, or `None` for the default of its kind.
     pub limit: Option<Duration>,
@@ -52,7 +54,8 @@ pub struct Step {
 pub struct Instruction {
     /// A number that increases whenever the server changes the work assigned to this machine.
     pub revision: u64,
-    /// The join attempt, incremented when the join restarts.
+    /// The number of the current attempt to join the cluster. It increases each time the join
+    /// restarts.
     pub attempt: u32,
     /// The node's name, which is fixed once assigned. Empty until the machine is admitted.
     pub node_name: String,
@@ -64,7 +67,7 @@ pub struct Instruction {
     pub has_failed: bool,
     /// A status message for the console that explains what the node is waiting for.
     pub message: String,
-    /// Whether the agent must not start new jobs.
+    /// Whether the node is locked, in which case the agent must not start new jobs.
     pub hold: bool,
     /// The steps, in execution order.
     pub steps: Vec<Step>,

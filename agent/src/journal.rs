@@ -29,7 +29,8 @@ pub enum State {
     },
     /// The job succeeded and must never run again.
     Succeeded {
-        /// The job's observations, for the report to the server.
+        /// What the job observed, such as the etcd members or the Node's status. Sent to the server
+        /// with the result.
         seen: Observations,
         /// The job's duration in milliseconds.
         elapsed_ms: u64,
@@ -74,13 +75,15 @@ pub struct Entry {
 pub struct Journal {
     /// The ID of the node that this journal belongs to. Empty before the first enrolment.
     pub node: String,
-    /// The current join attempt. It never decreases.
+    /// The number of the machine's current attempt to join the cluster. It never decreases.
     pub attempt: u32,
     /// The job records, by join attempt and step ID.
     pub entries: BTreeMap<Key, Entry>,
-    /// The join attempt that modified the machine, unless a reset has undone its changes.
+    /// The number of the join attempt that modified the machine. `None` if the machine is
+    /// unmodified or has since been reset.
     pub changed_by: Option<u32>,
-    /// The join step that has started and has neither succeeded nor been reset.
+    /// The kind of the join step that was started but has not succeeded. Cleared when the machine
+    /// is reset.
     pub unfinished: Option<JobKind>,
     /// Whether this machine has joined its cluster.
     pub joined: bool,
@@ -140,12 +143,13 @@ impl Journal {
         serde_json::to_vec_pretty(&stored).unwrap_or_default()
     }
 
-    /// Returns this journal if it belongs to node `id`, or else a new journal, because join
-    /// attempts are numbered per node.
+    /// Returns this journal if it belongs to the node `id`. Otherwise returns a new journal,
+    /// because each node numbers its join attempts separately.
     ///
-    /// A new journal inherits the list of files to delete, and any partial join that needs a reset.
-    /// It does not inherit a completed join: the administrator who approved the machine under a new
-    /// node ID decides what happens to the old node.
+    /// The new journal keeps the list of files to delete and, if a join was left incomplete, the
+    /// fact that the machine needs a reset. It does not keep the record of a completed join: the
+    /// administrator who approved the machine under a new node ID decides what happens to the old
+    /// node.
     #[must_use]
     pub fn for_node(self, id: &str) -> Self {
         if self.node == id {
@@ -305,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn new_node_id_starts_new_journal_but_inherits_partial_join() {
+    fn journal_is_replaced_but_remembers_an_incomplete_join_when_the_node_id_changes() {
         let half_done = mk_journal();
         assert_eq!(half_done.clone().for_node("node-1"), half_done);
         let other = half_done.clone().for_node("node-2");

@@ -48,7 +48,8 @@ pub struct Decider {
     stopping: bool,
     sequence: u64,
     unacknowledged: BTreeMap<u64, Key>,
-    /// The jobs whose already acknowledged results have been resent on the current server stream.
+    /// The jobs whose results were resent on the current stream because the server acknowledged
+    /// them but still lists the jobs as not done.
     repeated: BTreeSet<Key>,
     busy: Option<ActiveJob>,
     watching: Option<(Key, JobKind)>,
@@ -183,7 +184,8 @@ impl Decider {
         actions.push(Action::Save);
     }
 
-    /// Starts the next step, if one may run.
+    /// Starts the next assigned job, unless the server has paused this machine's jobs or the agent
+    /// is stopping. Read-only jobs may start while another job is running.
     fn start_next_step(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = self.instruction.clone() else {
             return;
@@ -207,8 +209,8 @@ impl Decider {
         }
     }
 
-    /// Returns the first join step that the server has not recorded as done, if it may run and has
-    /// not finished locally.
+    /// Returns the first join step that the server has not recorded as done. Returns `None` if the
+    /// server does not allow that step to run yet, or the agent has already finished it.
     fn next_join_step<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
         let step = instruction.steps.iter().filter(|step| step.kind.is_step()).find(|step| !step.done)?;
         (step.open && !self.has_ended(&instruction.key(step))).then_some(step)

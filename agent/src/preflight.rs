@@ -39,17 +39,17 @@ pub(crate) fn kubelet_down() -> Finding {
 pub struct JoinProgress {
     /// Whether the machine has joined its cluster.
     pub joined: bool,
-    /// Whether a join has modified the machine without being reset. If so, existing kubeadm files
-    /// belong to that join.
+    /// Whether a join has modified the machine and no reset has undone the changes. If so, existing
+    /// kubeadm files belong to that join.
     pub begun: bool,
 }
 
 /// The fields of the preflight report that apply only to a joined control-plane node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ControlPlane {
-    /// See [`Preflight::certificates`].
+    /// The expiry of each certificate, kubeconfig and CA. See [`Preflight::certificates`].
     pub certificates: Vec<CertificateValidity>,
-    /// See [`Preflight::stopped_pods`].
+    /// kubeadm's static Pods that are not running. See [`Preflight::stopped_pods`].
     pub stopped_pods: Vec<String>,
 }
 

@@ -78,7 +78,8 @@ pub struct NodeObservation {
     pub uid: String,
 }
 
-/// The observations that a successful job reports.
+/// The data that a successful job reports to the server, such as etcd's member list or the Node's
+/// status.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observations {
     /// The etcd member list, for jobs that involve etcd.
@@ -99,8 +100,8 @@ pub enum JobResult {
     Succeeded(Observations),
     /// The job failed.
     Failed(Failure),
-    /// The job was interrupted because the agent is stopping. The next run determines how far it
-    /// got.
+    /// The job was interrupted because the agent is stopping. After a restart, the agent determines
+    /// how far the job got.
     Stopped,
 }
 

@@ -63,7 +63,7 @@ enum SessionEnd {
     Of(Outcome),
     /// The fleet no longer recognises this machine under its stored node ID.
     NotThisNode,
-    /// The keys belong to another machine, from which this disk was cloned.
+    /// The agent's keys are in use by another machine, from which this machine's disk was cloned.
     ClonedIdentity,
 }
 
@@ -87,7 +87,8 @@ struct Session {
     clocks: Timers,
     kubelet: kubelet::KubeletWatch,
     readiness: readiness::Readiness,
-    /// Whether the server last asked this machine to create a device key in its firmware.
+    /// Whether the server currently asks this machine to create a device key in its firmware. A
+    /// device key identifies a diskless machine across reboots.
     wants_firmware_key: bool,
     stopping: Option<stop::Stopping>,
     tunnels: tunnel::Tunnels,

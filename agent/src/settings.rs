@@ -33,8 +33,8 @@ impl Token {
         &self.0
     }
 
-    /// Signs `statement`, the encoded enrolment request, to prove possession of the token. The
-    /// token itself is never sent.
+    /// Signs the encoded enrolment request (`statement`) with this token, to prove possession of
+    /// the token without sending it.
     pub(crate) fn prove(&self, statement: &[u8]) -> TokenProof {
         TokenProof::new(&self.0, Purpose::Machine, statement)
     }
@@ -58,7 +58,7 @@ pub struct RequestedAttributes {
     pub role: String,
     /// The requested node name, or empty to let the server choose.
     pub node_name: String,
-    /// The labels that selectors can match.
+    /// The labels that the machine requests for itself, which label selectors can match.
     pub labels: BTreeMap<String, String>,
 }
 
@@ -67,16 +67,16 @@ pub struct RequestedAttributes {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FileSettings {
-    /// The addresses of the servers' enrolment listeners.
+    /// The server addresses (`host[:port]`) at which the machine enrols.
     #[serde(default)]
     pub server: Vec<String>,
-    /// The pin of the fleet's root CA.
+    /// The SHA-256 of the public key of the fleet's root CA, used to verify servers.
     pub ca_hash: Option<String>,
     /// The requested role.
     pub role: Option<String>,
     /// The requested node name.
     pub node: Option<String>,
-    /// The labels that selectors can match, as `k=v,…`.
+    /// The labels that the machine requests for itself, as `k=v,…`. Label selectors can match them.
     pub labels: Option<String>,
     /// The path of a TPM device or socket, or `none`.
     pub tpm: Option<String>,
@@ -89,7 +89,8 @@ pub struct FileSettings {
 /// The name of the file in the state directory that stores the last used settings.
 pub const SAVED_SETTINGS_FILE: &str = "agent.toml";
 
-/// The source of the machine's facts.
+/// The source of the facts that a machine reports about itself, such as its host name and serial
+/// number.
 #[derive(Debug, Clone)]
 pub enum FactSource {
     /// Read the facts from the real machine.
@@ -101,9 +102,10 @@ pub enum FactSource {
 /// The configuration of [`crate::run`].
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// The servers' enrolment listeners. Must not be empty.
+    /// The server addresses at which the machine enrols. Must not be empty.
     pub servers: Vec<ServerUrl>,
-    /// The pin of the fleet's root CA, which is the only trust anchor.
+    /// The SHA-256 of the public key of the fleet's root CA, which is the agent's only trust
+    /// anchor.
     pub pin: Pin,
     /// The enrolment token. Without one, the machine needs manual approval.
     pub token: Option<Token>,
@@ -118,13 +120,14 @@ pub struct Settings {
     pub facts: FactSource,
     /// The role, name and labels to request.
     pub requested: RequestedAttributes,
-    /// How long a running job may continue after a stop is requested, or after its last kubeadm or
-    /// package manager call has exited.
+    /// The shutdown grace period of a running job. It counts from the stop request, or from the
+    /// exit of the job's last kubeadm or package manager process if that is later.
     pub grace: Duration,
     /// Whether to hold the state directory lock, which costs a file descriptor. If `false`, the
     /// caller must ensure exclusive access, as a simulation of 10,000 machines in one process does.
     pub exclusive: bool,
-    /// The locations in which to look for the device key.
+    /// The TPM and firmware locations in which to look for the device key, which identifies a
+    /// diskless machine across reboots.
     pub device_key: DeviceKeyLocations,
     /// Whether to refuse tunnels to etcd. The agent still reports etcd's status.
     pub no_etcd_tunnel: bool,

@@ -32,7 +32,8 @@ use crate::phase::{Evidence, Membership, Mode, Tristate};
 use crate::preflight::{ControlPlane, Finding, KUBELET_DOWN, Preflight, kubelet_down};
 use crate::report::{EtcdMember, EtcdMembers, Failure, JobResult, NodeObservation, Observations, Progress};
 
-/// The log line that marks the machine as cleaned. Earlier lines are ignored.
+/// The line in `simulator.log` that records a manual cleanup of the machine. The simulator ignores
+/// all lines before it.
 const CLEANED: &str = "reset";
 
 /// A failure to simulate.
@@ -144,7 +145,8 @@ impl Simulator {
         self.faults().is_some_and(|text| text.split_whitespace().any(|word| word == check))
     }
 
-    /// Returns the value of the fault keyword that starts with `key`.
+    /// Returns the text after the prefix `key` (such as `Runs=`) in the first matching word of the
+    /// fault injection file.
     fn fault_value(&self, key: &str) -> Option<String> {
         self.faults()?.split_whitespace().find_map(|word| word.strip_prefix(key)).map(str::to_owned)
     }
@@ -267,7 +269,7 @@ impl Simulator {
         }));
     }
 
-    /// Logs that the step is done, then returns its result.
+    /// Records the simulated job as done in `simulator.log`, and returns its result.
     fn finish(&self, job: &Job) -> JobResult {
         let line = log_line(&job.key);
         // A repeatable step is logged once. Any other is logged each time, so that tests see a

@@ -68,7 +68,8 @@ impl StateLock {
         Ok(Self { _file: file })
     }
 
-    /// Returns the instance ID of the agent that holds the lock, or held it last.
+    /// Returns the instance ID (a random ID for one run of the agent) of the agent that holds the
+    /// lock on `dir`, or held it last.
     pub fn instance(dir: &Path) -> Option<u64> {
         read_field(dir, 1)?.parse().ok()
     }

@@ -70,7 +70,8 @@ fn step(message: join::Step) -> Result<Step, WireError> {
     })
 }
 
-/// Decrypts and validates a step's payload with this machine's sealing key.
+/// Decrypts and validates a job's payload with this machine's private key. The payload must have
+/// been encrypted for this `fleet`, `node_id` and job (`of`).
 ///
 /// # Errors
 /// Returns [`WireError::Sealed`] if decryption fails, or [`WireError::Payload`] if the content is

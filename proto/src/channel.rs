@@ -29,7 +29,7 @@ impl Connector {
     }
 
     /// Creates a connector that uses `stream` and never reconnects. Once the stream has closed,
-    /// calls fail with the message `ended`.
+    /// gRPC calls fail with the error text given in `ended`.
     pub fn once(stream: impl Stream, ended: &'static str) -> Self {
         Self::once_boxed(Some(Box::new(stream)), ended)
     }

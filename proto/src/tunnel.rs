@@ -30,7 +30,8 @@ pub enum OpenError {
     Target(String),
 }
 
-/// Creates the sender for [`Tunnel::new`], and the stream of its frames for tonic.
+/// Creates the queue for a tunnel's outgoing frames. Pass the sender to [`Tunnel::new`] and the
+/// stream to tonic.
 #[must_use]
 pub fn channel() -> (mpsc::Sender<TunnelFrame>, ReceiverStream<TunnelFrame>) {
     let (sender, receiver) = mpsc::channel(QUEUED_FRAMES);
@@ -38,7 +39,8 @@ pub fn channel() -> (mpsc::Sender<TunnelFrame>, ReceiverStream<TunnelFrame>) {
 }
 
 impl Tunnel {
-    /// Wraps the two directions of a call. An error in `incoming` ends the tunnel.
+    /// Creates a tunnel from the outgoing and incoming frame streams of a `Tunnel` gRPC call. An
+    /// error in `incoming` ends the tunnel.
     pub fn new(
         outgoing: mpsc::Sender<TunnelFrame>,
         incoming: impl Stream<Item = tonic::Result<TunnelFrame>> + Send + 'static,
@@ -46,7 +48,8 @@ impl Tunnel {
         Self { outgoing, incoming: Box::pin(incoming.map_while(Result::ok)) }
     }
 
-    /// Returns whether the call is known to have ended.
+    /// Returns whether the tunnel's gRPC call has ended, as detected by its outgoing stream being
+    /// closed.
     #[must_use]
     pub fn is_closed(&self) -> bool {
         self.outgoing.is_closed()
@@ -65,13 +68,16 @@ impl Tunnel {
         }
     }
 
-    /// Waits until the server requests a target. Returns `None` if the call ends first.
+    /// Waits on the agent's end of the tunnel until the server names the service to connect to.
+    /// Returns `None` if the gRPC call ends first.
     pub async fn requested(&mut self) -> Option<TunnelTarget> {
         let Frame::Open(target) = self.next().await? else { return None };
         Some(target.try_into().unwrap_or(TunnelTarget::Unspecified))
     }
 
-    /// Answers the server's request with a connection or an error, and returns when the call ends.
+    /// Replies to the server's request to open the tunnel. If `connection` is `Ok`, relays its
+    /// bytes through the tunnel. Otherwise sends the error message. Returns when the gRPC call
+    /// ends.
     pub async fn answer(mut self, connection: Result<impl AsyncRead + AsyncWrite, String>) {
         let error = connection.as_ref().err().cloned().unwrap_or_default();
         send(&self.outgoing, Frame::Opened(TunnelOpened { error })).await;
@@ -83,7 +89,7 @@ impl Tunnel {
         while self.incoming.next().await.is_some() {}
     }
 
-    /// Copies bytes between the call and `connection` until either ends.
+    /// Copies bytes in both directions between the tunnel and `connection` until either closes.
     pub async fn copy(&mut self, connection: impl AsyncRead + AsyncWrite) {
         let (mut reader, mut writer) = tokio::io::split(connection);
         let Self { outgoing, incoming } = self;
@@ -104,7 +110,7 @@ impl Tunnel {
         }
     }
 
-    /// Forwards frames between two calls until either ends.
+    /// Forwards frames in both directions between this tunnel and `other` until either closes.
     pub async fn splice(mut self, mut other: Self) {
         let forward = async |from: &mut Pin<Box<dyn Stream<Item = TunnelFrame> + Send>>, to: &mpsc::Sender<_>| {
             while let Some(frame) = from.next().await

@@ -61,12 +61,14 @@ pub use sockets::Sockets;
 /// replaying a long log takes longer. In a fleet with several servers, startup keeps waiting
 /// instead, and warns at this interval that there is no leader.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The interval between checks of this host's user credentials. Each check reads a few small files.
+/// The interval between checks that the CLI credentials on this server's host are still valid. Each
+/// check reads a few small files.
 const HOST_CREDENTIALS_INTERVAL: Duration = Duration::from_secs(10);
 /// The grace period for streams to end at shutdown.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// The prefix of the status that a sealed server reports to systemd. The reason follows it.
+/// The prefix of the status that a server reports to systemd while it cannot decrypt its keys (it
+/// is sealed). The reason follows the prefix.
 pub const SEALED_STATUS: &str = "Sealed: ";
 
 /// Callbacks for the stages of server startup.
@@ -296,7 +298,8 @@ impl Running {
         }
     }
 
-    /// Ensures that root on a voter's host has working user credentials.
+    /// Ensures that the root user on this host has working CLI credentials. Does nothing unless
+    /// this server is a voter.
     async fn refresh_host_credentials(&self, progress: &dyn Progress) {
         if let Some(context) = FirstContext::of(&self.server) {
             progress.user(&context);
@@ -304,13 +307,14 @@ impl Running {
         }
     }
 
-    /// Spawns a task on the work threads and cancels it at shutdown.
+    /// Spawns a task on the secondary (non-Raft) Tokio runtime, and cancels the task at shutdown.
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let _entered = self.work.enter();
         self.tasks.spawn(self.shutdown.clone().run_until_cancelled_owned(task.boxed()));
     }
 
-    /// Starts a client listener on the work threads.
+    /// Calls `start` to create a client listener, and runs the listener on the secondary (non-Raft)
+    /// Tokio runtime.
     fn listen<F: Future<Output = ()> + Send + 'static>(
         &self,
         start: impl FnOnce() -> anyhow::Result<F>,

@@ -98,7 +98,8 @@ async fn list(State(pages): State<BootPages>) -> Response {
     ([(header::CACHE_CONTROL, "no-store")], lines).into_response()
 }
 
-/// Error message for a server without boot files. Administrators see it too.
+/// Error message for a server that has no network boot files. It tells the administrator how to
+/// install them.
 const NO_FILES: &str = "this server has no network boot files: install them from its package or build them with deploy/boot/build.sh; \
      [boot] in server.toml sets their directory";
 

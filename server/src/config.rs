@@ -113,7 +113,7 @@ pub struct Ports {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Seal {
-    /// The kind of source.
+    /// Where the seal key comes from: a systemd credential, a key file or a passphrase.
     pub kind: SealKind,
     /// The file that contains the key. The default depends on `kind`: a file next to the data
     /// directory for `file` ([`Config::seal_path`]), the `seal-key` credential for `credential`,

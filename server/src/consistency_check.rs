@@ -90,8 +90,9 @@ fn disputes(state: &State) -> BTreeSet<u64> {
     state.comparisons.iter().filter(|(_, comparison)| comparison.disputed).map(|(index, _)| *index).collect()
 }
 
-/// Returns the reason this server must stop, if any. `own` holds its current hashes, not those it
-/// reported before a restart.
+/// Returns the reason why this server must stop, if its state has diverged or the voters' state
+/// hashes have no majority. `own` holds the hashes that this server has computed since it started.
+/// Comparisons without a majority at the log indexes in `old` predate the start and are ignored.
 fn stop_reason(state: &State, server: u64, own: &[Checkpoint], old: &BTreeSet<u64>) -> Option<String> {
     let wrong = own.iter().find(|own| {
         let comparison = state.comparisons.get(&own.index);

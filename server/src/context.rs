@@ -140,8 +140,9 @@ pub trait ClusterSimulator: Sync {
     fn etcd_report(&self, state: &State, cluster: &Cluster) -> EtcdReport;
 }
 
-/// A function that serves a request to a simulated API server. Its first argument is the name of a
-/// control-plane node, or empty for the cluster's endpoint. It fails if that API server is down.
+/// A function that serves a request to a simulated API server. Its first argument selects the API
+/// server: the name of a control-plane node, or an empty string for the cluster's control-plane
+/// endpoint. The function fails if that API server is down.
 pub type SimulatedApi = Arc<
     dyn Fn(&str, &http::Request<serde_json::Value>) -> Result<http::Response<axum::body::Body>, tower::BoxError>
         + Send

@@ -68,7 +68,7 @@ struct Inner {
     /// This server's URL, as displayed to users.
     url: Uri,
     site: Site,
-    /// The thread for client sessions, which are not `Send`.
+    /// The thread that runs the dashboard's API clients, which are not `Send`.
     thread: LocalPoolHandle,
     // Locked only for a map operation, never across an await.
     signed_in: Mutex<SignedIn>,
@@ -169,7 +169,8 @@ impl DashboardSessions {
         Ok(cookie)
     }
 
-    /// Ends the session when it expires or its user is revoked, unless it has already ended.
+    /// Waits until a browser session expires or its user is revoked, and then removes the session.
+    /// If `over` is cancelled first, removes the session immediately.
     async fn end(self, user: Peer, ttl: Duration, over: CancellationToken) {
         let key = Digest(*user.spki_fingerprint.as_bytes());
         let reason = timeout(ttl, until_revoked(&self.0.server, user.spiffe.id(), &key));

@@ -49,8 +49,8 @@ const BASE_OPEN_FILES: u64 = 256;
 /// few cores.
 const LIST_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Runs the demo, on the existing fleet of the context `fleet` if given. Fails unless every machine
-/// becomes Ready and no state is lost.
+/// Runs the demo. If the CLI context `fleet` is given, uses that existing fleet instead of starting
+/// servers. Fails unless every machine becomes Ready and no state is lost.
 pub async fn run(args: DemoArgs, fleet: Option<Context>) -> anyhow::Result<()> {
     let fault = select_fault(&args)?;
     crate::logging::start(&Log { level: "warn,openraft=error,muster_agent=error".into(), ..Log::default() }, None)?;

@@ -90,7 +90,8 @@ struct ConsoleProgress {
     is_human_readable: bool,
     /// Path of the seal key, if it was generated during this start.
     new_key: OnceLock<PathBuf>,
-    /// The last logged result of writing this host's client context.
+    /// The result of the last attempt to write this host's CLI context, kept so that the same
+    /// result is not logged repeatedly.
     user: Mutex<Option<Result<(), String>>>,
 }
 

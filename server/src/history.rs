@@ -27,8 +27,8 @@ use crate::store::StateStore;
 /// Maximum number of events kept on disk. At a few hundred bytes each, they use at most a few
 /// hundred MiB.
 const MAX_STORED_EVENTS: u64 = 1_000_000;
-/// Interval between polls for new events. The state holds 10,000 events, which covers more than 1
-/// second at peak load.
+/// Interval between polls for new events to copy to disk. The replicated state keeps the latest
+/// 10,000 events, so even at peak load none is dropped between polls.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of pending events that triggers a write. Smaller batches are written after 1 minute.
 const FLUSH_THRESHOLD: u64 = 2_048;
@@ -218,8 +218,9 @@ pub async fn run(store: StateStore, history: History, shutdown: CancellationToke
     }
 }
 
-/// Iterates over the state's events after `after`, at least up to `last`. Reads in small pages,
-/// because a reader blocks log entries from being applied.
+/// Iterates over the events in the replicated state, from the one following sequence number `after`
+/// to at least sequence number `last`. Reads in small pages, because each read blocks Raft log
+/// entries from being applied.
 fn new_events(store: &StateStore, mut after: u64, last: u64) -> impl Iterator<Item = Event> {
     let next_page = move || {
         let page = (after < last).then(|| store.read(|state| page(state, after)))?;

@@ -38,9 +38,9 @@ const UNITS: [&str; 3] = [
     "/lib/systemd/system/muster.service",
 ];
 
-/// Checks this host's suitability for running a server, unless it is a workstation: a host with a
-/// CLI context but no server data. Installed packages, settings and systemd units do not
-/// distinguish the two, because both may have them.
+/// Checks whether this host is suitable for running a server. Skips the checks on a workstation,
+/// which is a host with a CLI context but no server data. Installed packages, settings and systemd
+/// units are not used to detect a server, because a workstation may have them too.
 pub fn inspect(args: &DoctorArgs, has_context: bool) -> HostInspection {
     inspect_with(Config::load(args.settings.as_deref()), args, has_context)
 }

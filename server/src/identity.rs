@@ -39,7 +39,7 @@ const FORMAT: u32 = 1;
 const IDENTITY_KEY: &str = "server-identity-key";
 const SEALING_KEY: &str = "server-sealing-key";
 
-/// This server's membership, as stored on its disk.
+/// This server's fleet membership status, as stored in its identity file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MembershipStatus {
@@ -207,7 +207,8 @@ impl Identity {
         self.write().inspect_err(|_| self.stored.approval_status = before)
     }
 
-    /// Re-wraps the same private keys with the seal key in `own`.
+    /// Re-encrypts the server's private keys with the current seal key in `own`, and rewrites the
+    /// identity file.
     ///
     /// # Errors
     /// Returns an error if the random number generator fails or the file cannot be written. The
@@ -252,7 +253,7 @@ impl WrappedKeys {
 pub struct ServerPrivateKeys {
     /// The key that authenticates this server.
     pub identity: IdentityKey,
-    /// The keys that decrypt data sealed to this server.
+    /// The keys that decrypt this server's copies of the data keys.
     pub own: OwnKeys,
 }
 

@@ -170,8 +170,8 @@ fn sync_releases(package_dir: &Path, store_dir: &Path) -> anyhow::Result<Vec<Rel
     Ok(releases)
 }
 
-/// Returns the kept releases, newest first. Removes corrupt directories; the current release is
-/// then copied again from the package.
+/// Returns the network boot releases stored in `store_dir`, newest first, and deletes corrupt ones.
+/// If the current release was corrupt, the caller copies it again from the package.
 fn load_stored(store_dir: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>> {
     let mut found: Vec<(SystemTime, Release)> = Vec::new();
     for entry in fs::read_dir(store_dir)? {

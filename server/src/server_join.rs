@@ -98,7 +98,8 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Loads the identity from an earlier join attempt, or creates a new one.
+/// Loads the server identity and private keys that an earlier `muster server join` saved, or
+/// creates new ones.
 fn load_or_create_identity(config: &Config) -> anyhow::Result<(Identity, ServerPrivateKeys)> {
     let data_dir = &config.server.data_dir;
     let found = Identity::read(data_dir)?;

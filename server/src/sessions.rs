@@ -164,7 +164,8 @@ impl Sessions {
     }
 }
 
-/// Returns the node with the least recent output, excluding `speaks`.
+/// Returns the node whose last output line is the oldest, for eviction. Never returns `speaks`, the
+/// node whose output is being added.
 fn oldest(all: &BTreeMap<NodeId, VecDeque<OutputLine>>, speaks: &NodeId) -> Option<NodeId> {
     let silent = all.iter().filter(|(node, _)| *node != speaks);
     silent.min_by_key(|(_, lines)| lines.back().map_or(0, |line| line.at_ms)).map(|(node, _)| node.clone())
@@ -203,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn output_lines_are_bounded_and_numbered() {
+    fn output_lines_are_numbered_and_the_oldest_are_dropped_at_the_per_node_limit() {
         let (sessions, node) = (Sessions::default(), NodeId::from("n"));
         sessions.log(&node, "init", (0..LINES_MAX + 5).map(|n| n.to_string()).collect(), 1);
         let lines = sessions.lines_after(&node, 0);

@@ -27,8 +27,8 @@ const CODES_MAX: usize = 256;
 const MAX_FAILED_ATTEMPTS: u32 = 20;
 /// Time window over which failed attempts are counted for [`MAX_FAILED_ATTEMPTS`].
 const FAILED_ATTEMPT_WINDOW: Duration = Duration::from_secs(60);
-/// Maximum number of networks whose failed attempts are tracked. Further networks are not limited,
-/// so that an attacker with many networks cannot lock users out.
+/// Maximum number of client networks whose failed sign-in attempts are tracked. Networks beyond
+/// this number are not rate-limited, so that an attacker with many networks cannot lock users out.
 const MAX_TRACKED_NETWORKS: usize = 4_096;
 
 /// The issuer of one-time sign-in links for this server's dashboard.
@@ -63,7 +63,8 @@ pub enum Refused {
 }
 
 impl SignIn {
-    /// Creates the issuer for a dashboard served at `ca` (`HOST:PORT`) with `certificate`.
+    /// Creates the sign-in link issuer for a dashboard. `ca` is the dashboard's address
+    /// (`HOST:PORT`), and `certificate` is its TLS certificate.
     #[must_use]
     pub fn new(ca: &str, certificate: Arc<WebCertificate>) -> Self {
         let host = ca.rsplit_once(':').map_or(ca, |(host, _)| host);

@@ -57,8 +57,8 @@ fn planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = &'
     state.control_planes(&cluster.id).filter(|node| node.has_joined())
 }
 
-/// Returns the text after the prefix `key` in each matching simulated fault of these control
-/// planes.
+/// Finds the simulated faults of `planes` (control planes) that start with `key`, and returns the
+/// rest of each. For example, the key `Blocks=` yields `NODE` for the fault `Blocks=NODE`.
 fn faults<'a>(planes: impl IntoIterator<Item = &'a Node>, key: &'a str) -> impl Iterator<Item = &'a str> {
     let reports = planes.into_iter().flat_map(|node| &node.preflight);
     reports.flat_map(|report| report.simulated_faults.split(' ')).filter_map(move |fault| fault.strip_prefix(key))
@@ -95,7 +95,8 @@ struct Inner {
     patched: Mutex<BTreeMap<String, Value>>,
     /// The signatures in `cluster-info`, by token ID.
     signatures: Mutex<BTreeMap<String, String>>,
-    /// The paths of deleted objects that would otherwise exist.
+    /// The API paths of objects that clients have deleted, and that the simulator must no longer
+    /// serve.
     deleted: Mutex<BTreeSet<String>>,
 }
 

@@ -45,7 +45,8 @@ pub struct StateStore {
     consensus: Consensus<State>,
     watches: NodeWatches,
     confirmed: Confirmed,
-    /// If set, commands are applied only in this Raft term.
+    /// The only Raft term in which commands proposed through this handle may be applied. `None`
+    /// allows any term.
     fence: Option<u64>,
 }
 
@@ -95,7 +96,8 @@ impl StateStore {
         Self { consensus, watches, confirmed: Confirmed::default(), fence: None }
     }
 
-    /// Returns a handle fenced to `term`: its commands are applied in that Raft term or not at all.
+    /// Returns a handle whose commands are applied only during the Raft term `term`, and rejected
+    /// in any other term.
     #[must_use]
     pub fn as_leader(&self, term: u64) -> Self {
         Self { fence: Some(term), ..self.clone() }
@@ -209,8 +211,8 @@ impl StateStore {
         self.watches.watch(id.clone())
     }
 
-    /// Watches for future changes to fleet-level records, including users. The receiver is not
-    /// notified after the server has stopped.
+    /// Watches for future changes to fleet-wide records, such as CAs, data keys and users. The
+    /// receiver is not notified after the server has stopped.
     pub fn watch_fleet(&self) -> watch::Receiver<()> {
         self.watches.watch_fleet()
     }

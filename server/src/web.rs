@@ -41,11 +41,11 @@ pub use health::{Check, Health, HealthReporter};
 pub(crate) const OPEN_MAX: usize = 16_384;
 /// Maximum open connections from one network.
 const OPEN_PER_NETWORK_MAX: usize = 4_096;
-/// Maximum connections that have sent a request: enough for many machines that download at once
-/// after a power cut, plus the scrapers.
+/// Maximum number of active connections, which are those that have sent a request. Enough for
+/// Prometheus scrapers plus many machines that download at once after a power cut.
 pub(crate) const CONNECTIONS_MAX: usize = 4_096;
-/// Maximum connections from one network (possibly a whole rack) that have sent a request. One host
-/// must not be able to make this server look dead to its load balancer.
+/// Maximum number of active connections (those that have sent a request) from one client network.
+/// Prevents one host from using up all connections and failing the load balancer's health checks.
 const CONNECTIONS_PER_NETWORK_MAX: usize = 256;
 /// How often histogram samples are aggregated. Otherwise they would pile up until the next scrape.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
@@ -143,8 +143,8 @@ impl ConnectionLimiter {
     }
 }
 
-/// A connection's share of the connection limit. It is acquired at the first request, so a
-/// connection that sends nothing does not count towards that limit.
+/// A connection's permit under the limit on active connections. The permit is acquired at the first
+/// request, so a connection that sends nothing does not count towards that limit.
 struct LazySlot {
     pub(crate) from: IpAddr,
     active: Arc<ConnectionSlots>,

@@ -13,7 +13,7 @@ use crate::host::Host;
 
 const HTTPS_PORT: u16 = 443;
 
-/// The cluster and the user of the current context.
+/// The `cluster` and `user` entries that a kubeconfig's current context refers to.
 pub(super) struct Kubeconfig<'a> {
     host: &'a dyn Host,
     path: &'a str,
@@ -61,7 +61,8 @@ impl<'a> Kubeconfig<'a> {
             .map_err(|error| format!("cannot use the certificates of {}: {error}", self.path))
     }
 
-    /// Reads a field that is either inline (`FIELD-data`) or the path of a file.
+    /// Reads PEM data from a kubeconfig `entry`: from the base64 value of `<field>-data` if
+    /// present, or else from the file that `<field>` names.
     fn pem(&self, entry: &Value, field: &str) -> Result<Zeroizing<Vec<u8>>, String> {
         let content = if let Some(data) = entry[format!("{field}-data")].as_str() {
             let data = Zeroizing::new(data.replace(['\r', '\n'], ""));

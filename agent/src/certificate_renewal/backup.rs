@@ -45,7 +45,7 @@ pub(super) fn save(host: &dyn Host, leaves: &[Leaf]) -> io::Result<Files> {
     Ok(files)
 }
 
-/// Commits the renewal: flushes the new files and deletes the backup.
+/// Makes a certificate renewal permanent: flushes the new files to disk and deletes the backup.
 pub(super) fn commit(host: &dyn Host) -> io::Result<()> {
     host.sync_dirs(&["/etc/kubernetes", PKI])?;
     host.remove(SAVED)

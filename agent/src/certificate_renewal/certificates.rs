@@ -137,8 +137,8 @@ fn decoded(value: &Value) -> Option<Vec<u8>> {
     STANDARD.decode(value.as_str()?).ok()
 }
 
-/// Returns the `renewed` kubeconfig with the CAs from `before` restored, or `None` if no CA was
-/// dropped.
+/// Returns the kubeconfig `renewed` with the CA certificates that it had before the renewal
+/// (`before`), or `None` if the renewal dropped none.
 ///
 /// kubeadm embeds only the first certificate of `ca.crt`, which would break a CA rotation in
 /// progress.

@@ -21,8 +21,8 @@ use crate::report::{JobResult, Progress};
 
 /// The components that read their kubeconfig only at startup.
 const READ_ONCE: [(Pod, &str); 2] = [(CONTROLLER_MANAGER, "controller-manager.conf"), (SCHEDULER, "scheduler.conf")];
-/// The API server is restarted if its loopback certificate expires within this many milliseconds.
-/// This is twice the remaining validity at which certificates are renewed.
+/// A certificate renewal also restarts the API server if its in-memory loopback certificate expires
+/// within this many milliseconds. Other certificates are renewed when half as much time remains.
 const LOOPBACK_MIN_REMAINING_MS: u64 = 180 * DAY_MS;
 /// The interval between checks on a restarting component.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -37,7 +37,8 @@ const SETTLE_TIME: Duration = Duration::from_secs(3);
 /// The timeout for the kubelet and the API server to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
-/// The control plane's health before the renewal, which must not be worse afterwards.
+/// The control plane's health before a certificate renewal. It determines which health checks must
+/// pass after the components are restarted.
 #[derive(Clone, Copy)]
 pub(super) struct HealthBeforeRenewal {
     /// Whether a certificate had expired before the renewal. If so, the agent does not wait for
@@ -83,8 +84,8 @@ pub(super) async fn restart_affected(
     Ok(restarted)
 }
 
-/// Restarts the component that reads the kubeconfig `file`, if its process started in the range
-/// `within` (Unix milliseconds).
+/// Restarts the control plane component that uses the kubeconfig `file`, but only if its process
+/// start time (Unix milliseconds) lies in the range `within`.
 pub(crate) async fn restart_if_started_within(
     kubeadm: &Kubeadm,
     file: &str,
@@ -161,7 +162,8 @@ fn pid(host: &dyn Host, pod: Pod) -> Option<i32> {
     pod.process(host).map(|process| process.pid)
 }
 
-/// Sleeps for one polling interval. Fails with `problem` once `limit` has elapsed since `started_at`.
+/// Sleeps for [`POLL_INTERVAL`]. Returns a job failure with the message `problem` instead if
+/// `limit` has already elapsed since `started_at`.
 async fn pause(started_at: Instant, limit: Duration, job: &Job, problem: &str) -> Result<(), JobResult> {
     if started_at.elapsed() >= limit {
         return Err(failed(Cause::ControlPlaneUnhealthy, format!("after {} s: {problem}", limit.as_secs())));

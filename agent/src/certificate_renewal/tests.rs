@@ -63,7 +63,7 @@ fn certificates_are_reported_with_expiry_and_kind() {
 }
 
 #[test]
-fn renewal_uses_configured_key_type_and_lifetime_or_else_those_of_the_current_certificate() {
+fn renewal_keeps_the_current_key_type_and_lifetime_unless_others_are_configured() {
     let (_root, machine) = mk_machine();
     let render = |version, settings| configuration(machine.as_ref(), version, "n1", settings).unwrap();
     let file = RenewalSettings { key_algorithm: Some(KeyAlgorithm::Rsa4096), life_ms: Some(DAY_MS) };
@@ -110,7 +110,7 @@ async fn agent_startup_rolls_back_only_incomplete_renewal() {
 }
 
 #[tokio::test]
-async fn kubelet_certificate_file_is_converted_to_a_symlink_and_is_reported_once_expired() {
+async fn kubelet_certificate_becomes_a_symlink_at_startup_and_is_reported_only_when_expired() {
     let (root, machine) = mk_machine();
     let kubeadm = Kubeadm::new(machine.clone());
     machine.write_atomic("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();

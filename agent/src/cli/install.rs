@@ -153,7 +153,8 @@ fn write(path: &Path, mode: u32, content: &[u8]) -> Result<(), InstallError> {
     files::replace(path, mode, content).map_err(disk_error(path))
 }
 
-/// Enables the unit in `directory` by creating a symlink under `units`, like `systemctl enable`.
+/// Enables the agent's systemd unit, like `systemctl enable`: creates a symlink in
+/// `<units>/multi-user.target.wants` to the unit file in `directory`.
 fn enable(units: &Path, directory: &Path) -> Result<(), InstallError> {
     let wants = units.join("multi-user.target.wants");
     files::make_directory(&wants, 0o755).map_err(disk_error(&wants))?;
@@ -238,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_optional_but_invalid_ones_are_rejected() {
+    fn install_succeeds_without_settings_but_rejects_incomplete_or_invalid_ones() {
         let root = tempfile::tempdir().unwrap();
         assert!(install(&mk_args(root.path(), &[])).is_ok());
         assert!(!root.path().join("etc/muster").exists());

@@ -4,8 +4,9 @@ use std::path::Path;
 
 use super::Command;
 
-/// Returns an error message if `command` requires root and the caller is not root. `has_variables`
-/// indicates that some settings come from environment variables, which sudo would drop.
+/// Returns an error message that suggests sudo if `command` requires root and the caller is not
+/// root. If `has_variables` is set, some settings come from environment variables, so the message
+/// also suggests `--preserve-env`.
 pub(super) fn missing_root_error(command: &Command, is_root: bool, has_variables: bool) -> Option<String> {
     let (subcommand, enrolment) = match command {
         _ if is_root => return None,

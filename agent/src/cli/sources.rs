@@ -21,8 +21,8 @@ const ONCE_TIMEOUT_SECS: u64 = 600;
 /// The maximum size of a token read from a file or standard input, in bytes.
 const TOKEN_BYTES_MAX: u64 = 4096;
 
-/// The directories that `LoadCredential=` searches when it has no path: the system credentials,
-/// then the credential stores.
+/// The directories in which systemd looks for a credential if `LoadCredential=` gives no path:
+/// first the system credentials, then the credential stores.
 const CREDENTIAL_STORES: [&str; 5] =
     ["/run/credentials/@system", "/etc/credstore", "/run/credstore", "/usr/local/lib/credstore", "/usr/lib/credstore"];
 
@@ -143,9 +143,10 @@ impl SettingsSources {
         no_etcd_tunnel(&enrolment, self).map(drop)
     }
 
-    /// Returns a setting from the highest-priority source that defines it. Names differ between
-    /// sources: for example, `ca_hash` in the environment and the file, `ca` on the kernel command
-    /// line, and `muster.ca` as a credential.
+    /// Returns a setting's value from the highest-priority source that defines it. `flag` and
+    /// `file` are its values on the command line and in the settings file. `environment` is its
+    /// name in the environment (such as `ca_hash`), and `short` is its name as a `muster.*` kernel
+    /// parameter or systemd credential (such as `ca`).
     fn pick(&self, flag: Option<String>, environment: &str, short: &str, file: Option<&String>) -> Option<String> {
         flag.or_else(|| self.environment.get(environment).cloned())
             .or_else(|| self.kernel.muster(short).map(str::to_owned))

@@ -1,6 +1,6 @@
-//! A device key stored in a UEFI variable. The key is written once, and only after a voter has
-//! confirmed that the node's pool allows keys in firmware. The machine's root user can copy this
-//! key.
+//! Stores the device key, which identifies a diskless machine across reboots, in a UEFI variable.
+//! The key is written once, and only after a Muster server has confirmed that the node's pool
+//! allows keys in firmware. The machine's root user can copy this key.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};

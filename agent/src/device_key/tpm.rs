@@ -196,7 +196,8 @@ pub(super) fn frame(command: &impl TpmFrame, with_password: bool) -> Result<Vec<
     Ok(writer.as_bytes().to_vec())
 }
 
-/// Returns a response's parameters, skipping their 4-byte size.
+/// Returns the parameter area of a TPM response. `after_handles` is the rest of the response after
+/// its handles, and starts with a 4-byte size field, which is skipped.
 fn parameters(after_handles: &[u8]) -> &[u8] {
     after_handles.get(4..).unwrap_or_default()
 }

@@ -107,7 +107,8 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    /// Validates a page and its descendants. `last` is the last key seen in this bucket.
+    /// Validates the bbolt page `id` and its descendants. `last` holds the most recently visited
+    /// key of `bucket`, and is used to check that keys are in order.
     fn page(&mut self, id: u64, bucket: Bucket, depth: u32, last: &mut Vec<u8>) -> io::Result<()> {
         let wrong = || damaged(&format!("page {id} is damaged"));
         if id < 2 || id >= self.meta.pages {

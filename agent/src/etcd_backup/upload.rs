@@ -30,8 +30,8 @@ pub(crate) struct SnapshotMetadata {
 }
 
 impl Upload {
-    /// Encrypts and uploads an etcd snapshot, and waits until a voter has stored it. `id` is the
-    /// hex-encoded public key to which the snapshot is encrypted.
+    /// Encrypts and uploads an etcd snapshot, and waits until a Muster server has stored it. `id`
+    /// is both the snapshot's ID and the hex-encoded public key to encrypt it with.
     pub(crate) async fn send(
         &self,
         id: &str,

@@ -22,7 +22,8 @@ const USB_ADAPTERS: [&str; 2] = ["cdc_ether", "cdc_ncm"];
 /// The `addr_assign_type` of an address that the kernel generated randomly (`NET_ADDR_RANDOM`).
 const RANDOM: &str = "1";
 
-/// The reliability of an interface's address as a hardware identifier, from best to worst.
+/// A class of network interface, ordered by how reliably its MAC address identifies the machine,
+/// most reliable first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     /// A physical device.
@@ -34,9 +35,9 @@ enum Kind {
     Unstable,
 }
 
-/// Returns the sorted MAC addresses that identify this machine: those of the most reliable [`Kind`]
-/// of interface present, plus that of the boot interface. InfiniBand addresses are reduced to the
-/// port GUID, because the rest can change.
+/// Returns the sorted MAC addresses that identify this machine. Only interfaces of the most
+/// reliable [`Kind`] on the machine are included, plus the boot interface (`boot_mac`). An
+/// InfiniBand address is reduced to its port GUID, because the rest can change.
 pub(super) fn macs(net: &Path, boot_mac: &str) -> Vec<String> {
     let entries = fs::read_dir(net).into_iter().flatten().flatten();
     let mut all: Vec<(Kind, String)> = entries

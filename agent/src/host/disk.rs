@@ -1,5 +1,5 @@
-//! File system helpers for the real machine. Paths are relative to this process's root, not the
-//! machine's.
+//! File system helpers for the real machine. Paths are used as given, so callers must already have
+//! prefixed them with the mount point of the machine's root file system.
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -12,16 +12,16 @@ use rustix::fs::{StatVfsMountFlags, statvfs};
 
 use super::{Entry, EntryKind, Tail, Volume};
 
-/// The size in bytes above which a file is hard-linked instead of copied, if possible. kubeadm
-/// never overwrites files this large.
+/// The size in bytes above which a file is hard-linked instead of copied, if possible. A hard link
+/// is as safe as a copy here, because kubeadm never overwrites files this large.
 const HARD_LINK_THRESHOLD_BYTES: u64 = 1024 * 1024;
 
 /// The number of bytes read from the end of a log file.
 const TAIL_BYTES: u64 = 64 * 1024;
 
-/// Fails if any component between `root` and `path` is an absolute symlink. This process would
-/// resolve it against the host's root, whereas kubeadm, which runs in a chroot, would resolve it
-/// against `root`.
+/// Fails if `path`, or any of its parents below `root`, is a symlink with an absolute target. The
+/// agent would resolve such a target from `/`, but kubeadm, which runs chrooted to `root`, would
+/// resolve it from `root`.
 pub(super) fn refuse_absolute_links(root: &Path, path: &Path) -> io::Result<()> {
     let mut below_root = path.ancestors().take_while(|part| *part != root);
     let Some(link) = below_root.find(|part| fs::read_link(part).is_ok_and(|to| to.is_absolute())) else {
@@ -104,7 +104,8 @@ pub(super) fn tail(path: &Path) -> io::Result<Tail> {
     Ok(Tail { lines, written_ms: u64::try_from(written_ms).unwrap_or_default() })
 }
 
-/// Returns the status of the file system that contains `path`, or would contain it if it existed.
+/// Returns the mount options and free space of the file system that contains `path`. The path need
+/// not exist.
 pub(crate) fn volume(path: &Path) -> Volume {
     let Some(found) = path.ancestors().find_map(|path| statvfs(path).ok()) else { return Volume::default() };
     Volume {

@@ -37,8 +37,8 @@ const FALLBACK_PATH_DIRS: &[&str] = &[
     "/snap/bin",
 ];
 
-/// The maximum delay between a child being killed by a signal and the agent receiving the same
-/// signal.
+/// How long the agent waits for its own shutdown signal after a child process was killed by a
+/// signal. If one arrives in time, the child counts as interrupted rather than failed.
 const SIGNAL_DELAY: Duration = Duration::from_millis(500);
 
 /// The real machine that the agent runs on.
@@ -49,7 +49,7 @@ pub struct Machine {
     /// The value of the environment variable that marks this agent's child processes.
     tag: String,
     proxy: Option<Proxy>,
-    /// Cancelled when the agent is asked to stop.
+    /// The token that is cancelled when the agent is asked to stop.
     shutdown: CancellationToken,
     /// Counts the running kubeadm and package manager calls.
     critical: TaskTracker,
@@ -70,9 +70,10 @@ impl Machine {
         Self { shutdown, ..self }
     }
 
-    /// Returns whether the agent's shutdown may have caused a child process to exit with `exit`.
-    /// During a shutdown, any failure of kubeadm or a package manager counts: apt turns a signal
-    /// into an exit code, and kubeadm fails when the kubelet is stopped.
+    /// Returns whether a child process's `exit` may have been caused by the agent's shutdown. If
+    /// `is_critical` is set (kubeadm or a package manager), any non-zero exit code during shutdown
+    /// qualifies: apt turns a signal into an exit code, and kubeadm fails when the kubelet is
+    /// stopped.
     async fn is_interrupted(&self, exit: &Exit, is_critical: bool) -> bool {
         match exit {
             Exit::Code(None) => timeout(SIGNAL_DELAY, self.shutdown.cancelled()).await.is_ok(),
@@ -81,7 +82,8 @@ impl Machine {
         }
     }
 
-    /// Sets the proxy that child processes inherit from this process's environment.
+    /// Records the HTTPS proxy that is set in the agent's environment, and that child processes
+    /// therefore use.
     #[must_use]
     pub fn with_proxy(self, proxy: Option<Proxy>) -> Self {
         Self { proxy, ..self }

@@ -149,12 +149,13 @@ async fn terminate_group(group: Option<Pid>, child: &mut Child) {
     drop(child.wait().await);
 }
 
-/// Terminates every process that has one of `names` and has `tag` in its environment.
+/// Terminates the processes left by an earlier run of the agent: those whose name is in `names` and
+/// whose [`TAG`] environment variable equals `tag`.
 ///
-/// A child of an earlier agent run cannot be left running: its output pipe is closed, so it would
-/// die on its next write. The agent later inspects the machine to determine how far that child got.
-/// Tagged processes with other names are daemons that kubeadm started (the kubelet, on a machine
-/// without systemd) and keep running.
+/// Such a process would die on its next write anyway, because its output pipe is closed. The agent
+/// later inspects the machine to determine how far it got. Tagged processes with other names keep
+/// running: they are daemons that kubeadm started, such as the kubelet on a machine without
+/// systemd.
 pub(super) async fn terminate_tagged(tag: &str, names: &[&str]) {
     let env_entry = format!("{TAG}={tag}");
     let signalled_at = Instant::now();
@@ -190,9 +191,9 @@ pub(super) fn find_tagged(env_entry: &str, names: &[&str]) -> Vec<Pid> {
     found
 }
 
-/// Returns whether a process with this name is running as root in the host's PID namespace. Other
-/// processes are ignored. Otherwise, any user or Pod could block the agent by running a process
-/// with that name.
+/// Returns whether a process with this name is running as root in the host's PID namespace.
+/// Non-root and containerised processes are ignored, so that a user or Pod cannot block the agent
+/// by running a process with that name.
 pub(super) fn is_running_on_host(name: &str) -> bool {
     find_by_name(&[name]).into_iter().any(|pid| {
         let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero())).unwrap_or_default();

@@ -14,7 +14,8 @@ use tonic::{Code, Request, Status};
 
 use super::ImageState;
 
-/// The first call that a kubelet makes (k8s.io/cri-api, `api.proto`).
+/// The gRPC path of the CRI `Version` method, which is the first call that a kubelet makes
+/// (k8s.io/cri-api, `api.proto`).
 const CRI_VERSION: &str = "/runtime.v1.RuntimeService/Version";
 /// The timeout for cheap CRI calls, which normally take milliseconds.
 const CRI_TIMEOUT: Duration = Duration::from_secs(2);
@@ -69,13 +70,14 @@ struct Image {
     name: String,
 }
 
-/// A message that serves as `ImageStatusRequest`, `PullImageRequest` and `RemoveImageRequest`.
-/// Without an image, it encodes as the empty message.
+/// One protobuf message that stands in for the CRI's `ImageStatusRequest`, `PullImageRequest` and
+/// `RemoveImageRequest`. With no image set, it also serves as an empty request.
 #[derive(Clone, PartialEq, prost::Message)]
 struct ImageRequest {
     #[prost(message, tag = "1")]
     image: Option<Image>,
-    /// Only in `ImageStatusRequest`: asks for [`ImageResponse::info`].
+    /// Whether the runtime should fill in [`ImageResponse::info`]. Valid only in an
+    /// `ImageStatusRequest`.
     #[prost(bool, tag = "2")]
     verbose: bool,
 }

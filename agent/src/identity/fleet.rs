@@ -1,4 +1,4 @@
-//! The machine's trust in its fleet: the root CA and the servers that it accepts.
+//! Determines which root CA and which Muster servers this machine trusts.
 
 use muster_trust::{Anchor, Pin, ServerVerifier};
 use rustls_pki_types::CertificateDer;
@@ -14,7 +14,8 @@ impl Identity {
         Pin::of_certificate(&self.root()?).map_err(|error| KeyError::Certificate(error.to_string()))
     }
 
-    /// Checks whether `pin` matches the current or a previous root CA of the issuing fleet.
+    /// Checks whether `pin` is the public key hash of the current or a previous root CA of this
+    /// machine's fleet.
     pub fn matches_pin(&self, pin: Pin) -> bool {
         self.pin().is_ok_and(|own| own == pin) || self.former_pins.contains(&pin.to_string())
     }
@@ -35,7 +36,8 @@ impl Identity {
         issued_under.is_some_and(|pin| self.pin().is_ok_and(|own| own != pin))
     }
 
-    /// Builds a verifier that accepts only voters of this fleet that were not removed.
+    /// Builds a TLS verifier that accepts only this fleet's voting (Raft) servers, and rejects
+    /// servers that were removed from the fleet.
     ///
     /// # Errors
     /// Fails if the stored root certificate is corrupt.

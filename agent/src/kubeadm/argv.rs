@@ -2,11 +2,12 @@
 
 use crate::instruction::JobKind;
 
-/// Phases skipped by the prepare step of a control-plane join: those that need etcd or the local
-/// API server.
+/// The kubeadm phases that [`JobKind::JoinPrepare`], the first step of a control-plane join, skips
+/// because they need etcd or the local API server.
 const PREPARE_SKIPS: &[&str] = &["etcd-join", "kubelet-wait-bootstrap", "control-plane-join", "wait-control-plane"];
 
-/// Phases skipped by the finish step of a control-plane join, because earlier steps ran them.
+/// The kubeadm phases that [`JobKind::JoinFinish`], the last step of a control-plane join, skips
+/// because earlier steps ran them.
 const FINISH_SKIPS: &[&str] = &["preflight", "control-plane-prepare", "check-etcd", "kubelet-start", "etcd-join"];
 
 /// The first Kubernetes minor version whose `kubeadm join` has the phase `etcd-join`. The phase is
@@ -88,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn join_arguments_match_job_kind() {
+    fn each_init_or_join_job_kind_produces_the_expected_kubeadm_arguments() {
         let table = [
             (JobKind::Init, "init --config F --upload-certs --skip-token-print --skip-certificate-key-print"),
             (
@@ -119,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn skip_phases_flag_is_omitted_when_muster_skips_nothing() {
+    fn skip_phases_flag_is_omitted_if_only_the_kubeadm_config_skips_phases() {
         assert!(!line(JobKind::JoinWorker, &["preflight"]).contains("--skip-phases"));
     }
 

@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn ca_dropped_by_renewal_is_restored_unless_removed_manually() {
+    fn ca_missing_from_a_kubeconfig_is_restored_only_if_a_certificate_renewal_dropped_it() {
         let root = tempfile::tempdir().unwrap();
         let kubeadm = Kubeadm::new(Arc::new(Machine::new(root.path().to_owned(), "", String::new())));
         let host = kubeadm.host.as_ref();

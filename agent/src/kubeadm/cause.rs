@@ -21,7 +21,8 @@ impl Diagnosis {
     }
 }
 
-/// Causes by preflight check name (`[ERROR Name]: …`), most specific first.
+/// Maps the name of a failed kubeadm preflight check (`[ERROR Name]: …`) to a failure cause. More
+/// specific names come first.
 const CHECKS: &[(&str, Cause)] = &[
     ("FileAvailable--etc-kubernetes-kubelet.conf", Cause::AlreadyJoined),
     ("FileAvailable-", Cause::Leftovers),
@@ -36,7 +37,8 @@ const CHECKS: &[(&str, Cause)] = &[
     ("KubernetesVersion", Cause::UnsupportedVersion),
 ];
 
-/// Causes by error substring. The first match wins, so more specific patterns come first.
+/// Maps a substring of kubeadm's error message to a failure cause. The first match wins, so more
+/// specific patterns come first.
 const ERROR_PATTERNS: &[(&str, Cause)] = &[
     ("no space left on device", Cause::DiskFull),
     ("failed to create new CRI runtime service", Cause::ContainerRuntime),
@@ -86,8 +88,9 @@ const ERROR_PATTERNS: &[(&str, Cause)] = &[
     ("context deadline exceeded", Cause::ApiServerUnreachable),
 ];
 
-/// Suffixes of Go's HTTP error when a proxy refuses the tunnel: the quoted URL followed by the bare
-/// status text. An API server's own error is a full sentence.
+/// The endings of the error message that Go's HTTP client produces when a proxy refuses a `CONNECT`
+/// request: the quoted URL, then only the HTTP status text. Errors from an API server end in a full
+/// sentence instead.
 const PROXY_ERROR_SUFFIXES: [&str; 5] = [
     "\": Forbidden",
     "\": Proxy Authentication Required",

@@ -1,6 +1,7 @@
-//! The `reconcile-control-plane` and `reconcile-worker` jobs, which restore the patches and CAs
-//! that kubeadm has dropped from a node's files. The files are checked only once after each
-//! `kubeadm upgrade`, so later manual changes are preserved.
+//! The `reconcile-control-plane` and `reconcile-worker` jobs. They reapply the kubeadm patches
+//! (`--patches`) that an upgrade dropped from a node's files, and restore the CAs that kubeadm
+//! dropped from its kubeconfigs. The files are checked only once after each `kubeadm upgrade`, so
+//! later manual changes are preserved.
 
 use std::time::Duration;
 
@@ -27,7 +28,8 @@ const READY_LIMIT: Duration = Duration::from_secs(5 * 60);
 /// The precision of the kernel's process start times, in milliseconds.
 const START_SLACK_MS: u64 = 2_000;
 
-/// A file that has lost its patches, with its unpatched and patched content.
+/// A static Pod manifest or kubelet configuration that an upgrade rewrote without the configured
+/// kubeadm patches. Holds its content with and without the patches.
 struct UnpatchedFile {
     target: &'static str,
     without: Zeroizing<String>,
@@ -151,8 +153,8 @@ impl Kubeadm {
         written.map_err(|error| failed(Cause::FilesNotWritten, format!("cannot write {path}: {error}")))
     }
 
-    /// Restores the kubelet's patched configuration. Restarts the kubelet only if it started after
-    /// the patches were lost.
+    /// Reapplies the kubeadm patches that an upgrade dropped from the kubelet's configuration file.
+    /// Restarts the kubelet only if it was started with the unpatched file.
     async fn patch_kubelet(&self, lost: &UnpatchedFile, job: &Job) -> Result<(), JobResult> {
         let (host, path) = (self.host.as_ref(), patches::path(KUBELET));
         let lost_ms = host.written_ms(&path);
@@ -166,7 +168,7 @@ impl Kubeadm {
         Ok(())
     }
 
-    /// Lists the static Pods of all control planes.
+    /// Lists kubeadm's static Pods on all control-plane nodes of the cluster.
     async fn static_pods(&self) -> Result<Vec<StaticPod>, Failure> {
         let list = api::call(self.host.as_ref(), api::ADMIN, &Request::list_static_pods()).await?;
         let list =

@@ -18,8 +18,8 @@ use crate::{
 /// The timeout of a kubeadm call that normally takes a second.
 pub(super) const SHORT_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
-/// How far back to read component logs when a join step other than the first fails, in
-/// milliseconds.
+/// How far back to read component logs when diagnosing a failure, in milliseconds. Not used for the
+/// first step of a join, which reads only the logs written since it started.
 pub(super) const LOG_LOOKBACK_MS: u64 = 5 * 60_000;
 
 /// The job executor that runs unmodified kubeadm on a machine.
@@ -41,8 +41,8 @@ impl Kubeadm {
         Self { host, requirements: Arc::default(), checking: Arc::default(), reboot_cache: Arc::default() }
     }
 
-    /// Sets the requirements for preflight checks. `None` means that the server has not sent them
-    /// yet.
+    /// Sets the cluster's requirements that the preflight checks verify. Pass `None` if the server
+    /// has not sent any yet.
     pub fn require(&self, requirements: Option<Requirements>) {
         *self.requirements.lock().unwrap_or_else(PoisonError::into_inner) = requirements;
     }

@@ -39,8 +39,8 @@ pub(crate) struct ImagePulls<'a> {
 }
 
 impl Kubeadm {
-    /// Returns the image pull tracker for the runtime named in the cluster file, or else for the
-    /// first runtime that responds.
+    /// Returns an [`ImagePulls`] for the container runtime whose socket is set in the cluster's
+    /// configuration. If none is set, uses the first runtime that responds.
     pub(crate) async fn image_pulls(&self) -> ImagePulls<'_> {
         let host = self.host.as_ref();
         let socket =
@@ -53,8 +53,9 @@ impl Kubeadm {
 }
 
 impl ImagePulls<'_> {
-    /// Removes the images that a power loss may have damaged, and records which images are now
-    /// present. Only images for which `will_fetch` is true are removed.
+    /// Prepares for image pulls: removes the images that a power loss may have damaged, then
+    /// records which images are present. An image is removed only if `will_fetch` returns `true`
+    /// for it, meaning that the job will pull it again.
     pub(crate) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) {
         if let Err(error) = self.try_begin(will_fetch, reporter).await {
             tracing::debug!(%error, "cannot protect image pulls against power loss");
@@ -75,8 +76,9 @@ impl ImagePulls<'_> {
         self.host.write_atomic(RECORD, 0o600, &serde_json::to_vec(&record)?)
     }
 
-    /// Flushes the pulled images to disk and deletes [`RECORD`]. Does nothing if the job failed and
-    /// the record is from an earlier boot, because a damaged image may have caused the failure.
+    /// Flushes the pulled images to disk and deletes [`RECORD`]. Does nothing if `has_succeeded` is
+    /// false and [`RECORD`] was written before the last reboot, because an image damaged by a power
+    /// loss may have caused the job's failure.
     pub(crate) async fn end(&self, has_succeeded: bool) {
         if self.host.exists(RECORD)
             && (has_succeeded || self.record_of_earlier_boot().is_none())

@@ -42,10 +42,11 @@ const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml
 /// How often to check whether kubeadm has written a manifest.
 const MANIFEST_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Bytes of a failure message reserved for describing the cleanup result.
+/// The number of bytes in a failed join's error message that are reserved for the result of the
+/// cleanup, such as whether the machine was reset.
 const OUTCOME_BYTES: usize = 384;
-/// Bytes of a failure message reserved for a prefix that the server adds. The server truncates the
-/// prefixed message to the same size limit as the agent.
+/// The number of bytes in a failure message that are reserved for a prefix that the server adds.
+/// Without this reserve, the server would truncate the end of the prefixed message.
 const PREFIX_BYTES: usize = 128;
 
 impl Kubeadm {
@@ -254,8 +255,9 @@ impl Kubeadm {
         }
     }
 
-    /// Builds the failure report with log excerpts since `since_ms`. Resets the machine, unless the
-    /// step can be resumed or a reset is not provably safe.
+    /// Cleans up after a failed join step and returns the failure, with excerpts from the logs
+    /// written since `since_ms`. Resets the machine only if the step changed it, the step cannot be
+    /// resumed, and a reset is known to be safe.
     async fn clean_up(
         &self,
         job: &Job,
@@ -287,9 +289,10 @@ impl Kubeadm {
         JobResult::Failed(Failure { clean, ..Failure::untouched(diagnosis.cause, message) })
     }
 
-    /// Checks whether a failed join step should be resumed instead of resetting the machine.
-    /// Resuming is safer than removing an etcd voter, but is impossible if the kubelet still
-    /// depends on a bootstrap token, which may have expired.
+    /// Checks whether a failed join step should be left for a retry to resume, rather than undone
+    /// by resetting the machine. Once the local etcd member is a voter, resuming is safer than
+    /// removing it. However, a step cannot be resumed while the kubelet still depends on its
+    /// bootstrap token, which may have expired.
     async fn should_resume(&self, job: &Job) -> bool {
         match job.kind {
             JobKind::Init => job.mode == Mode::Remainder,

@@ -19,7 +19,7 @@ use crate::certificate_renewal::certificates::CertificateInfo;
 use crate::executor::{Job, JobReporter};
 use crate::host::Host;
 
-/// The certificate and key that the kubelet uses, in one file. It may be a symlink.
+/// The PEM file with the kubelet's current client certificate and key. It may be a symlink.
 pub(crate) const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 
 /// The directory of the kubelet's current and previous certificates, which are named by date.
@@ -106,7 +106,7 @@ pub(super) fn remove_empty_serving_certificate(host: &dyn Host) -> io::Result<bo
     Ok(is_damaged)
 }
 
-/// The bytes in one line of 64 base64 characters (RFC 7468).
+/// The number of bytes encoded in one PEM line of 64 base64 characters (RFC 7468).
 const PEM_LINE_BYTES: usize = 48;
 
 /// The directory in which kubeadm writes a temporary kubeconfig. `/run` is a tmpfs.

@@ -62,7 +62,8 @@ const HARMLESS: &[&str] = &[
 /// Substrings of warnings that are often the only sign of the root cause.
 const SIGNIFICANT_WARNINGS: &[&str] =
     &["bad certificate", "cluster ID mismatch", "slow fdatasync", "unable to transform key"];
-/// Substrings of non-fatal errors that explain why a Pod does not start or a node does not join.
+/// Substrings of non-fatal log errors that explain why a Pod does not start or a node does not
+/// join.
 const SERIOUS: &[&str] = &[
     "Failed to create sandbox",
     "RunPodSandbox",
@@ -191,7 +192,7 @@ fn without_cri_prefix(line: &str) -> String {
 
 /// A log summary for a static Pod's container that has restarted recently.
 pub(super) struct Restarts {
-    /// Whether one of the last two runs ended with a fatal error.
+    /// Whether either of the container's last two runs logged a fatal error.
     pub(super) is_fatal: bool,
     /// The most severe error line, with secrets redacted. On a tie, the last line wins.
     pub(crate) error: Option<String>,
@@ -250,8 +251,8 @@ fn container_logs(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Lo
 }
 
 /// Returns `message` with the most relevant log errors since `since_ms` appended, and sends each
-/// log's tail to `reporter`. The result stays at least `max_bytes` bytes below the size limit for
-/// failure messages.
+/// log's tail to `reporter`. `max_bytes` is the space to reserve for a suffix: `message` is
+/// truncated so that the result and the suffix fit in [`MESSAGE_BYTES_MAX`].
 pub(crate) async fn explain(
     host: &dyn Host,
     (message, max_bytes): (&str, usize),

@@ -17,7 +17,8 @@ const PEER_PORT: u16 = 2380;
 /// This machine's etcd member, as local files describe it.
 pub(super) struct LocalMember {
     manifest: Option<String>,
-    /// All candidates for the member's `--data-dir`.
+    /// The directories that may hold the local etcd member's data: the manifest's `--data-dir`,
+    /// kubeadm's default, and the directory in the cluster file.
     pub(super) data_dirs: BTreeSet<String>,
     /// Whether any of `data_dirs` contains etcd data.
     pub(super) has_data: bool,
@@ -35,11 +36,11 @@ impl LocalMember {
     }
 }
 
-/// The result of a linearizable member list, served by another member.
+/// The result of looking up this machine in a linearizable member list from another etcd member.
 pub(super) struct Listing {
     /// `HOST:PORT` of the member that responded.
     pub(crate) endpoint: String,
-    /// This machine's member, if it is listed.
+    /// This machine's entry in etcd's member list, if it has one.
     pub(crate) own: Option<EtcdMember>,
 }
 

@@ -120,8 +120,9 @@ async fn apply_strategic(host: &dyn Host, object: &str, patch: &str) -> Result<O
     Ok((output.succeeded() && is_whole && parse(&text).is_object()).then_some(text))
 }
 
-/// Checks whether an upgrade reverted a patch. This is the case if some field differs both from its
-/// value `before` the upgrade and from its `patched` value.
+/// Checks whether an upgrade reverted a kubeadm patch: some field's current value (`now`) differs
+/// both from its value `before` the upgrade and from its value with the patches reapplied
+/// (`patched`).
 ///
 /// Comparing only `now` with `patched` is not enough, because kubeadm normalises `0.5` to `500m`
 /// and JSON patches are not idempotent.

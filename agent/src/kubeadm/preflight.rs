@@ -177,7 +177,8 @@ fn misplaced_binary_hint(host: &dyn Host, program: &str) -> Option<String> {
     ))
 }
 
-/// Returns a finding for each basic check that `report` fails.
+/// Returns findings for basic problems in `report`, such as a missing binary, no container runtime
+/// or enabled swap. `has` checks whether a program is installed.
 fn findings(report: &Preflight, progress: JoinProgress, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     let is_unjoined = !progress.joined && !progress.begun;

@@ -69,8 +69,9 @@ impl Kubeadm {
         (!dir.is_empty() && dir != ETCD_DIR).then(|| format!("{dir}/member"))
     }
 
-    /// Resets the machine if that is provably safe. Returns a message suffix with the location of
-    /// any etcd data backup, or an empty string.
+    /// Resets the machine if that is provably safe or a user has forced it. Returns text to append
+    /// to the job's message: the location of the etcd data backup, or an empty string if there is
+    /// no backup.
     pub(super) async fn undo(
         &self,
         job: &Job,

@@ -29,11 +29,12 @@ const LOCKS: [&str; 4] =
     ["/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"];
 /// zypper's process names. zypper runs scripts between rpm calls, without holding rpm's lock.
 const ZYPPER: [&str; 2] = ["zypper", "Zypp-main"];
-/// A file that records why a reboot was still required immediately after the last reboot. The next
-/// boot deletes the file.
+/// The file that records the reason if packages still require a reboot right after the machine has
+/// rebooted. The next boot deletes the file.
 const STILL_REQUIRED_FILE: &str = "/run/muster/reboot-in-vain";
 
-/// The timeout for reboot blockers to clear, and for the Node to become Ready afterwards.
+/// The timeout for each of a reboot job's two waits: for blocking conditions (such as a package
+/// installation) to end, and for the Node to become Ready after the reboot.
 const WAIT_LIMIT: Duration = Duration::from_secs(10 * 60);
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The timeout for `systemctl reboot` and `needs-restarting`, which take a few seconds.

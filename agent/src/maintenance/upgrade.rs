@@ -39,7 +39,8 @@ use checkpoint::{KUBELET_FILES, STAGE};
 /// The minimum and maximum polling interval. The interval grows the longer a wait lasts, because
 /// many upgrading nodes may be polling the API server at once.
 const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
-/// How long to tolerate an outage caused by another control-plane node's restart.
+/// How long an upgrade job retries while the API server or etcd is unavailable, for example because
+/// another control-plane node is restarting.
 const OUTAGE_TIMEOUT: Duration = Duration::from_secs(90);
 /// The timeout for static Pods or a Node to become ready again. It matches kubeadm's.
 const READY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
@@ -47,7 +48,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(40 * 60);
 /// The maximum number of attempts at `kubeadm upgrade` or an image pull.
 const MAX_ATTEMPTS: u32 = 5;
-/// The delay between attempts.
+/// The delay before retrying `kubeadm upgrade` or an image pull.
 const RETRY_DELAY: Duration = Duration::from_secs(3);
 
 /// The context of a running upgrade job.

@@ -11,8 +11,8 @@ pub enum Mode {
     Fresh,
     /// Run only the remaining part of an interrupted job.
     Remainder,
-    /// Skip the job, reset the machine if that is safe, and report a failure. A reset always ends
-    /// the join attempt, so that a new kubelet never reuses a bootstrap token.
+    /// Abandon an interrupted job: reset the machine if that is safe, and report a failure. The
+    /// join then has to start over, so that a new kubelet never reuses a bootstrap token.
     GiveUp,
 }
 
@@ -29,9 +29,10 @@ pub enum Input {
     Instruction(Instruction),
     /// A server acknowledged the report with this sequence number.
     Acknowledged(u64),
-    /// The payload of the next job was decrypted.
+    /// The agent has decrypted the payload (configuration files and secrets) of the next job.
     Opened {
-        /// The path of the kubeadm configuration in the payload.
+        /// The path on this machine of the kubeadm configuration file from the job's payload, if
+        /// any.
         config_path: Option<String>,
         /// The paths of the payload's temporary credential files.
         transient: Vec<String>,
@@ -55,7 +56,8 @@ pub enum Action {
         key: Key,
         /// The kind of job.
         kind: JobKind,
-        /// Whether the previous probe was inconclusive. If so, the probe is delayed.
+        /// Whether the previous inspection of the machine was inconclusive. If so, the agent waits
+        /// before inspecting it again.
         again: bool,
     },
     /// Decrypt this job's payload and pass the result back as an input.

@@ -23,7 +23,7 @@ pub enum Membership {
     Voter,
     /// The machine is a learner that has not been promoted yet.
     Learner,
-    /// The machine has no etcd, or another member's list does not contain it.
+    /// The machine is not an etcd member: it has no local etcd, or another member does not list it.
     Absent,
     /// The local etcd does not respond, and the machine may be a voter.
     #[default]
@@ -70,9 +70,9 @@ pub enum Verdict {
     Unclear,
 }
 
-/// Decides how to recover an interrupted job of `kind`, based on the machine's observed state. If
-/// that state is inconclusive, returns [`Verdict::Unclear`] if `may_retry` is set, and
-/// [`Verdict::GiveUp`] otherwise.
+/// Decides how to recover an interrupted job of `kind`, based on the machine's observed state. An
+/// inconclusive state yields [`Verdict::Unclear`] when `may_retry` is set, and [`Verdict::GiveUp`]
+/// otherwise.
 ///
 /// [`Verdict::GiveUp`] alone does not authorise a reset: the executor separately verifies that a
 /// reset is safe.

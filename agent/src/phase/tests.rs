@@ -173,7 +173,7 @@ fn new_join_attempt_resets_a_partially_joined_machine() {
 }
 
 #[test]
-fn join_starts_fresh_after_requested_reset() {
+fn interrupted_join_step_runs_from_the_start_after_a_reset_job() {
     let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
     let mut steps = vec![mk_step("reset", JobKind::Reset), mk_step("prepare", JobKind::JoinPrepare)];
     let mut driver = Driver::instructed(journal, mk_instruction(2, steps.clone()));
@@ -245,7 +245,7 @@ fn machine_is_reset_if_the_state_of_an_interrupted_join_stays_inconclusive() {
 }
 
 #[test]
-fn next_join_attempt_first_inspects_a_machine_that_a_failure_left_modified() {
+fn machine_is_inspected_before_retrying_a_failed_join_that_left_it_modified() {
     let instruction = |attempt| mk_instruction(attempt, vec![mk_step("join", JobKind::JoinWhole)]);
     let mut driver = Driver::instructed(Journal::default(), instruction(1));
     driver.opened();

@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn backoff_is_bounded_and_non_zero() {
+    fn retry_delay_stays_between_half_the_initial_backoff_and_the_maximum_backoff() {
         for tries in [1, 5, 100, u32::MAX] {
             for share in [0, 7, 255] {
                 let pause = backoff_delay(tries, 1, share);

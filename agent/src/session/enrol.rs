@@ -33,12 +33,12 @@ use crate::wire;
 /// The version of the enrolment protocol.
 const PROTOCOL: u32 = 2;
 
-/// The number of enrolment attempts in which the agent withholds its token because the TPM does not
-/// respond. With the token, the machine would enrol without its device key, and could not register
-/// that key until its next boot.
+/// The number of times the agent retries an unresponsive TPM before enrolling without the TPM's
+/// key. Until then it withholds its enrolment token, because a machine that enrols without that key
+/// cannot register the key until its next boot.
 const TPM_RETRIES_MAX: u32 = 3;
 
-/// The waiting policy of an enrolment request.
+/// Whether an enrolment request waits for a user to approve the machine.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum WaitPolicy {
     /// Wait until a user approves or denies the machine.
@@ -53,7 +53,8 @@ pub(super) enum EnrolmentOutcome {
     Issued(Box<Identity>),
     /// The machine is waiting for a user's approval.
     Pending,
-    /// The request was rejected, temporarily or because of its token.
+    /// The server rejected the enrolment request. The rejection is temporary or caused by the
+    /// enrolment token.
     Refused(proto::Refused),
 }
 
@@ -61,7 +62,7 @@ pub(super) enum EnrolmentOutcome {
 pub(super) struct EnrolmentClient<'a> {
     agent: &'a Agent,
     servers: Vec<ServerUrl>,
-    /// The pin of the fleet's root CA.
+    /// The SHA-256 of the public key of the fleet's root CA, used to verify servers.
     pin: Pin,
     token: Option<Token>,
     /// The public ID of an enrolment token that the server rejected. It is shown to the user who
@@ -87,8 +88,8 @@ impl Drop for EnrolmentClient<'_> {
 }
 
 impl<'a> EnrolmentClient<'a> {
-    /// Prepares an enrolment with the key of `identity`, or with key number 1 if there is no
-    /// identity. `token` is the enrolment token, if any.
+    /// Creates an enrolment client that uses the key of `identity`, or the machine's first key if
+    /// it has never enrolled. `token` is the enrolment token, if any.
     pub(super) fn new(agent: &'a Agent, identity: Option<&Identity>, token: Option<Token>) -> Result<Self, Error> {
         let removed = identity.into_iter().flat_map(|identity| &identity.removed_servers).map(ToString::to_string);
         // If the fleet has rotated its root, the configured pin is out of date: use the stored one.
@@ -124,12 +125,12 @@ impl<'a> EnrolmentClient<'a> {
     /// Retries enrolment across all servers until a certificate is issued.
     ///
     /// Rejections are retried too, because an administrator may fix the cause. A rejected token is
-    /// not used again; the machine waits for approval instead. With `once`, a non-retryable
-    /// rejection is final.
+    /// not used again; the machine waits for approval instead.
     ///
     /// # Errors
-    /// Returns [`Error::Refused`] with `once`, [`Error::Unreachable`] after `connect_timeout`, or an
-    /// error if the identity cannot be stored.
+    /// Returns [`Error::Refused`] on a non-retryable rejection if the agent runs with `--once`,
+    /// [`Error::Unreachable`] if no server responds within `connect_timeout`, or an error if the
+    /// identity cannot be stored.
     pub(super) async fn until_issued(mut self) -> Result<Identity, Error> {
         let agent = self.agent;
         let settings = &agent.settings;
@@ -275,8 +276,9 @@ impl<'a> EnrolmentClient<'a> {
         Err(LinkError::Closed)
     }
 
-    /// Builds the signed response to `challenge`. The boolean is `true` if the TPM did not respond
-    /// in time.
+    /// Builds the signed response to the server's enrolment `challenge`. Also returns whether the
+    /// TPM timed out. If `wrong_clock` is set, the response reports the machine's wrong date and
+    /// uses neither the enrolment token nor the TPM.
     async fn proof(
         &self,
         challenge: proto::Challenge,

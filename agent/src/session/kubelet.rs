@@ -8,14 +8,16 @@ use tokio::time::Instant;
 use super::{Event, Session};
 use crate::preflight::{KUBELET_DOWN, Preflight};
 
-/// The minimum interval between checks of the kubelet and the monitored files. It is slightly
-/// shorter than the tick interval of an idle agent.
+/// The minimum interval between checks of the kubelet's status and of changes to Kubernetes
+/// binaries and kubeadm's files. It is slightly shorter than an idle agent's timer interval, so
+/// that a check runs each time the timer fires.
 const CHECK_INTERVAL: Duration = Duration::from_secs(4);
 /// The minimum interval between control plane checks, which read about a dozen files and the
 /// process list.
 const CONTROL_PLANE_CHECK_INTERVAL: Duration = Duration::from_secs(9);
 
-/// The times and results of the latest checks.
+/// The times and results of the latest checks of the kubelet, the control plane and kubeadm's
+/// files.
 #[derive(Default)]
 pub(super) struct KubeletWatch {
     at: Option<Instant>,
@@ -45,8 +47,9 @@ impl Session {
         self.tasks.spawn(async move { drop(events.send(Event::KubeletDown(executor.is_kubelet_down().await)).await) });
     }
 
-    /// Refreshes the preflight report once changed files have been stable for 2 checks and kubeadm
-    /// is not running. This avoids reporting a partial upgrade.
+    /// Reruns the preflight checks after Kubernetes binaries or kubeadm's files have changed. Waits
+    /// until the files are the same in 2 consecutive checks and kubeadm is not running, so that a
+    /// partial upgrade is not reported.
     fn check_files(&mut self) {
         let stamp = self.agent.executor.stamp();
         let has_settled = std::mem::replace(&mut self.kubelet.stamp, stamp) == stamp;

@@ -137,8 +137,8 @@ impl Agent {
         Ok(journal)
     }
 
-    /// Returns the enrolment listeners: first the configured ones, then those received from the
-    /// fleet.
+    /// Returns the server addresses at which the machine can enrol: first the configured ones, then
+    /// those received from servers.
     pub(super) fn enrolment_urls(&self, identity: Option<&Identity>) -> Vec<ServerUrl> {
         let mut urls = self.settings.servers.clone();
         let named = identity.into_iter().flat_map(|identity| &identity.enrolment_urls);

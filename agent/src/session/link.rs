@@ -50,8 +50,8 @@ const ATTACH_TIMEOUT: Duration = Duration::from_secs(15);
 /// key. The certificate has probably expired, or the fleet was restored under a new ID.
 const REJECTIONS_MAX: u32 = 3;
 
-/// After this many failed rounds over all known node listeners, the machine asks an enrolment
-/// listener for their addresses.
+/// The number of times the agent tries every known server address without success before it enrols
+/// again to get the current addresses.
 const ROUNDS_MAX: usize = 3;
 
 /// The extra backoff after another agent with the same node identity has replaced this agent's
@@ -185,7 +185,7 @@ pub(super) type Dialling = Pin<Box<dyn Future<Output = Result<Dialled, Error>> +
 /// Chooses which server to dial, and when.
 pub(super) struct Dialler {
     order: ServerOrder,
-    /// The index of the enrolment listener to use if the machine has to enrol again.
+    /// The index of the server address to use if the machine has to enrol again.
     offset: usize,
     tries: u32,
     rejections: u32,
@@ -245,10 +245,11 @@ impl Dialler {
 
 struct Dial {
     wait: Duration,
-    /// The index of the node listener.
+    /// The index of the server to connect to, in the list of server addresses for enrolled nodes.
     server: usize,
     offset: usize,
-    /// Whether to contact an enrolment listener first.
+    /// Whether to enrol again before connecting, to get a valid certificate and the current server
+    /// addresses.
     needs_enrolment: bool,
     agent: Agent,
     identity: Identity,
@@ -290,9 +291,9 @@ impl Dial {
         })
     }
 
-    /// Enrols again with the machine's existing key. If the fleet still recognises the machine as
-    /// the same node, the machine receives a valid certificate and the addresses of the node
-    /// listeners.
+    /// Enrols again with the machine's existing key, to get a valid certificate and the current
+    /// server addresses. This succeeds only if the fleet still recognises the machine as the same
+    /// node.
     async fn re_enrol(&self) -> Result<Result<Identity, LinkError>, Error> {
         tracing::info!("asking an enrolment listener for a certificate and the current server addresses");
         let applicant = EnrolmentClient::new(&self.agent, Some(&self.identity), None)?;
@@ -308,8 +309,8 @@ impl Dial {
     }
 }
 
-/// Builds the TLS configuration with the machine's client certificate. It accepts only voters of
-/// the machine's fleet.
+/// Builds the TLS configuration with the machine's client certificate. The configuration trusts
+/// only servers that are Raft voters in the machine's fleet.
 pub(super) fn tls(identity: &Identity, keyring: &Keyring) -> Result<Arc<ClientConfig>, Error> {
     let presented = keyring.key(identity.key)?.with_chain(identity.chain()?);
     let verifier = identity.server_verifier()?;

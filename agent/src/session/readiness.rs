@@ -15,7 +15,7 @@ const INTERVAL: Duration = Duration::from_secs(9);
 /// The minimum interval between checks after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(4);
 
-/// The results of the latest checks.
+/// The state of the periodic readiness checks of the local etcd and API server.
 #[derive(Default)]
 pub(super) struct Readiness {
     started: Option<Instant>,
@@ -47,7 +47,8 @@ impl Session {
         (*started, *check) = (Some(now), Some(AbortOnDropHandle::new(tokio::spawn(task))));
     }
 
-    /// Records the result of a check, and reports it if it differs from the last report.
+    /// Records the static Pods that `failed` a readiness check, and notifies the server if the set
+    /// of unready Pods has changed.
     pub(super) fn on_readiness(&mut self, failed: Vec<String>) {
         self.readiness.record(failed);
         if self.readiness.unready != self.preflight.unready_pods {
@@ -56,7 +57,8 @@ impl Session {
         }
     }
 
-    /// Adds the readiness result to `report`, and sends it if it differs from the last one.
+    /// Adds the unready static Pods to the preflight `report`, and sends the report to the server
+    /// if it differs from the last one sent.
     pub(super) fn send_preflight(&mut self, report: Preflight) {
         let report = Preflight { unready_pods: self.readiness.unready.clone(), ..report };
         if report.differs_from(&self.preflight) && self.link.as_ref().is_some_and(|link| link.send_preflight(&report)) {

@@ -22,7 +22,8 @@ use crate::session::link::ServerStream;
 pub(super) struct Schedule {
     at_ms: u64,
     expires_ms: u64,
-    /// This machine's clock minus the fleet's. Certificates are dated by the fleet's clock.
+    /// How far this machine's clock is ahead of the servers', in milliseconds. Certificate validity
+    /// is based on the servers' clock.
     offset_ms: i64,
     running: bool,
     not_before: Option<Instant>,
@@ -65,7 +66,7 @@ impl Schedule {
         self.fleet_ms() > self.expires_ms
     }
 
-    /// Makes the renewal due now.
+    /// Schedules the certificate renewal to run immediately.
     pub(super) const fn make_due(&mut self) {
         self.at_ms = 0;
     }
@@ -81,8 +82,8 @@ impl Schedule {
 }
 
 /// Starts a certificate renewal over the server connection `link`. The result is sent to the
-/// session as an event. With `wants_firmware_key`, a machine without a TPM first creates its device
-/// key in the firmware.
+/// session as an event. If `wants_firmware_key` is set, a machine without a TPM first creates a key
+/// in its firmware, which identifies the machine across reboots.
 pub(super) fn begin(
     link: &ServerStream,
     (agent, wants_firmware_key): (&Agent, bool),
@@ -98,8 +99,9 @@ pub(super) fn begin(
     tasks.spawn(work.in_current_span());
 }
 
-/// Requests a certificate for the next key. Keys are numbered sequentially, so a retry after a
-/// crash presents the same key.
+/// Requests a new agent certificate for a new key. Keys are numbered sequentially, so a retry after
+/// a crash presents the same key. If `may_make` is set, a machine without a TPM may also create a
+/// key in its firmware, which identifies the machine across reboots.
 async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Identity) -> Result<Identity, String> {
     let (keyring, number) = (&agent.keyring, identity.key + 1);
     let key = keyring.key(number).map_err(|error| error.to_string())?;

@@ -32,8 +32,9 @@ impl Session {
         self.clocks.preflight_at = Instant::now();
     }
 
-    /// Schedules an immediate certificate renewal when the server first asks for a device key in
-    /// the firmware. The renewal request registers that key for the node.
+    /// Schedules an immediate certificate renewal when the server first asks the machine to create
+    /// a device key (which identifies it across reboots) in its firmware. The renewal request
+    /// registers that key for the node.
     pub(super) fn update_firmware_key_request(&mut self, is_wanted: bool) {
         let was_wanted = std::mem::replace(&mut self.wants_firmware_key, is_wanted);
         if is_wanted && !was_wanted && self.agent.settings.device_key.variables.is_some() {

@@ -29,7 +29,8 @@ pub(super) struct Stopping {
 }
 
 impl Session {
-    /// Starts the grace period of the running job.
+    /// Begins a graceful shutdown: no new job starts, and the running job gets a grace period to
+    /// finish. A reboot job is cancelled immediately.
     pub(super) fn begin_stop(&mut self) -> Result<(), Error> {
         tracing::info!("stopping; a running kubeadm or package manager finishes first. A second signal exits at once");
         let started_at = Instant::now();
@@ -42,8 +43,9 @@ impl Session {
         Ok(())
     }
 
-    /// Returns whether a shutdown was requested and has nothing left to wait for. The grace period
-    /// is extended while kubeadm or a package manager runs, so that the job can report its result.
+    /// Returns whether a requested shutdown can complete, because the agent is idle or the running
+    /// job's grace period has ended. The grace period is extended while kubeadm or a package
+    /// manager runs, so that the job can report its result.
     pub(super) fn may_exit(&mut self) -> bool {
         let Some(Stopping { started_at, cancel_at }) = &mut self.stopping else { return false };
         let now = Instant::now();
@@ -57,9 +59,9 @@ impl Session {
         now >= *cancel_at
     }
 
-    /// Treats the failure of a repeatable job as an interruption if the agent is stopping. The
-    /// shutdown may have caused the failure: for example, systemd refuses to start the kubelet
-    /// during a shutdown. A real fault will recur when the job runs again.
+    /// Converts the failure of an idempotent job to [`JobResult::Stopped`] if the agent is
+    /// stopping. The shutdown may have caused the failure: for example, systemd refuses to start
+    /// the kubelet during a shutdown. A real fault will recur when the job runs again.
     pub(super) fn unless_interrupted(&self, key: &Key, outcome: JobResult) -> JobResult {
         let is_repeatable = self.phase.journal().entries.get(key).is_some_and(|entry| !entry.kind.is_join_call());
         match outcome {

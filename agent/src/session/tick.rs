@@ -22,8 +22,8 @@ const IDLE_TICK: Duration = Duration::from_secs(5);
 /// detected.
 pub(super) const PREFLIGHT_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The time after which an agent with `once` gives up on a failed join. The server retries within 5
-/// minutes; a join that stays failed for longer needs an administrator.
+/// How long an agent started with `--once` waits for a failed join to be retried before it exits.
+/// The server retries within 5 minutes; a join that stays failed for longer needs an administrator.
 const FAILED_JOIN_TIMEOUT: Duration = Duration::from_secs(6 * 60);
 
 impl Session {

@@ -30,7 +30,8 @@ use crate::url::ServerUrl;
 /// call, because rejecting a request would look to the server like an outage of the target service.
 const TUNNELS_MAX: usize = 32;
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
-/// The number of attempts to reach a specific server through a shared address before backing off.
+/// The maximum number of connection attempts to reach one specific server behind a load balancer or
+/// shared DNS name, before backing off.
 const DIALS_MAX: usize = 8;
 
 /// The tunnels of a session. Dropping it ends them all.
@@ -62,8 +63,8 @@ impl Drop for Tunnels {
 }
 
 impl Session {
-    /// Starts or stops offering tunnels to the connected server, and closes the tunnels of servers
-    /// that were removed from the fleet.
+    /// Allows the connected server to open new tunnels if `is_wanted` is set, and stops allowing it
+    /// otherwise. Also closes the tunnels of servers that were removed from the fleet.
     pub(super) fn reconcile_tunnels(&mut self, is_wanted: bool) -> Result<(), Error> {
         let Tunnels { offering, permits, stops } = &mut self.tunnels;
         let removed = self.identity.removed_servers.iter().filter_map(|id| stops.get(&id.to_string()));

@@ -108,7 +108,7 @@ async fn simulator_log_records_a_reset_but_not_a_resumed_step() {
 }
 
 #[test]
-fn phase_durations_are_deterministic_and_bounded() {
+fn simulated_phase_duration_is_determined_by_the_seed_and_within_the_configured_range() {
     let options = Options { seed: "a".to_owned(), ..Options::default() };
     let key = Key { attempt: 1, step: "join".to_owned() };
     let length = Simulator::new(options.clone()).phase_duration(&key, "certs");

@@ -21,7 +21,7 @@ fn mk_file(path: &str, mode: u32) -> v1::File {
 }
 
 #[test]
-fn payload_decrypts_only_for_the_intended_node_join_attempt_and_step() {
+fn payload_decrypts_only_with_the_matching_fleet_node_step_and_join_attempt_number() {
     let key = SealingPrivateKey::generate().unwrap();
     let message = v1::StepPayload {
         files: vec![mk_file("/run/muster/join.yaml", 0o600)],

@@ -103,7 +103,7 @@ async fn token_is_not_sent_to_server_with_wrong_root_ca() {
 }
 
 #[tokio::test]
-async fn agent_does_not_enrol_with_learner() {
+async fn agent_refuses_to_enrol_with_a_server_that_is_a_raft_learner() {
     let (fleet, dir) = (Fleet::start_as(1, false).await, tempfile::tempdir().unwrap());
     let settings = Settings { connect_timeout: Some(Duration::from_millis(500)), ..fleet.settings(dir.path(), "n1") };
     let end = fleet.agent(settings, quick("n1")).end().await;
@@ -207,7 +207,7 @@ async fn agent_starts_no_jobs_while_the_server_has_paused_the_node() {
 }
 
 #[tokio::test]
-async fn simulated_machine_reports_cluster_version() {
+async fn simulated_machine_reports_the_cluster_version_as_its_kubelet_version() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.hold = true);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
@@ -347,7 +347,7 @@ async fn manual_reset_of_a_joined_machine_is_reported_as_a_preflight_finding() {
 }
 
 #[tokio::test]
-async fn simulated_faults_are_reported_and_an_etcd_upgrade_clears_the_old_etcd_fault() {
+async fn simulator_reports_injected_faults_and_clears_the_outdated_etcd_fault_after_an_etcd_upgrade() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let (faults, versions) = (dir.path().join("faults"), Some(dir.path().join("versions")));
     std::fs::write(&faults, " OldEtcd=n1\n\nDnsDown ").unwrap();

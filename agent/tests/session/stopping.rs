@@ -47,7 +47,7 @@ async fn shutdown_waits_for_kubeadm_to_finish() {
 }
 
 #[tokio::test]
-async fn kubeadm_failure_during_shutdown_counts_as_interruption() {
+async fn join_is_not_reported_as_failed_if_kubeadm_fails_during_agent_shutdown() {
     stop_during_join("kill -TERM $$").await;
     stop_during_join("exit 1").await;
 }

@@ -97,7 +97,7 @@ impl Setup {
 }
 
 #[tokio::test]
-async fn stalled_transfer_stays_intact_and_blocks_no_other_tunnel() {
+async fn tunnel_with_a_stalled_reader_loses_no_data_and_does_not_block_other_tunnels() {
     let setup = Setup::start(1, false).await;
     let (mut reader, mut writer) = tokio::io::split(setup.open_api_server().await);
     let sent: Arc<Vec<u8>> = Arc::new((0..4_000_000_u32).flat_map(u32::to_be_bytes).collect());
@@ -114,7 +114,7 @@ async fn stalled_transfer_stays_intact_and_blocks_no_other_tunnel() {
 }
 
 #[tokio::test]
-async fn at_most_32_tunnels_are_in_use() {
+async fn agent_opens_at_most_32_concurrent_tunnels() {
     let setup = Setup::start(1, false).await;
     let mut streams = Vec::new();
     for _ in 0..32 {
@@ -129,7 +129,7 @@ async fn at_most_32_tunnels_are_in_use() {
 }
 
 #[tokio::test]
-async fn tunnel_errors_state_their_cause_and_etcd_status_is_available_with_etcd_tunnel_disabled() {
+async fn tunnel_errors_state_their_cause_and_disabling_the_etcd_tunnel_does_not_block_etcd_reports() {
     let setup = Setup::start(1, true).await;
     assert!(setup.refusal(TunnelTarget::Etcd).await.starts_with("the etcd tunnel is disabled"));
     assert!(setup.refusal(TunnelTarget::Unspecified).await.contains("does not know"));
@@ -143,7 +143,7 @@ async fn tunnel_errors_state_their_cause_and_etcd_status_is_available_with_etcd_
 }
 
 #[tokio::test]
-async fn idle_tunnel_is_reopened_if_it_closes_and_is_closed_once_the_server_no_longer_wants_it() {
+async fn agent_keeps_one_idle_tunnel_open_only_while_the_server_requests_one() {
     let setup = Setup::start(1, false).await;
     for _ in 0..3 {
         drop(setup.idle().await);

@@ -14,13 +14,14 @@ pub enum Cause {
     TokenRejected,
     /// The bootstrap token is malformed.
     MalformedToken,
-    /// The CA pin is malformed.
+    /// The CA public key hash (kubeadm's `--discovery-token-ca-cert-hash`) is malformed.
     MalformedPin,
-    /// The cluster's CA does not match the pin.
+    /// The cluster's CA does not match the expected public key hash (kubeadm's
+    /// `--discovery-token-ca-cert-hash`).
     PinMismatch,
     /// The control plane endpoint is unreachable.
     ApiServerUnreachable,
-    /// The endpoint is reachable, but its certificate fails verification.
+    /// The control plane endpoint is reachable, but its certificate fails verification.
     ApiServerUntrusted,
     /// The `kubeadm-certs` Secret no longer exists.
     CertificateKeyGone,

@@ -11,7 +11,8 @@ pub const DEFAULT_LIFETIME_MS: u64 = 365 * DAY_MS;
 /// The time by which kubeadm backdates a certificate's `NotBefore`, in milliseconds
 /// (`CertificateBackdate` in kubeadm's constants.go).
 pub const BACKDATED_MS: u64 = 5 * 60 * 1000;
-/// The maximum time before expiry at which renewal becomes due, in milliseconds.
+/// The maximum time before a certificate's expiry at which its renewal becomes due, in
+/// milliseconds.
 const MARGIN_MAX_MS: u64 = 90 * DAY_MS;
 
 /// Classifies a certificate by how it can be replaced.

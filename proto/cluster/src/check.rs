@@ -46,8 +46,8 @@ impl Faults {
 }
 
 impl ClusterSpec {
-    /// Returns all validation errors that do not depend on the Kubernetes version, in file order.
-    /// The version and endpoint are not validated here.
+    /// Returns the spec's validation errors, in cluster file order. Does not validate the
+    /// Kubernetes version, the control plane endpoint, or anything that depends on the version.
     #[must_use]
     pub fn faults(&self) -> Vec<Fault> {
         let mut faults = Faults::default();
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn skipping_ca_verification_is_required_for_unsafe_discovery_and_rejected_for_file() {
+    fn unsafe_skip_ca_verification_is_required_by_token_unsafe_and_rejected_by_file_discovery() {
         for (discovery, skip) in [("file", false), ("token", false), ("token", true), ("token-unsafe", true)] {
             let pool = json!({ "discovery": discovery, "unsafeSkipCAVerification": skip });
             assert_eq!(of_pool(pool), "", "{discovery} {skip}");

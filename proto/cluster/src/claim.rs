@@ -1,11 +1,13 @@
 //! Sanitises untrusted text from machines, so that users cannot mistake it for Muster's own output.
 
-/// The token ID that a machine reports when its token is malformed.
+/// The placeholder that a machine reports instead of a token ID when its enrolment token is
+/// malformed.
 pub const MALFORMED_TOKEN: &str = "malformed";
 
 /// The maximum length of a single reported value (a UUID, host name or label), in bytes.
 pub const CLAIM_MAX: usize = 256;
-/// The maximum length of external text (a message or reason) stored in a record, in bytes.
+/// The maximum length in bytes of a stored message or reason that originates outside Muster's
+/// servers.
 pub const TEXT_MAX: usize = 2048;
 
 /// The maximum number of characters that [`word`] keeps, enough for a DNS label.
@@ -37,8 +39,8 @@ pub fn clip_to(text: &str, max: usize) -> String {
     text[..end].to_owned()
 }
 
-/// Joins Muster's message `own` and a machine's untrusted text `claim`, with a marker between them.
-/// Do not append to the result, because readers attribute everything after the marker to the
+/// Formats Muster's message `own` and a machine's untrusted text `claim` as `<own>. Agent reported:
+/// <claim>`. Do not append to the result, because users would attribute the appended text to the
 /// machine.
 #[must_use]
 pub fn quote(own: &str, claim: &str) -> String {

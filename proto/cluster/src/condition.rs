@@ -10,9 +10,10 @@ pub enum ConditionStatus {
     True,
     /// The component was observed to be unhealthy.
     False,
-    /// There is no recent observation.
+    /// The component's health is unknown, because it has not been observed recently.
     Unknown,
-    /// The component is absent by design.
+    /// The condition does not apply, because the component that it describes is intentionally
+    /// absent.
     NotApplicable,
 }
 
@@ -59,9 +60,9 @@ pub enum ClusterCondition {
     ApiAccess,
     /// The control plane endpoint routes to a ready API server.
     EndpointReady,
-    /// A controller manager renews its Lease.
+    /// A kube-controller-manager instance is renewing its leader election Lease.
     ControllerManagerReady,
-    /// A scheduler renews its Lease.
+    /// A kube-scheduler instance is renewing its leader election Lease.
     SchedulerReady,
     /// Every Node is Ready, and every joined machine has a Node.
     NodesReady,

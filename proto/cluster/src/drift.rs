@@ -14,8 +14,8 @@ pub const APPROVES_RENEWALS: &str = "kubeadm:node-autoapprove-certificate-rotati
 /// The RoleBinding in `kube-public` that allows anonymous access to `cluster-info`.
 pub const OPENS_CLUSTER_INFO: &str = "kubeadm:bootstrap-signer-clusterinfo";
 
-/// The [`check`](crate::facts::Finding::check) name that is reported when a machine's kubeconfigs
-/// no longer contain the second CA of the cluster's CA bundle.
+/// The [`check`](crate::facts::Finding::check) name that is reported when kubeadm has dropped a CA
+/// from a kubeconfig that trusted several CAs, as during a CA rotation.
 pub const CA_LOST: &str = "CaLost";
 
 /// Substrings of the keys of startup taints, such as `node.cilium.io/agent-not-ready`. A controller
@@ -53,13 +53,14 @@ impl Addon {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterSettings {
-    /// Whether kubeadm's 2 CSR auto-approval bindings must stay disabled.
+    /// Whether kubeadm's two ClusterRoleBindings that auto-approve kubelet CSRs must stay disabled.
     pub no_approvals: bool,
     /// Whether anonymous access to `cluster-info` must stay disabled.
     pub closed: bool,
     /// The add-ons that `kubeadm init` skipped.
     pub excluded: Vec<Addon>,
-    /// Whether an API server's version has changed since the last check.
+    /// Whether an API server's version has changed since the last drift check. Only then may drift
+    /// correction delete an excluded add-on that `kubeadm upgrade` installed.
     pub upgraded: bool,
 }
 
@@ -69,7 +70,8 @@ pub struct ClusterSettings {
 pub struct MachineSettings {
     /// The kubeadm patches directory on the machine. Empty if it joined without patches.
     pub patches: String,
-    /// Whether the machine is a control plane node, whose static Pods may be restarted.
+    /// Whether the machine is a control plane node. If so, correcting drift may restart its static
+    /// Pods.
     pub control_plane: bool,
 }
 
@@ -100,9 +102,9 @@ impl ClusterSpec {
 }
 
 impl Labelling {
-    /// Returns the change that restores missing labels and taints, or `None` if there is nothing to
-    /// restore. The change's list of Nodes is left empty. `NoExecute` taints and startup taints are
-    /// not restored.
+    /// Returns a [`Relabel`] that adds these labels and taints back to Nodes that lack them, or
+    /// `None` if there is nothing to add. The caller fills in the Nodes. `NoExecute` taints and
+    /// startup taints, such as `node.cilium.io/agent-not-ready`, are not restored.
     pub fn restoring(&self) -> Option<Relabel> {
         let stays_off = |taint: &&String| {
             let key = taint.split(['=', ':']).next().unwrap_or_default();

@@ -49,9 +49,10 @@ macro_rules! words {
 words! {
     /// The role of a node in its cluster.
     Role {
-        /// Runs the API server and, with stacked etcd, an etcd member. Receives CA keys.
+        /// A control plane node, which runs the API server and, with stacked etcd, an etcd member.
+        /// It receives the cluster's CA keys.
         ControlPlane = "control-plane",
-        /// Runs workloads.
+        /// A worker node, which runs workloads.
         Worker = "worker",
     }
 
@@ -75,20 +76,23 @@ words! {
         /// Muster approves each CSR after checking it against the machine's record.
         #[default]
         Muster = "muster",
-        /// Like `Muster`, but delays approval until the node's bootstrap token is no longer usable,
-        /// and approves only if no other CSR was submitted with that token.
+        /// Muster checks and approves CSRs, but first waits until the node's bootstrap token is no
+        /// longer usable. It approves a CSR only if no other CSR was submitted with the same token.
         Strict = "strict",
-        /// The cluster approves CSRs itself, for any node name that a token holder requests.
+        /// Kubernetes auto-approves CSRs, so the holder of a bootstrap token can get a certificate
+        /// for any node name.
         Auto = "auto",
     }
 
     /// The access policy for `kube-public/cluster-info`.
     #[derive(Default)]
     ClusterInfo {
-        /// Anonymous access is allowed, which is kubeadm's default.
+        /// Anyone may read the `cluster-info` ConfigMap without credentials, which is kubeadm's
+        /// default.
         #[default]
         Open = "open",
-        /// Credentials are required. Muster removes kubeadm's RoleBinding.
+        /// Reading the `cluster-info` ConfigMap requires credentials. Muster removes the
+        /// RoleBinding with which kubeadm allows anonymous access.
         Closed = "closed",
     }
 
@@ -108,9 +112,10 @@ words! {
         /// A discovery file that contains the CA. A Muster server sends it to the node's agent.
         #[default]
         File = "file",
-        /// A bootstrap token with CA pins.
+        /// Discovery with a bootstrap token. The cluster's CA is verified against public key
+        /// hashes.
         Token = "token",
-        /// A bootstrap token without pins. The CA is not verified.
+        /// Discovery with a bootstrap token, without verifying the cluster's CA.
         TokenUnsafe = "token-unsafe",
     }
 
@@ -120,15 +125,17 @@ words! {
         /// Machines are rebooted only at a user's request.
         #[default]
         Never = "never",
-        /// A machine is rebooted when it reports that an update requires it.
+        /// A machine is rebooted automatically when it reports that a package update requires a
+        /// reboot.
         WhenRequired = "when-required",
     }
 
     /// The source of a Node's `providerID`, which is immutable once set.
     ProviderId {
-        /// Muster sets it to `muster://` followed by the node ID.
+        /// Muster sets the Node's `providerID` to `muster://` followed by the node ID.
         Muster = "muster",
-        /// Muster leaves it unset for a cloud controller manager to set.
+        /// Muster leaves the Node's `providerID` unset, so that a cloud controller manager can set
+        /// it.
         None = "none",
     }
 

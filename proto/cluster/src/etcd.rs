@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct EtcdReport {
-    /// Whether `members` comes from a linearizable read. If not, it is one member's local view and
-    /// must not be used for decisions.
+    /// Whether etcd had quorum, so that `members` comes from a linearizable read. If false,
+    /// `members` is one member's possibly stale view and must not be used for decisions.
     pub has_quorum: bool,
     /// All members.
     pub members: Vec<MemberReport>,

@@ -1,9 +1,10 @@
 //! Data that a machine reports about itself: its hardware [`Facts`] and its [`Preflight`] report.
 //! The agent, the wire format, the replicated state and the CLI all use these types.
 //!
-//! Both are unverified. They are used to match records and never grant admission. Each field
-//! declares its display label and whether it identifies a machine. Size limits follow from the
-//! field's type. See CONTRIBUTING.md for how to add a field.
+//! Servers cannot verify this data. They use it to match a machine to known nodes and pools, but
+//! never admit a machine because of it. Each field declares its display label and whether it
+//! identifies a machine. Size limits follow from the field's type. See CONTRIBUTING.md for how to
+//! add a field.
 
 mod fields;
 mod placeholder;
@@ -24,8 +25,9 @@ pub use placeholder::is_placeholder;
 pub const LIST_MAX: usize = 64;
 /// The maximum number of entries per list in the replicated state, from any source.
 pub const STORED_LIST_MAX: usize = 512;
-/// The maximum size of one machine's facts, in bytes of JSON. A large machine needs 3 KiB, and the
-/// state must hold 10,000 unapproved machines.
+/// The maximum size of one machine's facts, in bytes of JSON. A large machine's facts take 3 KiB.
+/// The limit is kept low because the replicated state must have room for 10,000 unapproved
+/// machines.
 pub const FACTS_MAX: u64 = 16 * 1024;
 
 /// The [`Finding::check`] reported when the kubelet is not running on a joined machine.
@@ -70,15 +72,16 @@ fields! {
         dropped: Vec<Dropped> = ("Dropped", No),
         /// Whether the agent's keys are lost on reboot.
         ephemeral_state: bool = ("State", No, "ephemeral: keys are lost at a reboot"),
-        /// The machine's previous node ID, from the agent's journal. After the fleet is restored
-        /// from a backup, servers use this ID to detect that the machine has already joined. Sent
-        /// only at enrolment.
+        /// The node ID under which the machine previously joined, as recorded on disk by its agent.
+        /// After Muster's servers are restored from a backup, they use this ID to detect that the
+        /// machine has already joined. Sent only at enrolment.
         was_node: String = ("Was node", No),
         /// The date on the machine's clock, such as 2016-12-19. Sent only at enrolment, and only if
         /// none of the fleet's certificates is valid on that date.
         wrong_clock: String = ("Wrong clock", No),
-        /// The public ID of a rejected enrolment token, or `malformed`. Sent only when the machine
-        /// then enrols without that token.
+        /// The public ID of an enrolment token that the server rejected, or `malformed` if the
+        /// token could not be parsed. Sent only when the machine falls back to enrolling without a
+        /// token.
         refused_token: String = ("Refused token", No),
     }
 }
@@ -120,21 +123,23 @@ fields! {
         ports_in_use: Vec<u16> = ("Ports in use", No),
         /// Paths left over from an earlier installation.
         leftovers: Vec<String> = ("Leftovers", No),
-        /// Whether the agent's journal records a completed join. If so, existing Kubernetes files
-        /// on the machine are expected.
+        /// Whether the agent has recorded a completed join on disk. If so, existing Kubernetes
+        /// files on the machine are expected.
         joined: bool = ("Member", No),
         /// The `kubeadm join` phases that can run individually, as listed in kubeadm's help.
         join_phases: Vec<String> = ("", No),
-        /// Joined control plane only: the expiry of each certificate, kubeconfig and CA.
+        /// The expiry of each certificate, kubeconfig and CA on the machine. Reported only by
+        /// control plane nodes that have joined.
         certificates: Vec<CertificateValidity> = ("", No),
-        /// Joined control plane only: kubeadm's static Pods that are not running, such as
-        /// `kube-apiserver`.
+        /// The kubeadm static Pods that are not running, such as `kube-apiserver`. Reported only by
+        /// control plane nodes that have joined.
         stopped_pods: Vec<String> = ("Not running", No),
         /// The static Pods among `etcd` and `kube-apiserver` that fail their readiness checks, for
         /// example because etcd has no quorum. Reported only by control plane nodes, during and
         /// after their join.
         unready_pods: Vec<String> = ("Not ready", No),
-        /// Simulated machines only: the space-separated faults of the simulated cluster.
+        /// The space-separated names of the faults injected into a simulated cluster, such as
+        /// `DnsDown`. Reported only by simulated machines.
         simulated_faults: String = ("", No),
         /// The checks that failed.
         findings: Vec<Finding> = ("Finding", No),
@@ -145,7 +150,7 @@ fields! {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Dropped {
-    /// The name of the fact.
+    /// The name of the hardware attribute whose firmware value was ignored as a placeholder.
     pub field: String,
     /// The value reported by the firmware.
     pub value: String,

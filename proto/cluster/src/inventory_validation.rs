@@ -14,12 +14,13 @@ pub struct NearMatch<'a> {
     pub pool: &'a str,
     /// The inventory entry.
     pub node: &'a NamedNode,
-    /// The selector terms that the machine does not match, as `KEY=VALUE`.
+    /// The terms of the inventory entry's selector that the machine does not match, as `KEY=VALUE`.
     pub missing: Vec<String>,
 }
 
 impl NearMatch<'_> {
-    /// Describes the mismatch, using only values from the cluster file.
+    /// Returns a message that explains how the machine differs from the inventory entry. The
+    /// message contains only values from the cluster file, none reported by the machine.
     #[must_use]
     pub fn sentence(&self) -> String {
         format!("it has an identifier that is listed for {}, but not {}", self.node.name, self.missing.join(", "))

@@ -13,11 +13,11 @@ use strum::{Display, EnumString, IntoStaticStr, VariantArray};
 pub enum JobKind {
     /// Runs `kubeadm init`.
     Init,
-    /// Runs the phases of a control plane join that precede etcd.
+    /// Runs the phases of a control plane `kubeadm join` that come before the etcd member is added.
     JoinPrepare,
     /// Runs the etcd phase of a control plane join.
     JoinEtcd,
-    /// Runs the remaining phases of a control plane join.
+    /// Runs the phases of a control plane `kubeadm join` that come after the etcd member is added.
     JoinFinish,
     /// Runs a complete control plane join in one kubeadm invocation.
     JoinWhole,
@@ -37,13 +37,13 @@ pub enum JobKind {
     /// Verifies that the machine is already a control plane node of the cluster. Runs instead of a
     /// join.
     Adopt,
-    /// Corrects drift on a control plane node: reapplies the kubeadm patches and restores the
-    /// second CA of the cluster's CA bundle in the node's kubeconfigs.
+    /// Corrects drift on a control plane node: reapplies the kubeadm patches, and restores any CA
+    /// that kubeadm dropped from a kubeconfig that trusted several CAs.
     ReconcileControlPlane,
     /// Corrects drift on a worker by reapplying its kubelet patches.
     ReconcileWorker,
-    /// Downloads and verifies the binaries and images of another version, without changing running
-    /// components.
+    /// Downloads and verifies the binaries and images of an upgrade's target Kubernetes version,
+    /// without changing running components.
     FetchBinaries,
     /// Changes the image of the local etcd member without changing the Kubernetes version.
     UpgradeEtcd,
@@ -62,7 +62,7 @@ pub const RESUME_CONFIG: &str = "/run/muster/resume.yaml";
 /// The purpose of a job kind, which determines who starts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobScope {
-    /// A step of the machine's own join, started by the controller.
+    /// A step in joining the machine to its cluster. Started by Muster's controller.
     Join,
     /// Work that one machine does on behalf of the whole cluster, such as an upgrade or etcd
     /// snapshot. Started by a server.
@@ -74,8 +74,8 @@ pub enum JobScope {
 /// The requirements for a job that a user can request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Orderable {
-    /// Whether the user always needs the `admin` role. If false, the `approve` role is enough to
-    /// run the job on a worker.
+    /// Whether requesting the job always needs the `admin` role. If false, the `approver` role is
+    /// enough to run the job on a worker.
     pub needs_administrator: bool,
     /// The name of the job's single argument, such as `VERSION`, or `None` if it takes no argument.
     pub argument: Option<&'static str>,
@@ -85,9 +85,9 @@ pub struct Orderable {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display, EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum LockKind {
-    /// `kubeadm init`.
+    /// The lock that a node holds to run `kubeadm init`.
     Init,
-    /// Joining etcd.
+    /// The lock that a control plane node holds to add its etcd member.
     EtcdJoin,
     /// Work that may briefly stop a control plane node. A node holds this lock while it has an
     /// unfinished job that needs it. Mutually exclusive with [`Self::EtcdJoin`].
@@ -151,7 +151,8 @@ impl JobKind {
         }
     }
 
-    /// Returns the job's step ID within a join.
+    /// Returns the ID that identifies this job among the steps of a node's join, such as `prepare`
+    /// or `etcd-join`.
     pub fn step_id(self) -> &'static str {
         match self {
             Self::JoinPrepare => "prepare",
@@ -163,7 +164,7 @@ impl JobKind {
         }
     }
 
-    /// Returns whether the job is a step of the machine's own join.
+    /// Returns whether the job is one of the steps that join a machine to its cluster.
     pub const fn is_step(self) -> bool {
         matches!(self.scope(), JobScope::Join)
     }
@@ -190,9 +191,9 @@ impl JobKind {
         matches!(self, Self::WaitReady)
     }
 
-    /// Returns whether a retry resumes this join step instead of starting a new join, provided that
-    /// the machine was not reset. True for the steps during which the machine's etcd member may
-    /// already be a voter.
+    /// Returns whether this join step is retried in place after a failure, instead of restarting
+    /// the join from its first step. True for the steps during which the machine's etcd member may
+    /// already be a voter. Applies only if the machine has not been reset.
     pub const fn is_resumable(self) -> bool {
         matches!(self, Self::Init | Self::JoinEtcd | Self::JoinFinish | Self::JoinWhole)
     }
@@ -222,7 +223,8 @@ impl Orderable {
     }
 }
 
-/// A bit set of job kinds. A server can store it even if it contains unknown kinds.
+/// A set of job kinds, stored as one bit per kind. The bits of kinds that this version does not
+/// know are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct JobKinds(u64);
@@ -258,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn join_steps_use_only_init_and_etcd_locks_and_other_jobs_only_the_control_plane_lock() {
+    fn join_steps_take_only_the_init_or_etcd_lock_and_other_jobs_take_only_the_control_plane_lock() {
         assert!(JobKind::ALL.iter().all(|kind| match kind.lock() {
             Some(LockKind::Init | LockKind::EtcdJoin) => kind.is_step(),
             Some(LockKind::ControlPlane) => !kind.is_step(),

@@ -48,7 +48,7 @@ pub fn from_newer<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
     serde_json::from_str(text).or_else(|_| T::deserialize(Tolerant(serde_json::from_str(text)?)))
 }
 
-/// A JSON deserializer that hides unknown fields from structs.
+/// A JSON deserializer that skips unknown fields, even for structs marked `deny_unknown_fields`.
 struct Tolerant(Value);
 
 impl<'de> Deserializer<'de> for Tolerant {

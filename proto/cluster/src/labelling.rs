@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{NodeName, Pool};
 
-/// The labels in the Kubernetes namespaces that a kubelet may set.
+/// The labels under `kubernetes.io` that a kubelet may set on its own Node.
 const WELL_KNOWN: [&str; 11] = [
     "kubernetes.io/hostname",
     "topology.kubernetes.io/zone",

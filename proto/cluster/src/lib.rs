@@ -90,8 +90,8 @@ pub struct ClusterSpec {
     /// Set to `false` to disable hourly etcd snapshots.
     #[serde(skip_serializing_if = "is_default")]
     pub etcd_snapshots: Option<bool>,
-    /// The windows in which upgrades and required reboots may start; see [`maintenance`]. Empty
-    /// means any time.
+    /// The maintenance windows, such as `Mon-Fri 22:00-04:00`, in which upgrades and automatic
+    /// reboots may start; see [`maintenance`]. If empty, they may start at any time.
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Vec<String>,
     /// Paths of Kubernetes manifests, relative to the cluster file. This field is set only in the
@@ -137,7 +137,8 @@ pub struct Pool {
     pub name: String,
     /// The role of the pool's nodes.
     pub role: Role,
-    /// The desired number of nodes. It is displayed but not enforced.
+    /// The desired number of nodes in the pool. Muster displays this number, but does not add or
+    /// remove nodes to reach it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub count: u32,
     /// The pool's admission mode, which overrides the cluster's default.
@@ -164,8 +165,9 @@ pub struct Pool {
     /// The nodes that are declared by name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub nodes: Vec<NamedNode>,
-    /// Whether a worker that has neither a disk nor a TPM stores the key that identifies it across
-    /// reboots in firmware variables. The root user can copy a key that is stored there.
+    /// Whether a worker with neither a disk nor a TPM may store its device key in firmware
+    /// variables. The device key identifies the worker across reboots. The root user can copy a key
+    /// from firmware variables.
     #[serde(default, skip_serializing_if = "is_default")]
     pub firmware_keys: bool,
     /// The method by which control plane nodes receive the PKI.

@@ -25,7 +25,7 @@ struct Window {
     days: [bool; 7],
     /// The opening time, in minutes after midnight.
     opens: i64,
-    /// The duration in minutes, from 1 to a full day.
+    /// The length of the maintenance window in minutes, from 1 minute to 24 hours.
     length: i64,
     /// The UTC offset in minutes.
     offset: i64,
@@ -74,8 +74,8 @@ fn minutes(text: &str) -> Option<i64> {
     Some(i64::from(hours) * 60 + i64::from(minutes)).filter(|all| *all <= DAY_MINUTES)
 }
 
-/// Returns how many of `machines` may be unavailable, or `None` if `value` is not a positive number
-/// or valid percentage.
+/// Converts the `maxUnavailable` setting `value` to a number of machines, for a pool of size
+/// `machines`. Returns `None` if `value` is not a positive number or a valid percentage.
 fn budget(value: &Value, machines: u64) -> Option<u64> {
     let percent = match value {
         Value::Null => DEFAULT_PERCENT,

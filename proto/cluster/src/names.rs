@@ -28,7 +28,7 @@ impl NodeName {
     }
 
     /// Generates a default node name, `<pool>-n<first 12 characters of the ID>`. The result is a
-    /// valid label for any ID, because the pool name is one.
+    /// valid DNS-1123 label for any `id`, provided that `pool` is a valid label.
     #[must_use]
     pub fn generate(pool: &str, id: &str) -> Self {
         let head: String = pool.chars().take(48).collect();
@@ -159,7 +159,8 @@ pub fn check_subnets(text: &str) -> Result<(), String> {
     }
 }
 
-/// Returns whether `ADDRESS/BITS` is an IPv6 CIDR, or `None` if it is not a valid CIDR.
+/// Returns `Some(true)` if `text` is an IPv6 CIDR, `Some(false)` if it is an IPv4 CIDR, and `None`
+/// if it is not a valid CIDR.
 fn is_ipv6_network(text: &str) -> Option<bool> {
     let (address, bits) = text.split_once('/')?;
     let address: IpAddr = address.parse().ok()?;

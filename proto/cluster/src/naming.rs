@@ -1,8 +1,9 @@
-//! A pool's `names:` pattern, which derives node names from machine facts.
+//! A pool's `names:` pattern, which derives node names from values that machines report.
 //!
 //! A pattern is text with placeholders, such as `r{rack}-{serial}`. A placeholder may restrict its
-//! values, as in `{hostname:worker-*}`. The bare words `hostname`, `serial` and `asset` are
-//! shorthand for their placeholders. This module does not check whether a name is already in use.
+//! values, as in `{hostname:worker-*}`. The patterns `hostname`, `serial` and `asset` are shorthand
+//! for `{hostname}`, `{serial}` and `{asset}`. This module does not check whether a name is already
+//! in use.
 
 use std::net::IpAddr;
 
@@ -26,11 +27,12 @@ pub struct NamePattern<'a>(Vec<Part<'a>>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Part<'a> {
     Text(&'a str),
-    /// A placeholder for a fact, with the prefix and suffix that the value must have.
+    /// A placeholder such as `{hostname:worker-*}`: the machine-reported value to insert, and the
+    /// prefix and suffix that this value must have.
     Claim(Source<'a>, (&'a str, &'a str)),
 }
 
-/// The fact that a placeholder refers to.
+/// The machine-reported value that a placeholder in a node name pattern expands to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source<'a> {
     /// The host name, without its domain.
@@ -39,20 +41,23 @@ pub enum Source<'a> {
     Serial,
     /// The asset tag.
     Asset,
-    /// The label with this key.
+    /// The value of the machine's label with the given key.
     Label(&'a str),
 }
 
-/// The reason why a pattern yields no name for a machine. It contains no text from the machine.
+/// The reason why a node name pattern yields no name for a machine. The error never includes
+/// untrusted values that the machine reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NameError<'a> {
-    /// The fact is empty or has a default value.
+    /// The machine reported an empty or default value, such as `localhost`, for a placeholder in
+    /// the pattern.
     Missing(Source<'a>),
-    /// The fact has characters other than letters, digits and '-'.
+    /// The machine's value for a placeholder has characters other than letters, digits and '-'.
     InvalidCharacters(Source<'a>),
-    /// The fact does not have this prefix and suffix.
+    /// The machine's value for a placeholder lacks the required prefix or suffix, which are the
+    /// second and third fields.
     Mismatch(Source<'a>, &'a str, &'a str),
-    /// The result is too long, is an IP address, or begins or ends with '-'.
+    /// The generated node name is too long, is an IP address, or begins or ends with '-'.
     InvalidName,
 }
 
@@ -154,9 +159,9 @@ fn host_label(host: &str) -> &str {
 }
 
 impl ClusterSpec {
-    /// Returns whether clients use `name` to reach the API server. The same CA issues kubelet
-    /// serving certificates for node names, so a node with this name could impersonate the API
-    /// server.
+    /// Returns whether `name` is one of the API server's host names. A node with such a name could
+    /// impersonate the API server with its kubelet serving certificate, because the cluster's CA
+    /// signs both certificates.
     #[must_use]
     pub fn is_api_server_name(&self, name: &NodeName) -> bool {
         let more = self.kubeadm.cluster["apiServer"]["certSANs"].as_array().into_iter().flatten();

@@ -8,14 +8,14 @@ use crate::{
     maintenance::upgrade::{NamedFile, Survey},
 };
 
-/// The etcd image tag that older members are upgraded to before etcd 3.6. A direct upgrade to 3.6
-/// from a version before 3.5.26 can make removed members reappear
-/// (etcd.io/blog/2025/zombie_members_upgrade).
+/// The image tag of the intermediate etcd version that older members must run before they are
+/// upgraded to etcd 3.6. A direct upgrade to 3.6 from a version before 3.5.26 can make removed
+/// members reappear (etcd.io/blog/2025/zombie_members_upgrade).
 pub const ETCD_STEP_TAG: &str = "3.5.26-0";
 /// The first Kubernetes minor version whose kubeadm installs etcd 3.6.
 const FIRST_MINOR_WITH_ETCD_3_6: u32 = 34;
-/// Limits on the number of files per version and on the URL length in bytes. Every machine's job
-/// contains a copy of the list.
+/// The maximum number of user-supplied binaries and image archives per Kubernetes version. The
+/// limit exists because each machine's upgrade job contains a copy of the list.
 const FILES_MAX: usize = 24;
 const URL_MAX: usize = 512;
 
@@ -68,20 +68,21 @@ pub fn minor(version: &str) -> Option<u32> {
 /// The readiness of etcd for an upgrade to a given Kubernetes version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EtcdVerdict {
-    /// All members respond, are voters and are recent enough.
+    /// All etcd members respond, are voters and run a version that allows the Kubernetes upgrade.
     Fit,
-    /// The listed members must first be upgraded to [`ETCD_STEP_TAG`].
+    /// The listed etcd members must be upgraded to the intermediate version [`ETCD_STEP_TAG`]
+    /// before Kubernetes is upgraded.
     Old(Vec<String>),
-    /// A member is too old to be upgraded directly to [`ETCD_STEP_TAG`]. Contains the error
-    /// message.
+    /// An etcd member is older than 3.5, so it cannot be upgraded directly to the intermediate
+    /// version [`ETCD_STEP_TAG`]. Contains the error message.
     TooOld(String),
     /// etcd is unhealthy, so no member may be stopped. Contains a message.
     Unhealthy(String),
 }
 
 impl Survey {
-    /// Returns the reason why no stacked etcd member may be stopped now, or `None` if all members
-    /// respond and are voters.
+    /// Returns why it is unsafe to stop a stacked etcd member now, or `None` if all members respond
+    /// and are voters.
     #[must_use]
     pub fn etcd_problem(&self) -> Option<String> {
         if self.etcd.is_empty() {

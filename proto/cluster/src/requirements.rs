@@ -8,12 +8,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Role, is_default};
 
-/// The [`Finding::check`](crate::facts::Finding::check) name that marks a preflight report as
-/// created before the agent received its [`Requirements`]. The server does not evaluate such a
-/// report.
+/// The [`Finding::check`](crate::facts::Finding::check) name that an agent reports if it ran its
+/// preflight checks before receiving the cluster's [`Requirements`]. The server does not evaluate
+/// such a report.
 pub const NOT_CHECKED: &str = "NotChecked";
 
-/// The inputs of the preflight checks. An empty field is unknown or not required.
+/// The cluster settings that a machine's preflight checks test against. An empty field means that
+/// the setting is unknown or imposes no requirement.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent settings")]
@@ -62,7 +63,8 @@ pub struct Requirements {
     /// The control plane endpoint as `HOST:PORT`.
     #[serde(skip_serializing_if = "is_default")]
     pub endpoint: String,
-    /// The cluster's bootstrap stage, which determines how the endpoint is checked.
+    /// Whether the cluster is already running or this machine may initialise it. Determines how
+    /// preflight checks test the control plane endpoint.
     #[serde(skip_serializing_if = "is_default")]
     pub stage: Stage,
     /// The Pod CIDR, or two comma-separated CIDRs for dual-stack.
@@ -83,9 +85,10 @@ pub struct Requirements {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Stage {
-    /// The machine may become the first control plane node, so the endpoint must route to it.
+    /// The cluster is not initialised and this machine may become its first control plane node, so
+    /// the control plane endpoint must route to this machine.
     First,
-    /// The cluster is running, so the endpoint must respond.
+    /// The cluster is already running, so its control plane endpoint must respond.
     Later,
     /// The machine is waiting for another machine to become the first control plane node.
     #[default]

@@ -13,11 +13,12 @@ const MAC_OCTETS: [usize; 3] = [6, 8, 20];
 const LIST_MAX: usize = 64;
 /// The maximum length of a selector value, in bytes.
 const TEXT_MAX: usize = 2048;
-/// The valid selector keys. They follow Matchbox where it has an equivalent.
+/// The valid keys of a machine selector. Where the Matchbox provisioning service has an equivalent
+/// selector, the key has the same name.
 const KEYS: &str = "uuid, mac, hostname, serial, asset, product, manufacturer, board-serial, label.NAME";
 
-/// Selects machines by their facts. All fields that are set must match. The keys follow Matchbox
-/// where it has an equivalent.
+/// Selects machines by the hardware and identity values that they report. All fields that are set
+/// must match. Keys are named as in the Matchbox provisioning service, where it has an equivalent.
 ///
 /// A pool with an empty selector is not assigned machines automatically. A machine enters that pool
 /// only through approval or with the pool's token.
@@ -30,8 +31,8 @@ pub struct Selector {
     /// Product serial number.
     #[serde(skip_serializing_if = "is_default")]
     pub serial: String,
-    /// MAC addresses, of which any one must match. The cluster file may give a single string
-    /// instead of a list.
+    /// MAC addresses, at least one of which the machine must have. The cluster file may give a
+    /// single string instead of a list.
     #[serde(rename = "mac", skip_serializing_if = "is_default", deserialize_with = "one_or_several")]
     pub macs: Vec<String>,
     /// Host name.

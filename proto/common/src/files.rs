@@ -60,8 +60,8 @@ pub fn sync_directory(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// When run as root, gives a new file or directory the same owner as `like`, so that this owner can
-/// read it. Does nothing for other users, who cannot change ownership.
+/// Gives the newly created file or directory `created` the same owner as the path `like`, so that
+/// this owner can read it. Does nothing unless the process runs as root.
 ///
 /// # Errors
 /// Returns any I/O error from reading the metadata or changing the owner.

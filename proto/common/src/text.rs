@@ -121,7 +121,7 @@ mod regression_tests {
     }
 
     #[test]
-    fn quotes_and_dashes_in_prose_are_preserved() {
+    fn clean_preserves_curly_quotes_and_en_dashes_in_free_text() {
         for text in ["note: \"the \u{201c}old\u{201d} rack\"", "note: Ann\u{2019}s rack \u{2013} row 2"] {
             assert_eq!(clean(text), text);
         }

@@ -10,10 +10,11 @@ use tokio::time::Instant;
 
 use crate::Fault;
 
-/// How long an address stays deprioritised. RFC 6555 recommends 10 minutes.
+/// How long a failed or unusable address is tried only after the host's other addresses. RFC 6555
+/// recommends 10 minutes.
 const PENALTY_DURATION: Duration = Duration::from_secs(600);
-/// The maximum number of cached names. A server connects to its peers and to its clusters'
-/// endpoints.
+/// The maximum number of `HOST:PORT` entries in the cache. A server needs one for each Raft peer
+/// and each cluster's control plane endpoint.
 const NAMES_MAX: usize = 1024;
 /// The maximum number of addresses to try per name.
 const ADDRESSES_MAX: usize = 32;
@@ -31,8 +32,8 @@ struct Name {
     penalties: BTreeMap<SocketAddr, (PenaltyReason, Instant)>,
 }
 
-/// The reason why an address is deprioritised. Variants are in the order in which such addresses
-/// are tried.
+/// The reason why an address is tried after the host's other addresses. Addresses with an earlier
+/// variant are tried before those with a later one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum PenaltyReason {
     Skipped,
@@ -79,8 +80,9 @@ pub(crate) fn in_order(authority: &str, mut addresses: Vec<SocketAddr>) -> Vec<S
     addresses
 }
 
-/// Records the outcome of concurrent connection attempts to `authority`. Returns the addresses that
-/// newly failed.
+/// Records that connecting to `authority` succeeded at the address `used` and failed at those in
+/// `faults`. Returns the addresses that were not already marked as failed. If `used` is `None`,
+/// marks no address as failed.
 pub(crate) fn note(authority: &str, used: Option<SocketAddr>, faults: &[(SocketAddr, Fault)]) -> Vec<SocketAddr> {
     let mut names = NAMES.lock();
     let Some(name) = names.get_mut(authority) else { return Vec::new() };

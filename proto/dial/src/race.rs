@@ -12,7 +12,8 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::Fault;
 
-/// The delay between attempts, as recommended by RFC 8305.
+/// The delay between starting connection attempts to successive addresses, as recommended by RFC
+/// 8305.
 const DELAY: Duration = Duration::from_millis(250);
 /// How long a handshake may take before the next address is also tried. Longer than [`DELAY`], so
 /// that busy servers do not receive duplicate handshakes.
@@ -31,7 +32,8 @@ enum Step<S> {
 pub(crate) struct Race<'a, S> {
     addresses: Vec<SocketAddr>,
     handshake: Handshake<'a, S>,
-    /// The fault to report for each started connection attempt if it does not complete.
+    /// One entry per started connection attempt: its address, and the error to report unless the
+    /// attempt succeeds.
     faults: Vec<(SocketAddr, Fault)>,
     running: FuturesUnordered<BoxFuture<'a, (usize, Step<S>)>>,
 }

@@ -17,7 +17,7 @@ fn files(directory: &Path, prefix: &str) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[test]
-fn the_committed_code_is_what_the_proto_files_give() {
+fn committed_generated_code_matches_the_proto_files() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../src/generated");
     let (fresh, committed) = (files(Path::new(env!("OUT_DIR")), PREFIX), files(&directory, ""));
     assert!(!fresh.is_empty(), "the build script wrote nothing");

@@ -1,4 +1,5 @@
-//! Signs and verifies the head of an audit log, so that an exported copy can be authenticated.
+//! Signs and verifies the head of the hash-chained audit log (the digest of its last record), so
+//! that an exported copy can be authenticated.
 
 use rustls::SignatureScheme;
 use rustls_pki_types::{CertificateDer, UnixTime};
@@ -17,11 +18,13 @@ pub struct ServerSignature {
     pub signature: Vec<u8>,
 }
 
-/// The domain separator for signatures on the head of an audit log.
+/// The prefix of the bytes that are signed to authenticate an audit log. It prevents the signature
+/// from being reused for another purpose.
 const AUDIT_HEAD: &[u8] = b"muster/audit-head/v1\0";
 
 impl IdentityCell {
-    /// Signs the head of an audit log with this server's key.
+    /// Signs `head`, the encoded position and digest of an audit log's last record, with this
+    /// server's key.
     ///
     /// # Errors
     /// Fails if the key is not a P-256 key.
@@ -36,8 +39,9 @@ impl IdentityCell {
 }
 
 impl ServerVerifier {
-    /// Verifies that a voter signed this audit log head, and returns that voter. The voter's
-    /// certificate must have been valid at the time `then`.
+    /// Verifies that a Raft voter signed `head`, the encoded position and digest of an audit log's
+    /// last record, and returns that voter. The voter's certificate must have been valid at the
+    /// time `then`.
     ///
     /// # Errors
     /// Returns a [`VerifyError`] if the chain or signature is invalid, or the signer is not a

@@ -12,11 +12,11 @@ use rustls::{CipherSuite, ClientConfig, ServerConfig};
 use crate::identity::{IdentityCell, IdentityError, TlsIdentity};
 use crate::verify::{Anchor, CallerVerifier, ServerVerifier};
 
-/// The ALPN protocol of the listener for third-party clients. Agents and the CLI never accept it,
-/// so their connections cannot be redirected to that listener.
+/// The ALPN protocol of the HTTPS listeners for browsers and kubeadm. Agents and the CLI never
+/// accept this protocol, so their connections cannot be redirected to those listeners.
 pub const ALPN_HTTP1: &[u8] = b"http/1.1";
 
-/// The ALPN protocol of all other listeners.
+/// The ALPN protocol of Muster's gRPC listeners.
 pub const ALPN_H2: &[u8] = b"h2";
 
 /// Returns the crypto provider for all Muster connections. It is always passed explicitly, so that
@@ -85,8 +85,8 @@ pub fn server_config(
     server_config_with(Arc::new(IdentityCell::new(identity)?), client_auth)
 }
 
-/// Builds a server configuration like [`server_config`], but with an identity that can be replaced
-/// at run time. Several listeners may share one cell.
+/// Builds a server configuration like [`server_config`], but with a certificate and key that can be
+/// replaced at run time. Several listeners may share one [`IdentityCell`].
 ///
 /// # Errors
 /// Fails if rustls rejects the crypto provider, which is not expected in practice.
@@ -104,8 +104,8 @@ pub fn server_config_with(
     Ok(sessionless(builder.with_cert_resolver(identity), ALPN_H2))
 }
 
-/// Builds the TLS configuration for a listener that serves third-party clients. It presents
-/// `certificate` and does not request a client certificate.
+/// Builds the TLS configuration for an HTTPS listener that serves browsers or kubeadm. The listener
+/// presents `certificate` and does not request a client certificate.
 ///
 /// # Errors
 /// Fails if rustls rejects the crypto provider, which is not expected in practice.

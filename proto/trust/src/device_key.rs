@@ -13,22 +13,24 @@ use crate::statement::{P256_SPKI_PREFIX, StatementError};
 /// The length of an uncompressed P-256 point in bytes.
 const POINT_BYTES: usize = 65;
 
-/// The data that a device key signs. Each variant includes an unpredictable value from a voter, so
-/// that temporary access to a TPM cannot be used to precompute signatures.
+/// The data that a machine signs with its device key, which is kept in a TPM or firmware. Each
+/// variant includes an unpredictable value from a Muster server, so that temporary access to the
+/// TPM cannot be used to precompute signatures.
 #[derive(Clone, Copy, Debug)]
 pub enum Subject<'a> {
-    /// The keys of an enrolling machine.
+    /// The data signed at enrolment, which ties the machine's CSR and encryption key to its device
+    /// key.
     Enrolment {
         /// The fleet ID.
         fleet: &'a str,
         /// The nonce of the enrolment stream.
         nonce: &'a [u8],
-        /// The DER-encoded PKCS#10 request for the identity key.
+        /// The DER-encoded PKCS#10 request for the machine's TLS client certificate.
         csr: &'a [u8],
         /// The HPKE public key.
         sealing_key: &'a [u8],
     },
-    /// The new identity key of a node that renews its certificate.
+    /// The data signed at certificate renewal, which ties the node's new TLS key to its device key.
     Renewal {
         /// The current DER certificate, which identifies the fleet and the node.
         certificate: &'a [u8],

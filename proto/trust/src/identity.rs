@@ -14,8 +14,9 @@ use crate::verify::VerifyError;
 
 /// A certificate chain, leaf first, and the leaf's private key.
 ///
-/// A server's chain must include the fleet root, because a machine that has only the pin obtains
-/// the root from it. A client's chain is the leaf, optionally followed by its intermediate CA.
+/// A server's chain must include the fleet's root CA certificate, because a new machine may know
+/// only the hash of the root's public key. A client's chain is the leaf, optionally followed by its
+/// intermediate CA.
 pub struct TlsIdentity {
     /// The certificate chain, leaf first.
     pub chain: Vec<CertificateDer<'static>>,
@@ -59,7 +60,7 @@ struct Current {
 }
 
 impl IdentityCell {
-    /// Creates a cell that presents `identity`.
+    /// Creates an [`IdentityCell`] whose initial TLS certificate and key are `identity`.
     ///
     /// # Errors
     /// Fails if the key does not match the leaf certificate, or the leaf has no SPIFFE ID.

@@ -10,8 +10,8 @@ use crate::spiffe::{Role, SpiffeId};
 use crate::verify::VerifyError;
 use crate::x509;
 
-/// The subject organisation in a voter's certificate, in the style of a Kubernetes group. No other
-/// certificate has an organisation.
+/// The subject organisation (`O=`) that marks a server's certificate as that of a Raft voter, in
+/// the style of a Kubernetes group. Muster's other certificates have no organisation.
 pub const VOTERS: &str = "muster:voters";
 
 /// The SHA-256 of a whole DER certificate. Unlike a [`Pin`], it changes with every renewal.
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn renewal_with_same_key_changes_fingerprint_but_not_pin() {
+    fn renewal_with_the_same_key_changes_the_certificate_hash_but_not_the_public_key_hash() {
         let fleet = mk_fleet();
         let leaf = fleet.leaf(Role::Node, "n");
         let mut params = mk_leaf_params(Role::Node, "n");

@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 /// The domain separator, which keeps these ciphertexts apart from other uses of the same keys.
 const DOMAIN: &[u8] = b"muster/seal-to-node/v1\0";
 
-/// The public half of a machine's sealing key.
+/// The X25519 public key with which servers encrypt secrets for one machine.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct SealingPublicKey([u8; 32]);
 
@@ -39,7 +39,8 @@ impl fmt::Debug for SealingPublicKey {
     }
 }
 
-/// The private half of a machine's sealing key, which never leaves the machine.
+/// The X25519 private key with which a machine decrypts the secrets sent to it. The key never
+/// leaves the machine.
 pub struct SealingPrivateKey {
     secret: Zeroizing<[u8; 32]>,
     public: SealingPublicKey,
@@ -144,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sealed_secret_round_trips() {
+    fn encrypted_secret_decrypts_to_the_original_plaintext() {
         let key = SealingPrivateKey::generate().unwrap();
         let sealed = seal_to(&key.public(), b"node-1/7", b"secret").unwrap();
         assert_eq!(sealed.ciphertext.len(), 6 + 16);
@@ -190,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn sealing_is_randomised() {
+    fn encrypting_the_same_secret_twice_gives_different_ciphertexts() {
         let key = SealingPrivateKey::generate().unwrap();
         let seal = || seal_to(&key.public(), b"c", b"secret").unwrap();
         assert_ne!(seal(), seal());

@@ -45,10 +45,11 @@ pub enum SnapshotError {
     /// The key is invalid, or the system's random number generator failed.
     #[error("the key of the snapshot is not usable")]
     Key,
-    /// A chunk was modified, truncated or moved, or the key belongs to another snapshot.
+    /// An encrypted chunk of the snapshot was modified, truncated or reordered, or the decryption
+    /// key belongs to another snapshot.
     #[error("the snapshot is damaged or truncated, or was encrypted for another key")]
     Altered,
-    /// The preamble is too large.
+    /// The API server's encryption configuration is too large to include in the snapshot archive.
     #[error("the API server's encryption configuration must not exceed 62 KiB")]
     Configuration,
     /// The plaintext is not the expected tar archive.
@@ -75,7 +76,8 @@ pub fn public_keys_digest(pem: &[u8]) -> [u8; 32] {
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Preamble {
     /// The contents of the API server's `--encryption-provider-config` file, or empty if there is
-    /// none. The path is omitted so that a control plane node cannot choose where a restore writes.
+    /// none. The file's path is not stored, so that a compromised control plane node cannot make a
+    /// restore write to an arbitrary path.
     pub encryption_configuration: Zeroizing<Vec<u8>>,
     /// The [`public_keys_digest`] of each of [`PUBLIC_KEY_FILES`] on the machine, in that order.
     pub key_digests: Vec<[u8; 32]>,
@@ -210,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn upload_round_trips_with_predicted_size() {
+    fn encrypted_upload_has_the_predicted_size_and_decrypts_to_the_original() {
         let (key, full) = (SealingPrivateKey::generate().unwrap(), CHUNK_BYTES as usize);
         for size in [1, full - 1, full, full + 1, 3 * full] {
             let (total, mut offset) = (encrypted_bytes(size as u64), 0);
@@ -240,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn preamble_round_trips_and_is_limited_in_size() {
+    fn archive_entries_before_the_database_round_trip_and_are_rejected_if_oversized() {
         let with_configuration = |bytes| Preamble { encryption_configuration: vec![1; bytes].into(), ..preamble() };
         let huge_database = Preamble { database_bytes: u64::MAX, ..preamble() };
         for given in [Preamble::default(), preamble(), with_configuration(62 * 1024), huge_database] {

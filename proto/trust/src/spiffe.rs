@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn ambiguous_names_are_rejected() {
+    fn fleet_or_entity_id_is_rejected_unless_it_is_a_lower_case_dns_name() {
         let long = "a".repeat(254);
         for name in
             ["", "A", "a b", "a_b", "a%2fb", ".a", "a.", "-a", "a-", "a..b", "a\0", "é", "a?x", "a#x", "a@b", &long]

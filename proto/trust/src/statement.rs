@@ -26,7 +26,8 @@ impl Purpose {
         }
     }
 
-    /// Returns the bytes to sign: the domain separator followed by `statement`.
+    /// Returns the bytes to sign: this purpose's domain separator, followed by the encoded
+    /// enrolment request `statement`.
     pub(crate) fn bound(self, statement: &[u8]) -> Vec<u8> {
         [self.domain(), statement].concat()
     }
@@ -48,7 +49,8 @@ pub fn sign(key_pkcs8_der: &[u8], statement: &[u8]) -> Result<Vec<u8>, Statement
     sign_for(Purpose::Machine, key_pkcs8_der, statement)
 }
 
-/// Signs `statement` like [`sign`], but for the given purpose.
+/// Signs the encoded enrolment request `statement` like [`sign`]. `purpose` selects whether the
+/// signature is valid for enrolling a machine or a server.
 ///
 /// # Errors
 /// See [`sign`].
@@ -71,7 +73,8 @@ pub fn verify(spki_der: &[u8], statement: &[u8], signature: &[u8]) -> Result<(),
     verify_for(Purpose::Machine, spki_der, statement, signature)
 }
 
-/// Verifies `statement` like [`verify`], but for the given purpose.
+/// Verifies the signature on the encoded enrolment request `statement` like [`verify`]. `purpose`
+/// selects whether it must have been made to enrol a machine or a server.
 ///
 /// # Errors
 /// See [`verify`].
@@ -153,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn signature_is_bound_to_its_purpose() {
+    fn signature_for_machine_enrolment_is_not_interchangeable_with_one_for_server_enrolment() {
         let (key, spki) = mk_key();
         for (signed, verified_as) in [(Purpose::Machine, Purpose::Server), (Purpose::Server, Purpose::Machine)] {
             let signature = sign_for(signed, key.serialized_der(), b"statement").unwrap();

@@ -53,8 +53,8 @@ pub struct TokenProof {
     pub id: String,
     /// The token's public key, 32 bytes.
     pub public_key: Vec<u8>,
-    /// The signature made with the token's key over the purpose and the enrolment request, 64
-    /// bytes.
+    /// The 64-byte Ed25519 signature of the enrolment request, made with the key derived from the
+    /// token. It also covers whether a machine or a server is enrolling.
     pub signature: Vec<u8>,
 }
 

@@ -24,7 +24,7 @@ use crate::{context, new_file};
 pub(crate) mod args;
 pub(crate) mod key;
 
-/// What the "file exists" error calls the output file.
+/// The word for the output file in the "file exists" error message.
 const FILE_NOUN: &str = "backup";
 
 /// Rejects an existing output path before prompting or calling a server.
@@ -135,12 +135,13 @@ pub(crate) fn back_up_stopped_server(
 /// A backup being written. The file has a temporary name until it is complete.
 struct PendingBackup<'a> {
     path: &'a Path,
-    /// The backup as the server encrypted it.
+    /// The temporary file that holds the encrypted backup received from the server.
     file: NamedTempFile,
     /// The age identity (private key) that decrypts `file`: the user's own, or a temporary one if
     /// the user chose a passphrase.
     key: BackupKey,
-    /// The user's passphrase, if `key` is temporary. A passphrase is never sent to a server.
+    /// The user's passphrase, if the backup is protected by one instead of a key file. The
+    /// passphrase is never sent to a server.
     passphrase: Option<BackupKey>,
     /// The key file created for this backup, if any.
     new_key: key::NewKeyFile,

@@ -92,7 +92,7 @@ fn with_name_conflict_hint(failure: Failure, name: &str) -> Failure {
     ))
 }
 
-/// Prints a new cluster's name, endpoint and pins.
+/// Prints a new cluster's name, control-plane endpoint and CA pins.
 fn print_new_cluster(cluster: &Cluster, outcome: &str, console: &mut Console) -> Result<(), Failure> {
     let name = format!("cluster/{}", plain(&show::cluster_name(cluster)));
     let mut fields = show::Fields::default();

@@ -110,8 +110,8 @@ impl Console {
         self.data(&text)
     }
 
-    /// Writes a result in the selected format: `message` for JSON and YAML, `name` for `-o name`,
-    /// or `msg` otherwise.
+    /// Writes a command's result in the selected output format: the protobuf `message` for JSON and
+    /// YAML, `name` for `-o name`, or the human-readable text `msg` otherwise.
     ///
     /// # Errors
     /// See [`Console::data`].

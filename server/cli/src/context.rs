@@ -51,8 +51,8 @@ pub struct Context {
     /// list automatically.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub learned: Vec<String>,
-    /// The servers that were removed from the fleet, each as `FLEET_ID/SERVER_ID`. They are
-    /// recorded because their certificates may not have expired yet. The CLI updates this set
+    /// The servers that were removed from the fleet, each as `FLEET_ID/SERVER_ID`. The client must
+    /// not trust them, although their certificates may still be valid. The CLI updates this set
     /// automatically.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub removed: BTreeSet<String>,
@@ -93,8 +93,8 @@ pub fn default_path(explicit: Option<&Path>) -> Option<PathBuf> {
     own_path(explicit, &Environment::from_process())
 }
 
-/// Returns the pin against which a signature is verified: `explicit` from `--ca`, or else the
-/// context's.
+/// Returns the root CA pin to verify signatures against: `explicit` (the value of `--ca`) if set,
+/// or else the pin in the selected context.
 ///
 /// # Errors
 /// Fails if there is neither, or if the pin is malformed.
@@ -113,9 +113,9 @@ pub(crate) fn trusted_pin(
     pin.parse().map_err(|error| Failure::new(Exit::Invalid, format!("invalid fleet pin: {error}")))
 }
 
-/// Returns the path of the configuration file that commands read, normally the user's own. If root
-/// has no such file and specifies none, returns the path of root's copy of the admin context
-/// written by `muster.service`.
+/// Returns the path of the configuration file that commands read, normally the user's own. For the
+/// root user, falls back to a private copy of the admin context that `muster.service` writes, if
+/// root has no file and specifies none.
 fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
     let own = own_path(explicit, environment);
     let is_named = explicit.is_some() || environment.config.is_some();
@@ -123,8 +123,8 @@ fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf
     environment.service.as_ref().filter(|service| !has_own && service.exists()).map(ServiceContext::path).or(own)
 }
 
-/// Returns the [`ServiceContext`] if `path` is root's copy of the admin context written by
-/// `muster.service`. A generated kubeconfig may pass that path explicitly.
+/// Returns the [`ServiceContext`] if `path` is the root user's private copy of the admin context
+/// that `muster.service` writes. A generated kubeconfig may pass that path explicitly.
 fn service_at<'a>(path: &Path, environment: &'a Environment) -> Option<&'a ServiceContext> {
     environment.service.as_ref().filter(|service| service.path() == path)
 }
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_override_context_and_servers() {
+    fn context_and_server_flags_override_the_configuration_file() {
         let context = choose_from(TWO, |globals| globals.context = Some("prod".into())).unwrap();
         assert_eq!(context.ca_hash, "sha256:11");
         let context = choose_from(TWO, |globals| globals.server = vec!["https://[::1]:9445".into()]).unwrap();
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_current_context_one_is_chosen_only_if_it_is_the_only_context() {
+    fn context_is_selected_automatically_only_if_it_is_the_only_one_and_none_is_current() {
         let one = TWO.split("[contexts.prod]").next().unwrap().replace("current_context = \"lab\"", "");
         assert_eq!(choose_from(&one, |_| ()).unwrap().ca_hash, "sha256:00");
         let several = TWO.replace("current_context = \"lab\"", "");

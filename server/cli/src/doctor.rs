@@ -43,7 +43,7 @@ pub(crate) enum Severity {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Finding {
     pub(crate) severity: Severity,
-    /// The short name of the checked area.
+    /// A short name for what was checked, such as `servers` or `backups`.
     pub(crate) about: &'static str,
     pub(crate) what: String,
     pub(crate) why: String,

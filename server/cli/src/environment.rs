@@ -11,7 +11,8 @@ pub(super) struct Environment {
     pub(super) home: Option<PathBuf>,
     /// The value of `MUSTER_CONFIG`: the path of the configuration file.
     pub(super) config: Option<PathBuf>,
-    /// The context of the packaged service; `None` unless this process runs as root.
+    /// The location of the admin context that `muster.service` writes. `None` unless this process
+    /// runs as root.
     pub(super) service: Option<ServiceContext>,
     /// Whether `sudo` runs this process as root for another user.
     pub(super) is_sudo: bool,

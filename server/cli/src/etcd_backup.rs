@@ -16,7 +16,7 @@ use crate::exit::{Exit, Failure};
 use crate::new_file;
 use crate::{backup, command::get::show};
 
-/// What the "file exists" error calls the output file.
+/// The noun used for the output file in the "already exists" error message.
 const FILE_NOUN: &str = "export";
 
 pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &mut Console) -> Result<(), Failure> {

@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn permission_denied_status_with_reason_metadata_maps_to_the_conflict_exit_code() {
+    fn revoked_token_error_maps_to_the_conflict_exit_code() {
         let mut status = Status::permission_denied("enrolment token t1 was revoked");
         assert_eq!(Failure::from_status(&status).exit, Exit::NotAllowed);
         status.metadata_mut().insert(REASON_KEY, "TokenRevoked".parse().unwrap());
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn context_hint_is_shown_only_for_authorization_errors() {
+    fn hint_to_switch_context_is_shown_only_if_the_user_lacks_permission() {
         let mut status = Status::permission_denied("x");
         assert!(Failure::from_status(&status).next.is_some_and(|next| next.contains("--context")));
         status.metadata_mut().insert(REASON_KEY, "Denied".parse().unwrap());

@@ -33,7 +33,8 @@ pub struct Inventory {
 struct Row {
     /// The row's line or entry in the file, for error messages.
     location: String,
-    /// The pool name. If empty, the pool is derived from `roles`, or is the only worker pool.
+    /// The name of the machine's pool. If empty, the pool is chosen based on `roles`, and defaults
+    /// to the cluster's only worker pool.
     pool: String,
     /// The machine's roles or groups in another tool.
     roles: Vec<String>,
@@ -60,8 +61,8 @@ pub fn read(text: &str) -> Result<Inventory, String> {
 }
 
 impl Row {
-    /// Rejects a row with the same name or machine as `earlier`, because one would overwrite the
-    /// other.
+    /// Rejects this row if it has the same node name or hardware identifiers as the row `earlier`,
+    /// because one would overwrite the other.
     fn check(&self, earlier: &Self) -> Result<(), String> {
         let (Self { location, node, .. }, first) = (self, &earlier.location);
         if node.name == earlier.node.name {
@@ -77,8 +78,9 @@ impl Row {
     }
 }
 
-/// Maps a machine's roles in another tool to a pool: the pool with the same name, or else the only
-/// pool with that role.
+/// Chooses a pool for a machine from its `roles` in another tool. Prefers a pool named after one of
+/// the roles. Otherwise, uses the cluster's only control-plane pool or only worker pool, whichever
+/// the roles indicate.
 fn pool_for<'a>(spec: &'a ClusterSpec, roles: &[String]) -> Option<&'a Pool> {
     // `type=cp` is a Tinkerbell label.
     let roles = roles.iter().flat_map(|roles| roles.split([',', '|'])).map(|role| role.trim_start_matches("type="));

@@ -91,14 +91,14 @@ pub struct Runners {
     /// Runs `muster demo`, which joins simulated machines to a cluster. If a context is given, the
     /// demo uses that context's fleet.
     pub demo: fn(DemoArgs, Option<Context>) -> Task,
-    /// Initialises and starts the packaged service.
+    /// Runs `muster server init`, which initialises and starts the `muster.service` systemd unit.
     pub init: fn(&InitServerArgs) -> Result<(), Failure>,
     /// Requests that this host join a fleet as a server.
     pub join: fn(JoinServerArgs) -> Task,
     /// Runs an offline command on the data directory of a stopped server.
     pub storage: fn(StorageCommand) -> Task,
-    /// Encrypts all data of a stopped server to the given recipient, and lists the etcd snapshot
-    /// files that belong to it.
+    /// Creates a backup of a stopped server, encrypted with the given recipient's public key, and
+    /// lists the etcd snapshot files that belong to the backup.
     pub backup: fn(StoppedArgs, Recipient) -> Task<StoppedBackup>,
     /// Inspects this host for `muster doctor`. The `bool` argument is whether a client
     /// configuration file exists.

@@ -1,5 +1,5 @@
-//! Atomic creation of private files. A file never replaces an existing one, and appears under its
-//! name only when it is complete.
+//! Atomic creation of files that only their owner can read. A new file appears at its path only
+//! once it is complete, and never overwrites an existing file.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;

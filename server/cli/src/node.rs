@@ -38,7 +38,8 @@ pub(crate) enum NodeAction {
 }
 
 impl NodeAction {
-    /// Returns the verb for the confirmation prompt, or `None` if the action is reversible.
+    /// Returns the verb for the action's confirmation prompt, or `None` if the action is reversible
+    /// and so needs no confirmation.
     pub(crate) fn question(self) -> Option<&'static str> {
         match self {
             NodeAction::Deny => Some("Deny"),

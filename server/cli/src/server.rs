@@ -195,8 +195,8 @@ struct RootCertificate {
     pem: String,
 }
 
-/// Prints the root certificate. It is re-encoded after parsing, so that nothing else reaches
-/// standard output.
+/// Prints the fleet's root CA certificate. The PEM is parsed and re-encoded, so that any other text
+/// in the server's response is not printed.
 async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let root = CertificateDer::from_pem_slice(status.root_certificate.as_bytes()).map_err(|_| {

@@ -81,8 +81,7 @@ impl SnippetInputs<'_> {
     }
 }
 
-/// Returns a warning if this kind of snippet exposes the token to users other than the machine's
-/// root.
+/// Returns a warning if this kind of snippet makes the enrolment token readable by non-root users.
 fn token_exposure_warning(kind: SnippetKind) -> Option<&'static str> {
     match kind {
         SnippetKind::KernelArgs

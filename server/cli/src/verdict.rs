@@ -34,16 +34,18 @@ pub(crate) struct FleetView<'a> {
     /// received.
     pub(crate) status: Option<&'a Status>,
     pub(crate) contact: Contact,
-    /// When a quorum last confirmed these records, if known.
+    /// When a quorum of servers last confirmed that this view of the fleet was up to date, if
+    /// known.
     pub(crate) confirmed: Option<Timestamp>,
-    /// The current time on the fleet's clock, which the timestamps in the records also use.
+    /// The current time according to the servers, for comparison with the timestamps of clusters
+    /// and nodes.
     pub(crate) now: Timestamp,
 }
 
 /// The state of this client's connection to the servers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Contact {
-    /// A server responds. Its status indicates whether it has quorum.
+    /// At least one server responds, although the servers may have no quorum.
     #[default]
     Responding,
     /// No server responds. Contains the last error.
@@ -95,7 +97,8 @@ pub(crate) enum Kind {
     NotReady,
     /// A machine has joined, but no network plugin runs on it.
     NoNetworkPlugin,
-    /// A machine is locked.
+    /// A machine is quarantined, by a user or because two keys claimed its identity. It receives no
+    /// instructions until it is unlocked.
     Locked,
     /// A machine's join has failed.
     Failed,
@@ -109,8 +112,9 @@ pub(crate) enum Kind {
     MaintenanceWaiting,
     /// A cluster has had no etcd snapshot for hours.
     SnapshotOld,
-    /// A cluster's current PKI keys differ from the keys that would be exported with its latest
-    /// etcd snapshot, so that export is not enough for a restore.
+    /// A cluster's PKI keys differed from Muster's stored copies when its latest etcd snapshot was
+    /// taken. An export of that snapshot contains the outdated copies, so it is not enough for a
+    /// restore.
     StalePki,
     /// A machine or server is waiting for approval.
     Approval,
@@ -144,7 +148,8 @@ pub(crate) struct Problem {
     pub(crate) condition: Option<&'static str>,
     /// The affected resource: a machine's name, `server 2`, a pool, a cluster, or `the fleet`.
     pub(crate) subject: String,
-    /// A short description that includes the subject. It contains no free text from a machine.
+    /// A short description of the problem that names the affected resource. It contains no free
+    /// text reported by a machine.
     pub(crate) what: String,
     /// The cause, as far as it is known. It may quote text from a machine.
     pub(crate) reason: String,
@@ -171,7 +176,7 @@ impl Problem {
     }
 }
 
-/// The state of a machine as shown on its tile.
+/// The state of a machine, as shown on the dashboards.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MachineState {
     /// The machine is waiting for a decision, or has a problem while its agent is connected.
@@ -195,7 +200,7 @@ pub(crate) struct Verdict {
     pub(crate) sentence: String,
     /// The problems, most severe first.
     pub(crate) problems: Vec<Problem>,
-    /// The server status for a header, such as "3 of 3 servers, server 1 leads".
+    /// A one-line summary of the servers' health, such as "3 of 3 servers, server 1 leads".
     #[serde(skip)]
     pub(crate) servers: String,
     /// The state of each machine, by node ID.
@@ -275,7 +280,7 @@ pub(crate) fn duration_suffix(seconds: i64) -> String {
     }
 }
 
-/// Returns the time on the fleet's clock at which `status` was produced.
+/// Returns the time at which `status` was produced, according to the server that sent it.
 pub(crate) fn fleet_time(status: &Status) -> Option<Timestamp> {
     Timestamp::from_second(status.server_time.as_ref()?.seconds).ok()
 }

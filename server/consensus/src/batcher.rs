@@ -12,7 +12,8 @@ use super::codec;
 /// takes about a millisecond.
 pub const ENTRY_COMMANDS_MAX: usize = 256;
 
-/// Maximum proposals per entry. Their headers must fit in the record together with the commands.
+/// Maximum number of proposals in one log entry. Their headers and commands must all fit in one
+/// storage record.
 pub const ENTRY_PROPOSALS_MAX: usize = 64;
 
 /// Size in bytes beyond which no more commands are added to an entry. An entry costs one fsync and
@@ -31,7 +32,8 @@ pub const QUEUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Every queued command counts as at least this many bytes.
 pub const QUEUE_UNIT_BYTES: usize = 4 * 1024;
 
-/// Returns the number of queue capacity units that a command of `bytes` bytes occupies.
+/// Returns how much of the command queue's capacity a command of `bytes` bytes occupies, in units
+/// of [`QUEUE_UNIT_BYTES`].
 pub(super) fn queue_units(bytes: usize) -> u32 {
     u32::try_from(bytes.div_ceil(QUEUE_UNIT_BYTES)).unwrap_or(u32::MAX)
 }
@@ -45,8 +47,8 @@ pub(super) struct EntrySize {
 }
 
 impl EntrySize {
-    /// Adds these amounts if they fit, and returns whether they did. An empty entry accepts any
-    /// size.
+    /// Adds the given numbers of proposals, commands and bytes if the log entry stays within its
+    /// limits, and returns whether they were added. An empty entry accepts any size.
     pub(super) fn add(&mut self, proposals: usize, commands: usize, bytes: usize) -> bool {
         let fits = self.proposals + proposals <= ENTRY_PROPOSALS_MAX
             && self.commands + commands <= ENTRY_COMMANDS_MAX
@@ -66,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entry_size_limits_commands_proposals_and_bytes() {
+    fn log_entry_is_limited_in_command_count_proposal_count_and_bytes() {
         for (proposals, commands, bytes, fit) in [
             (1, 1, 1, ENTRY_PROPOSALS_MAX),
             (0, 1, 1, ENTRY_COMMANDS_MAX),

@@ -19,9 +19,10 @@ pub(super) struct ClientSessions<M: Machine> {
 /// The Raft client session of one server, used to deduplicate its proposals.
 #[derive(Clone)]
 pub(super) struct Session<R> {
-    /// The latest generation (start count) in which the server proposed anything.
+    /// The server's start count (generation) at the time of its latest proposal.
     pub(super) generation: u64,
-    /// The lowest sequence number that is still pending. Replies below it have been discarded.
+    /// The lowest sequence number for which the server still awaits a reply. Stored replies to
+    /// earlier proposals have been discarded.
     pub(super) first_pending: u64,
     /// Replies to applied proposals, by sequence number.
     pub(super) replies: BTreeMap<u64, Arc<[R]>>,

@@ -64,7 +64,7 @@ pub enum Error {
         version::newest()
     )]
     Newer {
-        /// The state version required to apply the entry.
+        /// The version of the replicated state that a binary must support to apply the log entry.
         needed: Version,
     },
     /// The bytes are malformed.

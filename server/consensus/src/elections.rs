@@ -53,7 +53,8 @@ impl LeaderContact {
         self.disconnected.send_replace(Some(Instant::now()));
     }
 
-    /// Watches a flag that is true from an election timeout until the next message from a leader.
+    /// Subscribes to a flag that indicates whether the leader is lost. It is set when the election
+    /// timeout expires, and cleared by the next message from a leader.
     pub(super) fn leader_lost(&self) -> watch::Receiver<bool> {
         self.lost.subscribe()
     }

@@ -8,7 +8,7 @@ use super::types::ServerId;
 /// An error starting consensus. The server must not serve requests after it.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The disk cannot be used, or its data must not be used.
+    /// The storage could not be opened, or the data in it is not safe to use.
     #[error(transparent)]
     Storage(#[from] muster_storage::Error),
     /// The data on disk was written by another version of Muster, or by other software.
@@ -83,8 +83,7 @@ pub enum ReadError {
     TimedOut,
 }
 
-/// An error returned by the server to which a proposal was forwarded in the belief that it is the
-/// leader.
+/// An error from forwarding a proposal, returned by the presumed leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ForwardError {
     /// This server is not the leader; nothing was proposed.

@@ -168,8 +168,9 @@ impl<M: Machine> Consensus<M> {
         self.linearizable_read(within, |_| ()).await
     }
 
-    /// Watches the term in which this server may act as leader, or `None` if it may not. During
-    /// that term its state contains everything committed in earlier terms.
+    /// Subscribes to this server's leadership. The value is the Raft term while this server may act
+    /// as leader, and `None` otherwise. While it is set, the local state contains everything
+    /// committed in earlier terms.
     ///
     /// The value can be slightly stale. Use [`Consensus::propose_fenced`] for commands that must
     /// not be applied after the term has ended.

@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use super::machine::Machine;
 use super::types::Entry;
 
-/// Maximum total size of the cached entries in encoded bytes; their parsed form takes twice that in
-/// addition. Entries that no longer fit are read from disk.
+/// Maximum total encoded size of the cached log entries, in bytes. Their parsed form uses about
+/// twice as much memory on top of that. Evicted entries are read from disk.
 pub(super) const CACHE_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The cache shrinks to this many bytes as entries are applied. That is enough for a follower
 /// that lags slightly.
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn shrink_keeps_only_small_or_recent_entries() {
+    fn shrinking_evicts_old_applied_entries_until_the_cache_is_small_enough() {
         let first_kept = |bytes, applied| {
             let mut cache = LogCache::default();
             (1..=100).for_each(|index| cache.push(mk_entry(index), bytes));

@@ -61,14 +61,15 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
     /// state, so it outlives the log entry that carried it.
     fn latest(&self) -> Stamp;
 
-    /// Adds the changed records to the hash by which servers compare their states. Equal states
-    /// must add equal bytes. If a machine adds nothing, only its replies are compared.
+    /// Adds the records named in `changes` to the hash that servers compare to detect diverged
+    /// states. Equal states must add equal bytes. If an implementation hashes nothing, only the
+    /// replies to commands are compared.
     fn hash_changed(&self, changes: &BTreeSet<Self::Change>, hash: &mut Sha256) {
         let _ = (changes, hash);
     }
 
-    /// Adds one part of the state to the consistency hash, whether it changed or not. Successive
-    /// values of `part` cover the whole state.
+    /// Adds the portion of the state selected by `part` to the hash that servers compare, whether
+    /// or not that portion has changed. Successive values of `part` cover the whole state.
     fn hash_part(&self, part: u64, hash: &mut Sha256) {
         let _ = (part, hash);
     }

@@ -16,7 +16,7 @@ use super::machine::Machine;
 use super::peer::{is_leader, read_index};
 use super::types::{Membership, Peer, ServerId, TypeConfig};
 
-/// Timeout for a change to commit. openraft itself would wait forever.
+/// Timeout for a membership change to commit. openraft itself would wait forever.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Delay before retrying a membership change when the leader is temporarily unable to accept it.
@@ -216,8 +216,9 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Confirms that the membership satisfies `is_so` and is committed. Also confirms with a quorum
-    /// that this server is still the leader: a newer leader may have changed the membership again.
+    /// Checks that the current membership is committed and satisfies the predicate `is_so`. Also
+    /// confirms with a quorum that this server is still the leader, because a newer leader may have
+    /// changed the membership again.
     async fn confirm_membership(
         &self,
         is_so: impl FnOnce(&Membership) -> bool + Send + 'static,

@@ -57,7 +57,8 @@ struct Routes<M: Machine> {
     cut: BTreeSet<(ServerId, ServerId)>,
     /// Servers that never receive the responses to their forwarded proposals.
     deaf: BTreeSet<ServerId>,
-    /// Servers whose next read index names an entry that does not exist.
+    /// Fault injection: the servers whose next `ReadIndex` response is one too high, and so refers
+    /// to a log entry that does not exist.
     misled: BTreeSet<ServerId>,
 }
 
@@ -121,7 +122,8 @@ pub struct MeshEnd<M: Machine = TestMachine> {
 }
 
 impl<M: Machine> MeshEnd<M> {
-    /// Returns `answer`, unless the route was cut while the peer was handling the request.
+    /// Simulates delivery of the response `answer` from server `to`. Fails if the route was cut
+    /// while that server was handling the request.
     fn answered<T>(&self, to: ServerId, answer: T) -> Result<T, TransportError> {
         self.mesh.server(self.from, to).map(|_| answer)
     }
@@ -208,7 +210,7 @@ pub struct Group {
     snapshot_every: u64,
 }
 
-/// Returns a sender with a voter's certificate.
+/// Returns the identity of server `id` as a message sender that presents a voter's certificate.
 pub fn voter(id: ServerId) -> Sender {
     Sender { id, votes: true }
 }

@@ -19,8 +19,9 @@ use super::transport::{
 };
 use super::types::{Peer, ServerId, Snapshot, TypeConfig, Vote};
 
-/// The timeout of an `AppendEntries` grows by one heartbeat interval for this many bytes of
-/// entries. With the default timings, that supports links down to about 10 Mbit/s.
+/// The number of payload bytes for which the timeout of an `AppendEntries` request is extended by
+/// one heartbeat interval. With the default timings, this supports network speeds down to about 10
+/// Mbit/s.
 const BYTES_PER_HEARTBEAT: usize = 128 * 1024;
 
 type RpcError<M> = RPCError<TypeConfig<M>>;

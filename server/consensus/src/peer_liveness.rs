@@ -32,7 +32,7 @@ pub(super) struct PeerLiveness {
 #[derive(Clone, Debug, Default)]
 struct Contact {
     heard: Option<Instant>,
-    /// When a message to the peer first failed after its last response (`heard`).
+    /// The time of the first failed request to the peer since it last responded.
     missed: Option<Instant>,
     /// When the peer was last logged as unreachable.
     told: Option<Instant>,
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn silence_grows_until_peer_responds() {
+    async fn time_since_last_contact_with_a_peer_resets_when_it_responds() {
         let liveness = PeerLiveness::new(1);
         assert_eq!((liveness.silence(1), liveness.silence(2)), (Some(Duration::ZERO), None));
         liveness.record_ack(2);

@@ -273,7 +273,8 @@ impl<M: Machine> PendingProposals<M> {
         self.proposals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns whether another proposal fits within [`WINDOW`].
+    /// Returns whether another proposal may be created. Its sequence number must be less than
+    /// [`WINDOW`] above that of the oldest pending proposal.
     pub(super) fn has_room(&self) -> bool {
         let proposals = self.proposals();
         proposals.owed.keys().next().is_none_or(|first_pending| proposals.next < first_pending + WINDOW)
@@ -341,8 +342,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Fails a proposal with `error`, or with [`ProposeError::TimedOut`] if another server may have
-    /// it.
+    /// Fails a proposal with `error`. If the proposal may already be in a Raft log, fails it with
+    /// [`ProposeError::TimedOut`] instead, because it could still be applied.
     pub(super) fn refuse(&self, sequence: u64, error: &ProposeError) {
         let owed = self.proposals().owed.remove(&sequence);
         if let Some(owed) = owed {

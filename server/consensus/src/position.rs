@@ -24,7 +24,7 @@ pub(super) struct Run {
     /// Identifies the run by its wall-clock start time. A counter would not work, because it would
     /// be rolled back together with the data directory.
     id: u64,
-    /// The last index of the log at startup, or `None` unless this server was the only voter. Only
+    /// The last log index at startup if this server was the only voter, and `None` otherwise. Only
     /// a sole voter is certain to have had every applied entry on its own disk.
     sole_log_end: Option<u64>,
 }
@@ -38,8 +38,8 @@ impl Run {
         LogPosition { server: self.server, run: self.id, index }
     }
 
-    /// Checks whether an earlier run applied an entry that was missing from the disk when this run
-    /// started.
+    /// Returns whether the entry at `seen`, which this server applied before a restart, was missing
+    /// from its log at startup. Always false unless this server was the only voter.
     pub(super) fn started_without(&self, seen: LogPosition) -> bool {
         seen.server == self.server && seen.run != self.id && self.sole_log_end.is_some_and(|end| seen.index > end)
     }
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sole_voter_detects_entry_lost_since_earlier_run() {
+    fn sole_voter_detects_that_an_entry_applied_before_a_restart_is_missing_from_its_log() {
         let earlier = Run { server: 1, id: 100, sole_log_end: Some(3) };
         let run = Run { id: 200, sole_log_end: Some(10), ..earlier };
         assert!(run.started_without(earlier.position(11)));

@@ -20,11 +20,12 @@ pub const WINDOW: u64 = 64;
 pub struct ProposalId {
     /// The server that accepted the commands.
     pub server: ServerId,
-    /// How many times that server has started. Sequence numbers restart with each generation.
+    /// How many times the proposing server has started. Sequence numbers begin again at each start.
     pub generation: u64,
-    /// The proposal's sequence number within the generation, starting at 1.
+    /// The proposal's sequence number. It begins at 1 each time the proposing server starts.
     pub sequence: u64,
-    /// The lowest sequence number without a reply. The state may discard the replies below it.
+    /// The lowest sequence number for which the proposing server still awaits a reply. Stored
+    /// replies to its earlier proposals may be discarded.
     pub first_pending: u64,
 }
 
@@ -104,7 +105,7 @@ impl<M: Machine> Outcome<M> {
 /// The leader's response to a forwarded proposal that it has applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forwarded {
-    /// An index at which the proposal is certain to be applied. The replies are not included: the
-    /// sender gets them by applying the log itself, and so can read its own writes.
+    /// A log index at or before which the proposal was applied. The forwarding server gets the
+    /// replies by applying its own log up to this index, which also lets it read its own writes.
     pub index: u64,
 }

@@ -82,7 +82,8 @@ pub(super) struct Proposer<M: Machine> {
     /// cancelled.
     pub(super) leader_lost: watch::Receiver<bool>,
     pub(super) local: mpsc::Receiver<QueuedCommand<M>>,
-    /// Notified when `local` gets a command that must not be delayed.
+    /// Notified when a command that must not be delayed for batching is added to the local command
+    /// queue.
     pub(super) urgent: Arc<Notify>,
     pub(super) arrived: mpsc::Receiver<ForwardedProposal<M>>,
     /// Cancelled when this server stops. Queued commands are still completed if there is a leader.
@@ -107,7 +108,8 @@ struct ProposerState<M: Machine> {
     forwards_ended: mpsc::Sender<(u64, ForwardOutcome)>,
     paused_until: Option<Instant>,
     batch_delay: BatchDelay,
-    /// When the waiting commands are sent, even if no more arrive.
+    /// The current batching delay, if any. When it ends, the queued commands are sent even if no
+    /// more have arrived.
     delay: Option<Delay>,
     own_first: bool,
 }

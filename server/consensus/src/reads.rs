@@ -29,7 +29,8 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// each further failure.
 const ROUND_PAUSE: Duration = Duration::from_millis(20);
 
-/// Maximum backoff between rounds. Frequent attempts are useless while there is no quorum.
+/// Maximum backoff between failed `ReadIndex` requests. Frequent retries are useless while there is
+/// no quorum.
 const ROUND_PAUSE_MAX: Duration = Duration::from_millis(160);
 
 /// The task that serves linearizable reads in `ReadIndex` rounds.

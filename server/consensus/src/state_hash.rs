@@ -21,10 +21,11 @@ pub(super) const WINDOW_ENTRIES: u64 = 256;
 /// with that of lagging servers.
 const CHECKPOINTS_MAX: usize = 8;
 
-/// The state hash of one window of log entries.
+/// The state hash for one fixed-size range of log entries. Servers compare these hashes to detect
+/// divergence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
-    /// The index of the window's last entry.
+    /// The index of the last log entry that the hash covers.
     pub index: u64,
     /// The SHA-256 digest.
     pub digest: [u8; 32],
@@ -39,7 +40,7 @@ pub(super) struct StateHashes<M: Machine> {
     closed: VecDeque<Checkpoint>,
 }
 
-/// The hash input collected for the current window.
+/// The input collected so far for the state hash of the current range of log entries.
 #[derive(Clone)]
 struct Window<M: Machine> {
     replies: Sha256,

@@ -385,7 +385,8 @@ impl Machine for State {
     }
 }
 
-/// Returns `stamp` unchanged, unless a simulation has injected a determinism bug.
+/// Returns `stamp` unchanged, unless a simulation has injected a determinism bug. In that case,
+/// returns the local time or a randomly altered timestamp.
 fn planted_time(stamp: Stamp) -> Stamp {
     if is_planted(Bug::ClockInApply) {
         return Stamp { now_ms: SystemClock.now_ms() };

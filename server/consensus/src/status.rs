@@ -103,8 +103,8 @@ impl Status {
         self.members.iter().filter(|(_, member)| member.voter).map(|(id, _)| *id)
     }
 
-    /// Counts how many of `voters` responded in the last `within_ms`, and how many a quorum needs.
-    /// Meaningful only on the leader: other servers count none.
+    /// Returns the quorum size for `voters` and how many of them responded in the last `within_ms`
+    /// milliseconds. Only the leader tracks responses, so the count is 0 on other servers.
     pub fn margin(&self, voters: &BTreeSet<ServerId>, within_ms: u64) -> QuorumMargin {
         let answers = |id: &&ServerId| {
             let last_contact_age_ms = self.members.get(id).and_then(|member| member.last_contact_age_ms);

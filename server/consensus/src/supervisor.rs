@@ -1,5 +1,6 @@
-//! Supervises openraft. Ends the process if its core dies, triggers a snapshot when the log has
-//! grown large, and purges entries that two snapshots cover.
+//! Supervises openraft: ends the process if openraft's core task fails, triggers a snapshot when
+//! the log has grown large, and purges the log entries that are included in both retained
+//! snapshots.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,11 +28,13 @@ pub(super) struct Supervisor<M: Machine> {
     pub(super) raft: Raft<M>,
     pub(super) counters: Arc<Counters>,
     pub(super) snapshots: Snapshots,
-    /// Set before openraft is shut down.
+    /// Whether a shutdown has begun. If it has, the supervisor does not treat openraft's exit as a
+    /// fatal error.
     pub(super) stopping: Arc<AtomicBool>,
 }
 
-/// The last snapshot and the log's appended-bytes counter at that time.
+/// The position of the last Raft snapshot, and the total bytes appended to the log by then. Used to
+/// decide when to trigger the next snapshot.
 #[derive(Default)]
 struct LastSnapshot {
     snapshot: Option<LogId>,

@@ -43,7 +43,8 @@ pub(super) struct Parts {
     disk: Disk,
     /// Signals the proposer to stop.
     closing: CancellationToken,
-    /// Set before openraft is shut down.
+    /// Set before openraft is shut down, so that the supervisor does not treat its exit as a fatal
+    /// error.
     stopping: Arc<AtomicBool>,
 }
 

@@ -20,7 +20,7 @@ pub type AppendRequest<M> = raft::AppendEntriesRequest<TypeConfig<M>>;
 /// One chunk of a leader's snapshot.
 #[derive(Clone)]
 pub struct SnapshotChunk {
-    /// The leader's vote.
+    /// The sending leader's Raft vote: its term and server id.
     pub vote: Vote,
     /// The metadata of the whole snapshot.
     pub meta: SnapshotMeta,
@@ -49,9 +49,8 @@ impl AppendResponse {
         !matches!(self, Self::HigherVote(_))
     }
 
-    /// Rejects a `HigherVote` response unless the responding server has a voter's certificate, so
-    /// that a non-voter cannot make the leader step down. If the higher vote is real, a voter will
-    /// report it too.
+    /// Rejects a `HigherVote` response (a newer term) if `is_voter` reports that the responding
+    /// server is not a voter. This prevents a non-voter from making the leader step down.
     ///
     /// # Errors
     /// Returns [`TransportError::Refused`] if a non-voter reports a higher vote.
@@ -66,12 +65,13 @@ impl AppendResponse {
 /// A candidate's request for a vote or a pre-vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VoteRequest {
-    /// The candidate's vote. In a pre-vote it is hypothetical, and not stored anywhere.
+    /// The candidate's term and server id. In a pre-vote, this is the term that the candidate would
+    /// use, and no server stores it.
     pub vote: Vote,
     /// The id of the last entry in the candidate's log.
     pub last_log_id: Option<LogId>,
-    /// The vote of the leader that is transferring leadership to the candidate. It overrides that
-    /// leader's lease.
+    /// The term and id of the current leader, if it is transferring leadership to this candidate.
+    /// Voters may then grant the vote without waiting for that leader's lease to expire.
     pub transfer_from: Option<Vote>,
 }
 
@@ -122,7 +122,7 @@ impl<M: Machine> From<VoteResponse> for raft::VoteResponse<TypeConfig<M>> {
 /// so that they may vote for the successor at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferLeaderRequest {
-    /// The leader's vote.
+    /// The Raft vote (term and server id) of the leader that is stepping down.
     pub vote: Vote,
     /// The next leader. It starts an election once it has synced the entry `last_log_id`.
     pub to: ServerId,
@@ -158,7 +158,8 @@ pub enum TransportError {
 /// check every [`AppendResponse`] with [`AppendResponse::validate`].
 #[async_trait::async_trait]
 pub trait Transport<M: Machine>: Send + Sync + 'static {
-    /// Waits until this server can send messages. It starts no election before then.
+    /// Waits until the transport is ready to send messages. This server does not start an election
+    /// until then.
     async fn until_open(&self) {}
 
     /// Sends log entries or a heartbeat.

@@ -37,7 +37,8 @@ pub struct TypeConfig<M>(PhantomData<fn() -> M>);
 
 impl<M: Machine> RaftTypeConfig for TypeConfig<M> {
     type D = Batch<M>;
-    /// Replies do not go through openraft: see [`super::pending`].
+    /// openraft's response type, which is unused. [`super::pending`] delivers command results to
+    /// callers instead.
     type R = ();
     type NodeId = ServerId;
     type Node = Peer;
@@ -97,7 +98,8 @@ pub struct Batch<M: Machine> {
 
 /// The commands of one proposal.
 pub struct Part<M: Machine> {
-    /// The proposal's header; `None` for a batch that belongs to no client session.
+    /// The proposal's id and required term. `None` if the log entry stores its commands without
+    /// proposal headers.
     pub header: Option<ProposalHeader>,
     /// The commands, in the order in which they are applied.
     pub commands: Arc<[M::Command]>,

@@ -55,7 +55,8 @@ impl CertificateKey {
         Ok(key)
     }
 
-    /// Returns the raw key bytes, for sealing the key or encrypting with it.
+    /// Returns the raw key bytes, for use as an encryption key or to encrypt the key itself for
+    /// storage.
     pub fn expose_bytes(&self) -> &[u8; LENGTH] {
         &self.0
     }

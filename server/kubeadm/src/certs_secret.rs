@@ -71,8 +71,8 @@ const EXTERNAL: [SharedFile; 9] = [
 ];
 
 impl EtcdTopology {
-    /// Returns the shared files of this topology. kubeadm rejects a Secret that lacks an entry for
-    /// any of them.
+    /// Returns the certificate and key files that control-plane nodes share in this etcd topology.
+    /// kubeadm requires an entry for each of them in the `kubeadm-certs` Secret.
     pub fn shared_files(self) -> &'static [SharedFile] {
         match self {
             Self::Stacked => &STACKED,
@@ -98,10 +98,12 @@ pub struct Owner {
 /// An error building or decrypting the `kubeadm-certs` Secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertsSecretError {
-    /// The file does not belong to the etcd topology.
+    /// The named file is not one that `kubeadm-certs` holds for the cluster's etcd topology
+    /// (stacked or external).
     #[error("file {0:?} does not belong to this etcd topology")]
     ForeignFile(String),
-    /// The Secret lacks an entry that the topology requires.
+    /// The `kubeadm-certs` Secret lacks the named entry, which the cluster's etcd topology
+    /// requires.
     #[error("{NAME} has no entry {0:?}")]
     Missing(String),
     /// A non-empty value is not the base64 encoding of a nonce, ciphertext and tag.

@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use super::endpoint::{DEFAULT_PORT, Endpoint};
 
-/// Namespace of the ConfigMap.
+/// The namespace of the `kubeadm-config` ConfigMap.
 pub const NAMESPACE: &str = "kube-system";
 /// Name of the ConfigMap.
 pub const CONFIG_MAP: &str = "kubeadm-config";

@@ -13,8 +13,8 @@ use crate::{
 };
 
 /// Returns all validation errors in a spec: those from [`ClusterSpec::faults`] and those that
-/// depend on the Kubernetes version. If the spec contains secrets, only those are reported, because
-/// other errors quote values.
+/// depend on the Kubernetes version. If the spec contains secrets, returns only the errors about
+/// those secrets, because other error messages could quote them.
 #[must_use]
 pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     let secrets = spec_secrets::faults(spec);
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn kubernetes_specific_errors_name_their_field() {
+    fn errors_for_violated_kubernetes_rules_include_the_field_path() {
         let errors = |pool: serde_json::Value, kubeadm: serde_json::Value| {
             let mut whole = json!({ "name": "w", "role": "worker" });
             whole.as_object_mut().unwrap().extend(pool.as_object().unwrap().clone());

@@ -40,9 +40,9 @@ pub struct Rendered {
     pub file: SecretText,
     /// The same documents with Muster's tokens and keys redacted, for display.
     pub masked: String,
-    /// The phases to skip, from both Muster and the cluster file. They are also written to the
-    /// file, except for `v1beta2`, which lacks the field. A `--skip-phases` flag *replaces* the
-    /// list in the file, so a caller that passes the flag must include these phases.
+    /// The kubeadm phases to skip, from both Muster and the cluster file. The rendered
+    /// configuration also lists them, except in `v1beta2`. A caller that passes `--skip-phases`
+    /// must include these phases, because the flag *replaces* the configured list.
     pub skip_phases: Vec<String>,
 }
 
@@ -58,9 +58,9 @@ pub enum ConfigError {
     /// A subnet field is not a comma-separated list of CIDRs.
     #[error("{field} {value:?} is not a CIDR such as 10.244.0.0/16, or two comma-separated CIDRs")]
     Subnet {
-        /// The field's name.
+        /// The name of the subnet field, such as `podSubnet`.
         field: &'static str,
-        /// The invalid value.
+        /// The value that is not a valid list of CIDRs.
         value: String,
     },
     /// The cluster's DNS domain is not a valid DNS name.
@@ -69,9 +69,9 @@ pub enum ConfigError {
     /// A path that must be absolute is relative.
     #[error("{field} {value:?} is not an absolute path")]
     RelativePath {
-        /// The field's name.
+        /// The name of the field that requires an absolute path.
         field: &'static str,
-        /// The invalid value.
+        /// The relative path that was given.
         value: String,
     },
     /// The init configuration has too many bootstrap tokens. kubeadm creates them sequentially, at

@@ -115,7 +115,8 @@ impl Subject {
 }
 
 /// Returns the RBAC objects that give Muster's leader access to a cluster, to be applied after
-/// `kubeadm init`. Set `policies` if the API server supports admission policies.
+/// `kubeadm init`. If `policies` is set, the result includes the admission policy that restricts
+/// the leader's writes to Secrets.
 ///
 /// # Errors
 /// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.

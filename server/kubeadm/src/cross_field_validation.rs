@@ -28,8 +28,8 @@ use crate::node_specific_flags::{self, ClusterHosts};
 enum Severity {
     /// The configuration can't work and is rejected.
     Refused,
-    /// An error before `kubeadm init`, while the subnets can still be changed, and only a warning
-    /// afterwards.
+    /// The problem is an error before `kubeadm init`, while the cluster's subnets can still be
+    /// changed. Afterwards it is only a warning.
     ErrorBeforeInit,
     /// Only a warning, because the value may be intentional.
     Warning,
@@ -39,7 +39,7 @@ enum Severity {
 struct Findings(Vec<(Severity, Fault)>);
 
 impl Findings {
-    /// Adds a finding. `field` is relative to `spec:`.
+    /// Records a validation problem for `field`, a path relative to `spec:` in the cluster file.
     fn add(&mut self, severity: Severity, field: &str, problem: impl Into<String>) {
         self.0.push((severity, Fault { field: format!("spec.{field}"), problem: problem.into() }));
     }
@@ -79,9 +79,9 @@ pub(crate) fn known(spec: &ClusterSpec) -> ClusterHosts {
     ClusterHosts { nodes: nodes.collect(), endpoint: spec.endpoint_host().to_owned() }
 }
 
-/// Returns the cross-field errors that cause `spec` to be rejected. `running` is the stored spec if
-/// the cluster already has a control plane. Errors that `running` also has are omitted, because
-/// they would block every later change.
+/// Returns the cross-field errors that cause `spec` to be rejected. For a cluster that already has
+/// a control plane, pass its stored spec as `running`. Only new errors are then returned, so that
+/// existing ones do not block every change.
 #[must_use]
 pub fn refusals(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Vec<Fault> {
     // List entries may be reordered, so ignore their indices.

@@ -26,8 +26,8 @@ enum Host {
 /// An error parsing an endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EndpointError {
-    /// The port is missing. It is required because kubeadm would fall back to another node's bind
-    /// port.
+    /// The endpoint has no port. Muster requires one, because kubeadm would otherwise use the bind
+    /// port of one node's API server.
     #[error("endpoint {0:?} has no port (expected HOST:PORT, such as k8s.example.org:{DEFAULT_PORT})")]
     NoPort(String),
     /// The port is not a number from 1 to 65535.

@@ -9,11 +9,11 @@ use crate::config::{Arg, read_args};
 
 /// The path of the API server's settings, relative to `kubeadm:`.
 pub(crate) const API_SERVER: &str = "cluster.apiServer";
-/// The path of the controller manager's settings.
+/// The path of the controller manager's settings, relative to `kubeadm:` in the cluster file.
 pub(crate) const CONTROLLER_MANAGER: &str = "cluster.controllerManager";
-/// The path of the scheduler's settings.
+/// The path of the scheduler's settings, relative to `kubeadm:` in the cluster file.
 pub(crate) const SCHEDULER: &str = "cluster.scheduler";
-/// The path of the stacked etcd settings.
+/// The path of the stacked etcd settings, relative to `kubeadm:` in the cluster file.
 pub(crate) const ETCD: &str = "cluster.etcd.local";
 /// The paths of the kubelet settings for the first control-plane node and for all other nodes.
 pub(crate) const KUBELETS: [&str; 2] = ["init.nodeRegistration", "join.nodeRegistration"];
@@ -35,7 +35,8 @@ pub(crate) struct Flags {
 }
 
 impl Flags {
-    /// Reads the flags of a component. `program` is one of this module's path constants.
+    /// Reads the flags of a component. `program` is the path of the component's settings, such as
+    /// [`API_SERVER`].
     pub(crate) fn for_component(fields: &KubeadmFields, program: &str) -> Self {
         let name = if KUBELETS.contains(&program) { "kubeletExtraArgs" } else { "extraArgs" };
         let path = format!("{program}.{name}");
@@ -79,7 +80,8 @@ const FILES: [(&str, &[&str]); 3] = [
 
 /// A file that a control-plane component reads at startup.
 pub(crate) struct NeededFile {
-    /// The component, as one of this module's path constants.
+    /// The component that reads the file, identified by the path of its settings, such as
+    /// [`API_SERVER`].
     pub(crate) program: &'static str,
     /// The path of the flag that names the file, relative to `kubeadm:`.
     pub(crate) flag: String,

@@ -6,7 +6,7 @@ pub use muster_cluster::Role;
 
 /// The prefix of every bootstrap group name.
 const PREFIX: &str = "system:bootstrappers:";
-/// The maximum number of characters after the prefix.
+/// The maximum number of characters in a bootstrap group name after `system:bootstrappers:`.
 const REST_MAX: usize = 256;
 
 /// kubeadm's default group for bootstrap tokens. It can read `kubeadm-certs`, and its CSRs are
@@ -20,7 +20,7 @@ pub struct BootstrapGroup(String);
 /// An error parsing a bootstrap group name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
-    /// The prefix is missing.
+    /// The group name does not start with `system:bootstrappers:`.
     #[error("group {0:?} does not begin with {PREFIX:?}")]
     Prefix(String),
     /// The part after the prefix is empty, too long, or has a character that is not allowed.

@@ -87,8 +87,8 @@ pub struct Survey {
     pub front_proxy_ca: String,
 }
 
-/// Builds the cluster data from a `ClusterConfiguration` alone, assuming that the cluster runs the
-/// configured version.
+/// Builds a [`Survey`] from a `ClusterConfiguration` alone, assuming that the cluster runs the
+/// configured Kubernetes version.
 impl From<ClusterConfiguration> for Survey {
     fn from(configuration: ClusterConfiguration) -> Self {
         let version = configuration.kubernetes_version.clone();
@@ -101,7 +101,7 @@ impl From<ClusterConfiguration> for Survey {
 pub struct CompatibilityReport {
     /// The reasons why no control-plane node can be added. Empty if one can.
     pub workers_only: Vec<String>,
-    /// Other warnings that the user should see before a node joins.
+    /// Warnings to show the user before a node joins, apart from the reasons in `workers_only`.
     pub notes: Vec<String>,
 }
 
@@ -166,8 +166,9 @@ impl Survey {
         self.published_endpoint().filter(is_bare).or_else(|| written.endpoint())
     }
 
-    /// Compares the stored configuration with the running cluster. If `has_pki` is set, the
-    /// prerequisites for new control-plane nodes are also reported.
+    /// Compares kubeadm's stored configuration with the running cluster. If `has_pki` is set,
+    /// meaning that Muster has the cluster's CA keys, also reports the prerequisites for new
+    /// control-plane nodes.
     #[must_use]
     pub fn verdict(&self, has_pki: bool) -> CompatibilityReport {
         let mut verdict = CompatibilityReport::default();
@@ -217,7 +218,8 @@ impl Survey {
         ))
     }
 
-    /// Adds a note for each cluster problem that prevents workers from joining or working.
+    /// Adds a warning to `notes` for each cluster problem that would prevent a worker node from
+    /// joining or running correctly.
     fn check_worker_prerequisites(&self, configuration: &ClusterConfiguration, notes: &mut Vec<String>) {
         if self.kubelet == Lookup::Absent {
             notes.push(

@@ -14,10 +14,11 @@ use super::token::BootstrapToken;
 pub struct JoinCommand<'a> {
     /// The cluster discovery method.
     pub discovery: DiscoveryMethod<'a>,
-    /// The bootstrap token. Token discovery requires both usages.
+    /// The bootstrap token. For token discovery, it must have the `signing` and `authentication`
+    /// usages.
     pub token: &'a BootstrapToken,
-    /// The certificate key of the current `kubeadm-certs` for a control-plane node, or `None` for a
-    /// worker.
+    /// The certificate key that decrypts `kubeadm-certs` when joining a control-plane node, or
+    /// `None` when joining a worker.
     pub control_plane: Option<&'a CertificateKey>,
     /// The bind port of a control-plane node's API server, if it is not kubeadm's default.
     pub api_port: Option<u16>,
@@ -56,9 +57,11 @@ pub struct Https<'a> {
     pub url: &'a str,
     /// The server's root certificate in PEM, if it is not in the machine's trust store.
     pub root: Option<&'a str>,
-    /// Whether to put the token in the URL's userinfo, in which case the downloaded file also
-    /// contains the token. kubeadm sends userinfo as an `Authorization` header and omits the
-    /// password from errors, whereas a token in the URL path would appear in proxy logs.
+    /// Whether to send the bootstrap token in the URL's userinfo (`user:password@`). The downloaded
+    /// discovery file then contains the token too.
+    ///
+    /// Userinfo is safer than the URL path, which appears in proxy logs: kubeadm sends userinfo as
+    /// an `Authorization` header and omits the password from errors.
     pub embedded: bool,
 }
 
@@ -135,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn command_for_ca_bundle_matches_kubeadm_output() {
+    fn join_command_matches_kubeadm_output_for_a_bundle_of_several_cas() {
         let mut bundle = testing::bytes("cluster-rsa/pki/ca.crt");
         bundle.extend(testing::bytes("ca/openssl/root.crt"));
         let line = JoinCommand {
@@ -221,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn https_command_passes_root_certificate_through_posix_shell() {
+    fn https_discovery_command_gives_kubeadm_the_root_certificate_when_run_in_a_posix_shell() {
         let root = testing::text("cluster-rsa/pki/ca.crt");
         let line = by_https(Some(&root), false, None);
         // Use a real shell, with kubeadm stubbed by a function that prints its input.

@@ -22,15 +22,15 @@ pub struct ConvertedConfig {
     /// The fields that were dropped, each with the reason. Their values are omitted, because some
     /// are tokens and keys.
     pub excluded: Vec<String>,
-    /// The remaining errors and warnings about the spec, each with its field.
+    /// The validation errors and warnings for the converted spec, each with its field path.
     pub warnings: Vec<String>,
 }
 
 /// An error converting a kubeadm configuration file.
 #[derive(Debug, thiserror::Error)]
 pub enum KubeadmFileError {
-    /// The document with this 1-based number is not YAML with a `kind`. The offending text is
-    /// omitted, because it may contain a token.
+    /// A document in the file is not valid YAML or has no `kind`. Holds the document's 1-based
+    /// position, but not its text, which may contain a token.
     #[error(
         "document {0} is not valid YAML with a `kind`: check for tabs, duplicate keys, a missing `---`, and shell \
          or template syntax"
@@ -225,8 +225,8 @@ fn drop_unsupported_fields(
     fields
 }
 
-/// Removes the value at a path such as `etcd.local.extraArgs.name`, or else its nearest existing
-/// parent.
+/// Removes the value at a path such as `etcd.local.extraArgs.name`. If the path does not exist,
+/// removes its nearest existing parent instead.
 fn remove(tree: &mut Value, path: &str) {
     let mut pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
     while let Some((parent, name)) = pointer.rsplit_once('/') {

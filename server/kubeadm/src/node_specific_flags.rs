@@ -16,17 +16,19 @@ use crate::flags::{API_SERVER, CONTROLLER_MANAGER, ETCD, Flags, KUBELETS, SCHEDU
 /// The rule that decides whether a value is node-specific.
 #[derive(Clone, Copy)]
 enum Kind {
-    /// Hosts or URLs to listen on. Allowed if each is an address that every node has.
+    /// The value lists hosts or URLs to listen on. It is node-specific unless every node has each
+    /// address, as with a loopback address.
     Listens,
-    /// An address to advertise. Allowed if it is valid on every node, which includes the address of
-    /// the control-plane endpoint.
+    /// The value is an address to advertise. It is node-specific unless it is valid on every node,
+    /// like the address of the control-plane endpoint.
     Announces,
     /// A value that is always node-specific.
     Own,
-    /// Node labels. Allowed unless they include the host name label.
+    /// The value is a list of node labels. It is node-specific if it includes
+    /// `kubernetes.io/hostname`.
     Labels,
-    /// A path or a host. It causes a warning if it contains the name or address of exactly one
-    /// node.
+    /// The value is a path or a host. It is reported as possibly node-specific if it contains the
+    /// name or address of exactly one node.
     Mentions,
 }
 
@@ -49,7 +51,8 @@ const CONTROLLER_FLAGS: &[(&str, Kind)] = &[
     ("tls-private-key-file", Mentions),
 ];
 
-/// The flags to check, by component.
+/// The flags that may hold a node-specific value, grouped by component, each with the rule for
+/// checking it.
 const FLAGS: [(&str, &[(&str, Kind)]); 6] = [
     (
         API_SERVER,
@@ -90,7 +93,8 @@ const FLAGS: [(&str, &[(&str, Kind)]); 6] = [
     (KUBELETS[1], KUBELET_FLAGS),
 ];
 
-/// The fields to check, by path relative to `kubeadm:`.
+/// The kubeadm fields that may hold a node-specific value, each as its path relative to `kubeadm:`
+/// and the rule for checking it.
 const FIELDS: [(&str, Kind); 12] = [
     ("cluster.etcd.external.certFile", Mentions),
     ("cluster.etcd.external.keyFile", Mentions),

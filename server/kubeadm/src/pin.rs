@@ -18,7 +18,8 @@ pub enum PinError {
     /// The certificates are in an unsupported format.
     #[error("this is {form}; convert it with: {command}")]
     OtherForm {
-        /// A description of the format, including its article.
+        /// The name of the unsupported certificate format, starting with "a" or "an" so that it
+        /// fits in the error message.
         form: &'static str,
         /// The command that converts the file to PEM certificates.
         command: &'static str,
@@ -176,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn pin_survives_renewal_with_same_key() {
+    fn ca_pin_is_unchanged_if_the_certificate_is_renewed_with_the_same_key() {
         assert_eq!(
             pins(&testing::bytes("ca/openssl/req-rsa2048.crt")),
             pins(&testing::bytes("ca/openssl/req-rsa2048-renewed.crt"))
@@ -208,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn private_key_gives_specific_error() {
+    fn private_key_is_rejected_with_a_dedicated_error() {
         for key in ["ca/openssl/req-p256.key", "cluster-rsa/pki/ca.key"] {
             assert_eq!(pins(&testing::bytes(key)), Err(PinError::PrivateKey));
         }

@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn all_bound_roles_exist_in_kubeadm_cluster() {
+    fn bindings_refer_only_to_roles_that_kubeadm_creates() {
         let objects = kubeadms_objects();
         for binding in all(Role::ControlPlane, CsrApproval::Auto) {
             let role = &binding["roleRef"];

@@ -11,8 +11,9 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// The fields that Muster reads again after `kubeadm init`: for joins, certificate renewals and
-/// upgrades. Any field that is not listed is assumed to have no effect.
+/// The `kubeadm` fields of a cluster file that Muster still uses after `kubeadm init`, for joins,
+/// certificate renewals and upgrades. Changes to other `kubeadm` fields are assumed to have no
+/// effect on a running cluster.
 const REREAD_FIELDS: [&str; 4] = [
     "spec.kubeadm.join",
     "spec.kubeadm.cluster.certificateValidityPeriod",

@@ -10,7 +10,7 @@ use muster_cluster::{ClusterSpec, Fault, KubeadmFields};
 use regex::{Regex, RegexBuilder};
 use serde_json::Value;
 
-/// The message for each secret found. It never includes the value.
+/// The validation message for a secret found in a cluster spec. It never includes the secret.
 pub const PROBLEM: &str = "this looks like a secret, but a cluster file is stored unencrypted and visible to every user: move it to a \
      file on the machines and reference that (a file flag with extraVolumes, or patches.directory)";
 
@@ -46,8 +46,8 @@ static FORMS: LazyLock<Regex> = LazyLock::new(|| {
     ])
 });
 
-/// Values that are not secret under any name: empty, a boolean, a file path, a variable, and the
-/// types of etcd's `auth-token`.
+/// Matches values that are never treated as secrets, whatever the field name: an empty string, a
+/// boolean, a file path, a `$(VARIABLE)` reference, or a token type for etcd's `--auth-token`.
 static HARMLESS: LazyLock<Regex> = LazyLock::new(|| {
     any_of(&[
         "^$",
@@ -91,7 +91,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Returns false if the value itself is a secret. Otherwise removes the secrets nested in it.
+    /// Removes the secrets nested in `value` and records their paths. Returns `false` if `value`
+    /// itself is a secret, which the caller must then remove.
     fn keeps(&mut self, path: &str, name: &str, value: &mut Value) -> bool {
         if self.is_secret(name, value) {
             self.found.push(Fault { field: path.to_owned(), problem: PROBLEM.to_owned() });

@@ -11,7 +11,7 @@ use crate::flags::{CONTROLLER_MANAGER, Flags};
 
 /// The default Service subnet (kubeadm's `DefaultServicesSubnet`).
 const DEFAULT_SERVICE_SUBNET: &str = "10.96.0.0/12";
-/// The default Pod subnet of a new cluster. kubeadm has no default, and Flannel expects this one.
+/// The default Pod subnet of a new cluster. It matches Flannel's default, because kubeadm has none.
 const DEFAULT_POD_SUBNET: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16);
 /// Minimum host bits: kubeadm requires at least 10 service addresses.
 const SERVICE_BITS_MIN: u8 = 4;
@@ -130,8 +130,8 @@ pub fn node_cidr_shortage(spec: &ClusterSpec, nodes: usize) -> Option<String> {
     })
 }
 
-/// Returns the configured Pod and Service subnets, each with its field path. The kubeadm fields
-/// take precedence.
+/// Returns the configured Pod and Service subnets, each with its field path. Values in
+/// `spec.kubeadm` take precedence over those in `spec.kubernetes`.
 pub(crate) fn configured_subnets(spec: &ClusterSpec) -> [Option<(&'static str, &str)>; 2] {
     let kubernetes = &spec.kubernetes;
     let networking = &spec.kubeadm.cluster["networking"];

@@ -136,8 +136,8 @@ fn first_invalid_character(text: &str) -> Option<usize> {
     text.chars().position(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit())).map(|index| index + 1)
 }
 
-/// Appends `count` random characters. Bytes of 252 and above are discarded to avoid modulo bias,
-/// because 256 is not a multiple of 36.
+/// Appends `count` random characters from the 36-character token alphabet to `text`. Random bytes
+/// of 252 and above are discarded to avoid modulo bias.
 fn generate_symbols(count: usize, text: &mut String) -> Result<(), EntropyError> {
     const UNBIASED_LIMIT: u8 = (256 / SYMBOLS.len() * SYMBOLS.len()) as u8;
     let mut pool = Zeroizing::new([0u8; 32]);

@@ -16,8 +16,8 @@ pub const NEWEST_MINOR: u32 = 36;
 pub const TESTED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 36];
 /// The maximum number of minor versions by which a kubelet may be older than kubeadm.
 const KUBELET_SKEW: u32 = 3;
-/// The maximum number of minor versions by which a cluster may be older than kubeadm on a joining
-/// machine.
+/// The maximum number of minor versions by which a joining machine's kubeadm may be newer than the
+/// cluster.
 const CLUSTER_SKEW: u32 = 1;
 
 /// A Kubernetes version such as `v1.36.2`, `v1.37.0-rc.1` or `v1.34.3+fips.1`. Suffixes are
@@ -123,9 +123,9 @@ impl KubernetesVersion {
         self.patch
     }
 
-    /// Checks whether both versions have the same minor and patch numbers. Suffixes are ignored,
-    /// because vendors also put theirs in the pre-release part (`-eks-1-34-7`), and their binaries
-    /// often report a different suffix than their image tags.
+    /// Checks whether both versions have the same minor and patch numbers. Pre-release and build
+    /// suffixes are ignored, because a vendor's binaries and image tags often have different
+    /// suffixes (such as `-eks-1-34-7`) for the same release.
     pub fn is_same_release(&self, other: &Self) -> bool {
         (self.minor, self.patch) == (other.minor, other.patch)
     }
@@ -185,11 +185,11 @@ impl Ord for KubernetesVersion {
 /// An API version of kubeadm's configuration files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigApi {
-    /// Kubernetes 1.20 and 1.21.
+    /// kubeadm API `v1beta2`, which Muster uses for Kubernetes 1.20 and 1.21.
     V1Beta2,
-    /// Kubernetes 1.22 to 1.30.
+    /// kubeadm API `v1beta3`, which Muster uses for Kubernetes 1.22 to 1.30.
     V1Beta3,
-    /// Kubernetes 1.31 and later.
+    /// kubeadm API `v1beta4`, which Muster uses for Kubernetes 1.31 and later.
     V1Beta4,
 }
 

@@ -17,7 +17,8 @@ pub use muster_state::record::AuditRecord;
 /// signature's certificates each take about 2 KiB.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 
-/// The final line of an audit log export: the head of the log, signed by a voter.
+/// The final line of an audit log export: the sequence number and hash of the last record, signed
+/// by a voting server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SignedHead {
@@ -31,13 +32,13 @@ pub struct SignedHead {
     pub signed_ms: u64,
     /// The voter's certificate chain in DER, leaf first.
     chain: Vec<Bytes>,
-    /// An ECDSA P-256 signature with SHA-256 (ASN.1). It covers `muster/audit-head/v1`, a zero
-    /// byte, and a JSON list of the fields above except `chain`.
+    /// The ECDSA P-256 signature with SHA-256, in ASN.1 encoding. The signed data is
+    /// `muster/audit-head/v1`, a zero byte, and the JSON list `[fleet, last, head, signed_ms]`.
     signature: Bytes,
 }
 
 impl SignedHead {
-    /// Signs the head of the log with this server's key.
+    /// Signs the sequence number and hash of the last audit record with this server's key.
     ///
     /// # Errors
     /// Returns an [`IdentityError`] if signing fails.
@@ -52,7 +53,8 @@ impl SignedHead {
         Ok(Self { fleet: fleet.to_owned(), last, head, signed_ms, chain, signature: Bytes(signature) })
     }
 
-    /// Serializes the signed head as one line of JSON, without a trailing newline.
+    /// Serializes this signed final line of an audit log export as JSON, without a trailing
+    /// newline.
     pub fn line(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
@@ -77,7 +79,7 @@ fn signed(fleet: &str, last: u64, head: Digest, signed_ms: u64) -> Vec<u8> {
 /// The result of successfully verifying an audit log export.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verified {
-    /// The signed head, which includes the number of records.
+    /// The export's signed final line, which includes the number of records.
     pub head: SignedHead,
     /// The ID of the voter that signed the export.
     pub server: String,
@@ -98,7 +100,7 @@ pub enum AuditError {
     /// The export is truncated: the signed final line is missing.
     #[error("the export is truncated: the signed final line is missing")]
     Cut,
-    /// There is data after the signed line.
+    /// The export has more data after its signed final line. Holds the line number of that data.
     #[error("line {0} comes after the signed final line")]
     Trailing(u64),
     /// The signed final line does not match the records in the export.

@@ -1,13 +1,14 @@
 //! Certificates that Muster issues, checks and imports.
 //!
-//! `fleet` holds the fleet's own CAs and `anchors` their certificates. `issue` and `request` issue
-//! leaf certificates from them. `cluster` generates the PKI of a new Kubernetes cluster before any
-//! machine exists. `import` reads the PKI of an existing cluster, and `kubeconfig` the credentials
-//! for its API.
+//! - `fleet`: the fleet's own CAs, with their keys.
+//! - `anchors`: the certificates of those CAs, used to verify peers.
+//! - `request` and `issue`: validate CSRs and issue leaf certificates from those CAs.
+//! - `cluster`: generates the PKI of a new Kubernetes cluster before any machine exists.
+//! - `import` and `kubeconfig`: read the PKI and API credentials of an existing cluster.
 //!
 //! The current time is always a parameter, in milliseconds since the Unix epoch. Keys are returned
-//! only as secret types, for the caller to seal. This module stores nothing, and peer verification
-//! is implemented in `muster-trust`.
+//! only as secret types, for the caller to encrypt. This module stores nothing, and peer
+//! verification is implemented in `muster-trust`.
 
 mod anchors;
 mod certificate;

@@ -1,12 +1,17 @@
-//! Encryption of every secret before it enters the Raft log.
+//! Encryption (sealing) of every secret before it enters the Raft log.
 //!
-//! `secret` has the in-memory secret types. `key_source` and `seal_key` load a server's seal key,
-//! which wraps the data keys and the server's own secrets (`wrapping`, `data_key`). `handover`
-//! transfers data keys to another voter, and `stored` defines their format in the replicated state.
-//! `sealer` encrypts secrets with the data keys.
+//! Secrets are encrypted with data keys, which all voters share. Each server encrypts (wraps) the
+//! data keys and its own private keys with its own seal key.
 //!
-//! This module does no authorization. Callers must first have access to a secret authorized through
-//! the Raft log.
+//! - `secret`: the in-memory secret types.
+//! - `key_source` and `seal_key`: load a server's seal key.
+//! - `wrapping` and `data_key`: encrypt keys with the seal key.
+//! - `handover`: transfers data keys to another voter.
+//! - `stored`: the format of data keys in the replicated state.
+//! - `sealer`: encrypts secrets with the data keys.
+//!
+//! This module does no authorization. Before accessing a secret, callers must get the access
+//! authorized through the Raft log.
 
 mod aead;
 mod data_key;

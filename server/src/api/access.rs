@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn role_that_may_watch_may_also_list_every_watched_kind() {
+    fn role_that_can_call_watch_can_also_list_every_kind_of_watched_object() {
         use muster_proto::admin::v1::Kind;
         let role = |call: &str| required_role(&format!("/muster.admin.v1.AdminService/{call}"));
         for kind in (1..).map_while(|number| Kind::try_from(number).ok()) {

@@ -6,8 +6,9 @@ use rustls::{pki_types::UnixTime, time_provider::TimeProvider};
 
 use crate::store::StateStore;
 
-/// A rustls time provider backed by `StateStore::clock_ms`, so that a server whose own clock has jumped
-/// still accepts the same certificates as its peers.
+/// A rustls time provider that returns the local time, corrected if a quorum of voters disagrees
+/// with it (`StateStore::clock_ms`). A server whose own clock has jumped therefore still accepts
+/// the same certificates as its peers.
 pub struct FleetClock(pub StateStore);
 
 impl fmt::Debug for FleetClock {

@@ -11,7 +11,7 @@ use tonic::transport::{Channel, Endpoint, Server};
 use super::{admin::Admin, listener::Accepted, middleware::Guarded};
 use crate::telemetry::grpc::GrpcMetrics;
 
-/// The buffer size in each direction, in bytes.
+/// The buffer size of an in-process connection to the admin service, in bytes per direction.
 const BUFFER_SIZE: usize = 64 * 1024;
 
 /// The admin service wrapped in its authorization checks.

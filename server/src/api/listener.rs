@@ -49,25 +49,27 @@ use crate::{
 /// The maximum number of connections per listener that have not completed their handshake. Each may
 /// hold an incomplete handshake message in memory.
 pub(crate) const ARRIVING_MAX: usize = 6_144;
-/// The number of slots for connections awaiting their handshake that are reserved for client
-/// networks with few such connections. An attacker needs 128 more networks to exhaust this reserve.
+/// The part of [`ARRIVING_MAX`] that is reserved for client networks (IPv4 addresses or IPv6 /64s)
+/// with few pending handshakes. An attacker needs 128 more networks to exhaust this reserve.
 const ARRIVING_RESERVE: usize = 1_024;
 /// The maximum number of connections from one client network that have not completed their
 /// handshake. It is high because thousands of machines behind one address may reconnect at once.
 const ARRIVING_PER_NETWORK_MAX: usize = 4_096;
-/// The timeout for receiving the `ClientHello`. The rest of the handshake gets the same time again.
-/// It allows 10 round trips on a slow network.
+/// The timeout for each of the two phases of a TLS handshake: receiving the `ClientHello`, and
+/// completing the handshake. It allows 10 round trips on a slow network.
 const HANDSHAKE_STEP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum size of a `ClientHello`, in bytes. Muster's clients and browsers send less than 2
 /// KiB, including post-quantum keys.
 pub(crate) const CLIENT_HELLO_MAX: u64 = 8 * 1024;
 /// The maximum number of handshakes processed concurrently.
 const HANDSHAKES_MAX: usize = 1_024;
-/// The maximum number of concurrent handshakes per client network, enough for about 1,000 per
-/// second. A network that reaches this limit does not delay other networks.
+/// The maximum number of concurrent TLS handshakes per client network (IPv4 address or IPv6 /64),
+/// enough for about 1,000 handshakes per second. A network that reaches this limit does not delay
+/// other networks.
 const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
-/// The maximum time for which a handshake holds its concurrency permits. The server's part takes
-/// about 1 ms, and the rest is spent waiting for the client.
+/// The maximum time for which a TLS handshake counts against the limits on concurrent handshakes.
+/// After that it releases its semaphore permits and continues, because the server's work takes
+/// about 1 ms and the rest is waiting for the client.
 ///
 /// This is short enough that, even if all other connections from a network stall, a new one gets
 /// its permits within [`HANDSHAKE_STEP_TIMEOUT`].
@@ -130,8 +132,8 @@ impl Connection {
         }
     }
 
-    /// Waits for the future that `reason` returns, and then closes the connection and all its
-    /// streams within about 1 s. Only the first call has an effect.
+    /// Spawns a task that closes this connection once the future returned by `reason` completes.
+    /// Active calls get about 1 s to finish. Only the first call to this method has an effect.
     pub(crate) fn close_when<F: Future<Output = ()> + Send + 'static>(&self, reason: impl FnOnce() -> F) {
         if self.is_watched.swap(true, Ordering::Relaxed) {
             return;

@@ -31,8 +31,9 @@ pub const SERVERS: &str = "muster-servers";
 /// The response header that lists removed servers: the fleet id, a slash, and comma-separated
 /// server ids. The CLI uses it to reject those servers, as agents do.
 pub const REMOVED: &str = "muster-removed-servers";
-/// The response header with the milliseconds since a quorum last confirmed this server's state.
-/// Present only if that exceeds the failover time, in which case the response may be stale.
+/// The response header that reports how many milliseconds ago a quorum last confirmed that this
+/// server's state is current. It is sent only if that is longer than a leader failover takes, and
+/// warns that the response may be stale.
 pub const UNCONFIRMED: &str = "muster-unconfirmed-ms";
 /// The maximum size of the URL list header, in bytes. 64 servers need 3 KiB, and clients accept 16
 /// KiB of headers.
@@ -87,9 +88,9 @@ pub fn guard<S: Grpc>(service: S, listener: Listener) -> Guarded<S> {
     Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), users: None }) }
 }
 
-/// Wraps the admin service in its access checks, which include the caller's role, and adds fleet
-/// headers to responses. Most calls wait for the `serves` token, which is cancelled to signal that
-/// the server is ready.
+/// Wraps the admin service in its access checks, which include the caller's role, and adds the
+/// `muster-*` headers to responses. Most calls wait until the server is ready, which the caller
+/// signals by cancelling `serves`.
 pub fn guard_users<S: Grpc>(service: S, server: Server, serves: CancellationToken) -> Guarded<S> {
     let (listener, users) = (Listener::Users, Some((Arc::new(server), serves)));
     Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), users }) }
@@ -190,7 +191,8 @@ fn begin_call(request: &Request) -> Option<Call> {
     request.extensions().get::<Connection>().map(Connection::begin_call)
 }
 
-/// Keeps the call counted as running until its response body ends.
+/// Moves the guard `call` into the response body, so that the connection does not count as idle
+/// while the body is being sent.
 fn hold_connection(answer: Response, call: Option<Call>) -> Response {
     answer.map(move |body| {
         Body::new(body.map_frame(move |frame| {

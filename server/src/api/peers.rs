@@ -29,8 +29,8 @@ pub(crate) const PEERS: Limits = Limits { connections: 256, per_network: 128, id
 /// The maximum number of concurrent calls per connection, such as heartbeats, forwarded commands
 /// and reads.
 const STREAMS_PER_CONNECTION: u32 = 256;
-/// The HTTP/2 flow-control windows per call and per connection: enough for one message of log
-/// entries without a pause.
+/// The HTTP/2 flow-control window per stream, in bytes. It and the per-connection window are large
+/// enough to send one batch of Raft log entries without waiting for a window update.
 const WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
 /// The maximum number of HTTP/2 streams that a peer may reset before this server has accepted them.
@@ -44,11 +44,13 @@ const HEADERS_MAX: u32 = 8 * 1024;
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Serves `service`, created by [`crate::peers::service::service`], to the peers that `servers`
-/// accepts. Certificate validity is checked against the clock of `own`.
+/// Serves the peer gRPC `service` (see [`crate::peers::service::service`]) on `socket`. `servers`
+/// verifies client certificates, and `own` supplies this server's TLS identity and the clock for
+/// validity checks.
 ///
-/// A connection is closed when [`Credentials::until_refused`] completes. `disconnected` is called
-/// when a peer's connection ends. The returned future completes when the listener has drained.
+/// A connection is closed when its peer's certificate is no longer trusted (see
+/// [`Credentials::until_refused`]). `disconnected` is called when a peer's connection ends. The
+/// returned future completes when the listener has drained.
 ///
 /// # Errors
 /// Returns an error if no TLS configuration can be built from this server's identity.

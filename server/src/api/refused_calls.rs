@@ -18,8 +18,9 @@ use super::{access::rpc_name, listener::Connection};
 /// The time window in which repeated denials are aggregated. A quarantined (locked) node may retry
 /// every few seconds for days.
 const WINDOW: Duration = Duration::from_secs(600);
-/// The maximum number of (caller key, RPC) pairs whose denials are counted separately in one time
-/// window. One caller produces about 60 pairs at most, so it cannot crowd out others.
+/// The maximum number of (caller's public key, RPC) pairs that get their own denial counter in each
+/// [`WINDOW`]. Further pairs share one counter. One caller produces about 60 pairs at most, so it
+/// cannot use up the limit.
 const PAIRS_MAX: usize = 1024;
 /// The maximum number of characters of a denial's message that are logged. The message may echo
 /// client input.
@@ -58,7 +59,8 @@ impl RefusedCalls {
     }
 }
 
-/// A log line to emit, with the number of occurrences in the current window.
+/// A log line about denied calls, with the number of denials counted in the current aggregation
+/// period ([`WINDOW`]).
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
     Named(u64),

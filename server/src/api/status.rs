@@ -78,8 +78,8 @@ pub fn no_leader_yet() -> Status {
     with_reason(Code::Unavailable, message.into(), "NoLeader")
 }
 
-/// Converts a state machine refusal to a gRPC status. The match is exhaustive, so each new variant
-/// must be assigned a code.
+/// Converts the reason why the state machine rejected a command to a gRPC status. The match is
+/// exhaustive, so each new variant must be assigned a code.
 pub fn refusal_status(refusal: &Refusal) -> Status {
     let code = match refusal {
         Refusal::NotFound { .. } => Code::NotFound,

@@ -20,7 +20,8 @@ const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a voter may go without responding before it no longer counts towards the quorum. Voters
 /// normally respond several times a second.
 const VOTER_SILENCE_MAX_MS: u64 = 1_000;
-/// The retry interval for re-wrapping the data keys. Retrying faster is useless without a leader.
+/// The retry interval for re-encrypting the data keys after the seal key has changed. A retry needs
+/// a Raft leader, so a shorter interval would not help.
 const RESEAL_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// The retry interval for saving a Raft snapshot, which may have failed because the disk is full.
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(30);
@@ -69,8 +70,9 @@ pub(super) async fn monitor_quorum(server: Server) {
     }
 }
 
-/// Saves a Raft snapshot as soon as the version of the replicated state changes. Later releases
-/// then never replay log entries from the old version, and can drop support for it.
+/// Saves a Raft snapshot as soon as the schema version of the replicated state changes. Later
+/// Muster releases then never replay log entries from the old schema version, and can drop support
+/// for it.
 pub(super) async fn snapshot_on_version_change(server: Server) {
     let mut watch = server.store.watch(|change| *change == Change::Fleet);
     // Start from the default, not the current version: the server may have stopped before that

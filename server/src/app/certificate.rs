@@ -26,8 +26,8 @@ use crate::{
 
 /// The interval at which a server without CA keys checks whether its certificate needs renewal.
 const RENEW_PAUSE: Duration = Duration::from_secs(600);
-/// The retry interval once the certificate has expired. Peers reject this server until it is
-/// renewed.
+/// The interval between renewal attempts once this server's certificate has expired. Peers reject
+/// the server until the certificate is renewed.
 const OVERDUE_PAUSE: Duration = Duration::from_secs(5);
 /// The timeout for a certificate request to a peer, which normally responds within a second.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -93,10 +93,11 @@ impl LocalIdentity {
         Arc::clone(&self.0.cell)
     }
 
-    /// Issues, stores and starts using a new certificate for the same key. If the current
-    /// certificate is not due for renewal, the new one keeps its validity period. This is because a
-    /// freshly booted machine may have a wrong clock, and peers would reject a certificate that is
-    /// not valid yet.
+    /// Issues a new certificate for this server's existing key, stores it and starts using it.
+    ///
+    /// If the current certificate is not due for renewal, the new one gets the same validity period
+    /// instead of starting at `now_ms`. A freshly booted machine may have a wrong clock, and peers
+    /// would reject a certificate that is not valid yet.
     ///
     /// # Errors
     /// Fails if the certificate cannot be signed or stored. The old one then stays in use.
@@ -218,16 +219,18 @@ impl LocalIdentity {
         Ok(self.0.cell.replace(self.0.key.with_chain(self.membership()?.chain()))?)
     }
 
-    /// Returns this server's stored membership.
+    /// Returns this server's stored membership record: its ID, certificates and known peers.
     ///
     /// # Errors
-    /// Fails if the server is not a member, which [`LocalIdentity::for_member`] rules out.
+    /// Fails if the server is not a member of a fleet, which [`LocalIdentity::for_member`] rules
+    /// out.
     pub(super) fn membership(&self) -> anyhow::Result<Membership> {
         let identity = self.0.identity.lock();
         identity.membership().cloned().context("this server is not a member of a fleet")
     }
 
-    /// Applies `change` to the stored membership, and writes it if it differs.
+    /// Applies `change` to this server's membership record (ID, certificates and known peers), and
+    /// writes the record to disk if it changed.
     fn change(&self, change: impl FnOnce(&mut Membership)) -> anyhow::Result<()> {
         let mut identity = self.0.identity.lock();
         let before = identity.membership().context("this server is not a member of a fleet")?;
@@ -253,8 +256,8 @@ fn certify(
     Ok(pki.certify(&key.request()?, &terms, now_ms)?.chain)
 }
 
-/// The names in this server's certificate: its advertised host, and the discovery host if discovery
-/// files are served with this certificate.
+/// Returns the SANs for this server's certificate: the advertised host, and the host of the kubeadm
+/// discovery endpoint unless that endpoint is configured with its own certificate.
 fn names(config: &Config) -> Vec<String> {
     let mut names = vec![config.server.advertised_host()];
     let discovery = config.discovery.authority(&config.server).filter(|_| config.discovery.files().is_none());

@@ -61,13 +61,14 @@ pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
 }
 
 impl Group {
-    /// Starts the peer listener and notifies the other servers that this server has started, so
-    /// that they can verify that its data was not rolled back. Returns once one other voter has
-    /// verified this, or immediately if there is none. The remaining peers are notified in the
-    /// background.
+    /// Starts the peer listener and notifies the other servers that this server has started. They
+    /// then check that this server's data has not been rolled back to an older copy.
+    ///
+    /// Returns once one other voter has completed that check, or immediately if there are no other
+    /// voters. The remaining peers are notified in the background.
     ///
     /// # Errors
-    /// Returns a message with advice if a peer rejects this server.
+    /// Returns an error that suggests a fix if a peer rejects this server.
     pub(super) async fn join_peers(&self, running: &Running, socket: TcpListener) -> anyhow::Result<()> {
         let Running { config, server, own, id, stop_reason, shutdown, .. } = running;
         let (id, fleet, start) = (*id, server.fleet.to_string(), StartId::new(self.consensus.generation()));

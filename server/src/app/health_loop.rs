@@ -18,7 +18,8 @@ use crate::{
 
 /// The interval of the health loop.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The interval between scans of all nodes for metrics grows by 1 second for every this many nodes.
+/// The number of nodes that adds 1 second to the interval between node metrics scans, so that
+/// larger fleets are scanned less often.
 const NODES_PER_SCAN_SECOND: usize = 1_000;
 /// The maximum interval between node scans, in seconds. Prometheus usually scrapes every 15
 /// seconds.
@@ -27,8 +28,9 @@ const SCAN_INTERVAL_MAX_S: usize = 5;
 /// counts as stale.
 const LAG_MAX: u64 = 1_000;
 
-/// The maximum tolerated offset of this server's clock. Certificates are backdated by 5 minutes, so
-/// a server whose clock is further behind than that would reject newly issued ones.
+/// The maximum offset between this server's clock and the other voters' clocks before the clock
+/// health check fails, in milliseconds. Certificates are backdated by 5 minutes, so a server that
+/// is more than 5 minutes behind would reject newly issued ones.
 const CLOCK_OFF_MAX_MS: u64 = 4 * 60 * 1000;
 
 /// The startup progress, as input for health checks and metrics.
@@ -37,7 +39,7 @@ pub(super) struct Stage(watch::Sender<HealthInputs>);
 
 #[derive(Clone)]
 struct HealthInputs {
-    /// The reason why the server is sealed, if it is.
+    /// The reason why the server cannot decrypt its keys yet, or `None` once it can.
     sealed: Option<String>,
     /// The state store, once it is open.
     store: Option<StateStore>,
@@ -49,7 +51,7 @@ struct HealthInputs {
 }
 
 impl Stage {
-    /// Creates the initial stage, in which the server is still sealed.
+    /// Creates the initial startup state, in which the server has not loaded its seal key yet.
     pub(super) fn starting() -> Self {
         let sealed = Some("looking for the seal key".to_owned());
         Self(watch::Sender::new(HealthInputs { sealed, store: None, own_identity: None, serves: false }))

@@ -18,11 +18,12 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use crate::{context::Server, identity::keys::IdentityKey};
 
-/// Manages the CLI credentials on this server's host, and issues their certificate on demand.
+/// Manages the administrator credentials that the CLI uses on this server's host, and issues their
+/// certificate on demand.
 ///
-/// Root on a voter's host may always administer the fleet. Registering that user is recorded as an
-/// event. To replace the user's key, delete the key file. To restore a revoked user, empty the key
-/// file, which requests a new key.
+/// The root user of a voter's host may always administer the fleet, so the server registers a
+/// Muster user for it and records an event. To replace that user's key, delete the key file. If the
+/// user was revoked, truncate the key file instead: this requests a new key and restores the user.
 pub struct FirstContext<'a> {
     server: &'a Server,
     /// The user's name and key fingerprint, once the files are written.
@@ -109,7 +110,8 @@ impl<'a> FirstContext<'a> {
         *self.written.lock() = Some((name, key));
     }
 
-    /// Renews the certificate unless at least a third of its lifetime is left.
+    /// Issues the certificate of this host's CLI user, unless the existing one is valid and has at
+    /// least a third of its lifetime left.
     fn certify(&self, certificate: &Path, key: &Path) -> anyhow::Result<()> {
         let (pki, now_ms) = (&self.server.keys()?.pki, self.server.store.clock_ms());
         // Discard a certificate and key with another fleet ID. A restored fleet has the same pin

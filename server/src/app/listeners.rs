@@ -38,8 +38,9 @@ use crate::{
 /// Limits for unapproved machines. A whole rack behind one address may boot at once and wait hours
 /// for approval.
 const ENROLMENT: Limits = Limits { connections: 16_000, per_network: 2_048, idle: Some(IDLE_MAX) };
-/// Limits for nodes. Each holds 1 connection, or 2 during a renewal. A site of 4,000 nodes may
-/// share one address, but no address can take all slots.
+/// Connection limits for the node listener. Each agent has 1 connection, or 2 while it renews its
+/// certificate. Up to 4,000 nodes may share one IP address, but one address cannot use up the total
+/// limit.
 const NODES: Limits = Limits { connections: 24_000, per_network: 8_000, idle: Some(IDLE_MAX) };
 /// Connection limits for the admin API, whose clients are users and CI pipelines.
 const USERS: Limits = Limits { connections: 512, per_network: 256, idle: Some(IDLE_MAX) };
@@ -92,7 +93,7 @@ pub(super) struct Machines {
     pub(super) nodes: TcpListener,
 }
 
-/// All sockets except the peer socket.
+/// The sockets of all listeners that serve clients, as opposed to other Muster servers.
 pub(super) struct Sockets {
     pub(super) machines: Machines,
     pub(super) users: TcpListener,
@@ -100,7 +101,7 @@ pub(super) struct Sockets {
     pub(super) dashboard: Option<TcpListener>,
 }
 
-/// The socket from which kubeadm fetches discovery files.
+/// The socket and certificate of the HTTPS listener from which kubeadm fetches discovery files.
 pub(super) struct Web {
     pub(super) socket: TcpListener,
     /// The user-supplied web certificate. If absent, the server's fleet certificate is used.

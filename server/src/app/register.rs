@@ -13,7 +13,8 @@ use crate::{
     store::{ProposeError, StateStore},
 };
 
-/// The retry interval. Retrying faster is useless while there is no leader.
+/// The interval between attempts to submit this server's registration to Raft. Retrying faster is
+/// useless while there is no leader.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Builds the command that records this server's details in the replicated state at startup.

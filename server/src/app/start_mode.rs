@@ -55,7 +55,7 @@ pub(super) fn detect(config: &Config) -> anyhow::Result<Start> {
     Ok(start)
 }
 
-/// The paths that error messages mention.
+/// The paths of the data directory and the marker file, for use in startup error messages.
 #[derive(Clone, Copy)]
 struct DataPaths<'a> {
     data_dir: &'a Path,
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn interrupted_first_start_resumes() {
+    fn server_resumes_with_its_stored_identity_if_its_first_start_was_interrupted() {
         for approval_status in [true, false] {
             let founder =
                 decide(Some(mk_identity(MembershipStatus::Founder)), approval_status, None, mk_paths()).unwrap();
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn host_that_rejoined_ignores_the_marker_file_of_its_previous_server() {
+    fn marker_file_left_by_an_earlier_server_is_ignored_after_the_host_joins_as_a_new_server() {
         for before in [Marker { server: 2, fleet: "f".into() }, Marker { server: 3, fleet: "another".into() }] {
             let started = decide(Some(mk_member(3)), false, Some(before), mk_paths()).unwrap();
             assert_eq!(started.server(), 3);
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn unfinished_join_request_prevents_start() {
+    fn server_refuses_to_start_if_its_request_to_join_the_fleet_is_unfinished() {
         let message = refusal(Some(mk_identity(MembershipStatus::Applicant)), false, None);
         assert!(message.contains("muster server join"), "{message}");
     }

@@ -12,7 +12,8 @@ use super::{certificate::LocalIdentity, threads::StopReason};
 use crate::{context::Server, identity::KnownServer};
 
 /// The interval between checks of whether this server has been removed. Polling is needed because
-/// the Raft membership changes later than the state, and without a notification.
+/// the server leaves the Raft membership only after the replicated state marks it as removed, and
+/// that later change sends no notification.
 const TICK: Duration = Duration::from_secs(1);
 /// The time without a leader after which a removed voter assumes that its vote is no longer needed,
 /// and stops.
@@ -63,8 +64,9 @@ pub(super) async fn keep_certificate(server: &Server, own: &LocalIdentity) {
     }
 }
 
-/// Loads any new keys that the state holds for this server. With them the server issues itself a
-/// voter's certificate, which the leader must see before promoting it.
+/// Loads the fleet's data keys and CA keys from the replicated state, if this server has received
+/// new ones. The server then issues itself a voter certificate, which the leader requires before it
+/// promotes the server.
 pub(super) fn load_keys(server: &Server, own: &LocalIdentity) {
     let Some(fleet) = server.store.read(|state| state.fleet.clone()) else { return };
     server.refresh_trust_anchors();

@@ -1,5 +1,6 @@
-//! The server's work threads and its stop signal. The Raft log and peer connections run on the main
-//! Tokio runtime, and everything else runs on a second runtime, the work threads.
+//! The server's second Tokio runtime (the work threads), and the signal that stops the server. The
+//! main runtime runs only the Raft log and peer connections; everything else runs on the work
+//! threads.
 
 use std::{io, thread, time::Duration};
 
@@ -8,7 +9,7 @@ use tokio::{
     sync::watch,
 };
 
-/// The shutdown timeout for a task that blocks its thread, such as a DNS lookup.
+/// How long shutdown waits for a task that is blocking its thread, such as a DNS lookup.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The threads that serve clients and run background tasks. They are separate from Raft's, so that
@@ -93,7 +94,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn drop_waits_for_running_task() {
+    async fn dropping_the_work_threads_waits_for_a_running_task() {
         let (work, held) = (WorkThreads::with(2).unwrap(), Arc::new(()));
         let ((started_tx, started_rx), (running, shutdown)) = (mpsc::channel(), mpsc::channel::<()>());
         // The shutdown drops this task, which unblocks the next one.

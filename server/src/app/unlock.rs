@@ -56,8 +56,8 @@ pub(super) async fn wait(
     }
 }
 
-/// Tries once to decrypt this server's private keys. The inner error is retryable, and hands
-/// `start` back for the retry.
+/// Tries once to decrypt this server's private keys. Returns `Ok(Err(..))` with `start` and the
+/// error if the caller should retry, and `Err` if retrying cannot help.
 fn unlock(
     config: &Config,
     start: Start,
@@ -93,8 +93,8 @@ fn unlock(
     }
 }
 
-/// Decrypts the private keys. If that needs the previous seal key, they are re-encrypted with the
-/// current one.
+/// Decrypts this server's private keys with the seal key `key`. If they are still encrypted with
+/// the previous seal key, re-encrypts them with the current one.
 fn open(config: &Config, identity: &mut Identity, key: SealKey) -> anyhow::Result<ServerPrivateKeys> {
     let Some(before) = seal_key::load_previous(config)? else { return Ok(identity.open(key)?) };
     match identity.open(key) {

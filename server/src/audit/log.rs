@@ -13,7 +13,8 @@ use crate::history::History;
 /// Interval between polls for new audit records. It is short because the replicated state keeps
 /// only the latest 16,000 records.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Number of records per read. Reading the state blocks log entries from being applied.
+/// Maximum number of audit records per read. It is limited because Raft log entries cannot be
+/// applied while the state is being read.
 const PAGE: usize = 512;
 
 /// Copies new audit records from the state to disk until the future is dropped.
@@ -98,15 +99,16 @@ fn has_diverged(state: &State, last: Option<&AuditRecord>) -> bool {
     at.is_ok_and(|at| state.audit.latest.get(at) != Some(last))
 }
 
-/// Checks whether `records` form an unbroken hash chain that continues from `end`.
+/// Checks whether `records` form an unbroken hash chain that continues from `end`, the sequence
+/// number and digest of the preceding record.
 fn follows(end: (u64, Digest), records: &[AuditRecord]) -> bool {
     let ends = records.iter().map(|record| (record.sequence, record.digest()));
     let before = std::iter::once(end).chain(ends);
     before.zip(records).all(|((sequence, head), next)| (next.sequence, next.previous) == (sequence + 1, head))
 }
 
-/// Fetches missed records from any server that has them. If all other servers respond that they
-/// have none, the log continues with a gap, which `muster audit verify` reports.
+/// Fetches the audit records that this server's log is missing from any other server that has them.
+/// If no server has them, the log continues with a gap, which `muster audit verify` reports.
 async fn fetch_missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
     let status = server.store.status();
     let mut silent = None;

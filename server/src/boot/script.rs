@@ -20,11 +20,12 @@ pub(super) struct ScriptQuery {
     pub(super) initrd: String,
     /// Extra kernel arguments.
     pub(super) args: String,
-    /// All other parameters.
+    /// All query parameters other than `kernel`, `initrd` and `args`.
     pub(super) others: BTreeMap<String, String>,
 }
 
-/// Parameters may repeat. `initrd` and `args` values accumulate; the last `kernel` wins.
+/// Collects query parameters, which may repeat. Repeated `initrd` and `args` values are
+/// concatenated; for `kernel`, the last value is used.
 impl FromIterator<(String, String)> for ScriptQuery {
     fn from_iter<I: IntoIterator<Item = (String, String)>>(pairs: I) -> Self {
         let mut query = Self::default();
@@ -55,9 +56,9 @@ pub(super) fn error_script(why: &str) -> String {
 
 /// The fleet-specific values in an iPXE script.
 pub(super) struct Script {
-    /// `https://HOST:PORT` of all servers.
+    /// The `https://HOST:PORT` URL of each server's enrolment listener.
     pub(super) enrolment: Vec<String>,
-    /// `http://HOST:PORT` of all voters.
+    /// The `http://HOST:PORT` URL at which each voter serves network boot files.
     pub(super) boot: Vec<String>,
     /// Pin of the fleet's root CA.
     pub(super) pin: String,

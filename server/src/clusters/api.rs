@@ -48,13 +48,14 @@ pub(crate) async fn create(server: &Server, mut request: Request<CreateClusterRe
     Ok(Response::new(view(server, &id)))
 }
 
-/// Pairs of file name and content.
+/// A cluster's manifest files, as pairs of file name and content.
 type Files = Vec<(String, Zeroizing<String>)>;
 
-/// Moves the manifest contents out of a request before its digest is computed.
+/// Moves the manifest contents out of an API request, so that the request's digest does not cover
+/// them.
 ///
-/// The digest is stored unsealed. If it covered the contents, an attacker with a voter's disk could
-/// brute-force passwords in the manifests' Secrets.
+/// The digest is stored unencrypted. If it covered the contents, an attacker with a voter's disk
+/// could brute-force passwords in the manifests' Secrets.
 fn take_contents(manifest_files: Option<&mut ManifestFiles>) -> Option<Files> {
     let files = manifest_files?.files.iter_mut();
     Some(files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect())

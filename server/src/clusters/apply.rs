@@ -53,7 +53,8 @@ pub struct ApplyClusterParams {
     pub tokens: NodeTokens,
     /// Whether to run all checks without changing anything.
     pub dry_run: bool,
-    /// Whether to apply even if the change invalidates live tokens or evicts Pods.
+    /// Whether to apply the spec even if it invalidates enrolment tokens that are still usable, or
+    /// evicts Pods.
     pub force: bool,
     /// Whether the running cluster was verified to already use the control-plane endpoint in the
     /// spec.
@@ -115,7 +116,8 @@ fn warnings(server: &Server, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<
     warnings.iter().map(|warning| format!("warning: {warning}")).collect()
 }
 
-/// Returns a note if outstanding join commands use the endpoint that is about to change.
+/// Returns a warning for the user if there are still valid `kubeadm join` commands, which contain
+/// the cluster's old control-plane endpoint.
 fn stale_join_commands_note(state: &State, cluster: &ClusterId) -> Option<String> {
     let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state.is_wanted());
     let lines = tokens.filter(|token| token.purpose.join_command_name().is_some());

@@ -29,7 +29,7 @@ pub struct Import {
     pub files: PkiFiles,
     /// Credentials for the cluster's Kubernetes API.
     pub kubeconfig: Option<Kubeconfig>,
-    /// The configuration read from the cluster with that kubeconfig.
+    /// The configuration that was read from the running cluster's Kubernetes API.
     pub found: Option<Survey>,
 }
 
@@ -115,7 +115,8 @@ fn merge_cluster_config(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: 
     Ok(())
 }
 
-/// Checks whether two values are equal, ignoring version suffixes.
+/// Checks whether a value in the spec (`own`) equals the cluster's value (`theirs`). If both are
+/// Kubernetes versions, pre-release and build suffixes are ignored.
 fn is_same(own: &str, theirs: &str) -> bool {
     let parse = |text| KubernetesVersion::parse(text).ok();
     own == theirs || parse(own).zip(parse(theirs)).is_some_and(|(own, theirs)| own.is_same_release(&theirs))
@@ -154,8 +155,8 @@ fn shared_ca_note(state: &State, name: &str, files: &PkiFiles) -> Option<String>
     ))
 }
 
-/// Checks that the kubeconfig's CA is in the PKI's `ca.crt`. Without that file, the kubeconfig's CA
-/// is used.
+/// Checks that the imported `ca.crt` contains the kubeconfig's CA. If `files` has no `ca.crt`, adds
+/// the kubeconfig's CA under that name.
 fn ca(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationError> {
     let known = files.0.entry(file::CA_CRT.to_owned()).or_insert_with(|| kubeconfig.ca.clone().into_bytes());
     if kubeconfig.trusts_only_cas_in(&String::from_utf8_lossy(known)) {

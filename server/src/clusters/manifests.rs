@@ -1,4 +1,5 @@
-//! Validates a cluster's manifests, stores them sealed, and decrypts them when they are applied.
+//! Validates a cluster's Kubernetes manifests, stores them encrypted, and decrypts them when they
+//! are applied.
 
 use anyhow::Context as _;
 use muster_cluster::claim;

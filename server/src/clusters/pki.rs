@@ -19,7 +19,7 @@ pub struct StoredPki {
     pub certificates: Vec<CaCertificate>,
     /// The service account public key (`sa.pub`).
     pub service_account_public: String,
-    /// The sealed private keys, by file name.
+    /// The cluster's encrypted private keys, by file name.
     pub keys: BTreeMap<String, SealedSecret>,
 }
 

@@ -41,7 +41,7 @@ pub async fn run(
     Ok(server.store.propose_for(request, SetCredentials { cluster: id.clone(), credentials }).await?)
 }
 
-/// Seals a kubeconfig for storage in a cluster's record.
+/// Encrypts a kubeconfig for storage in a cluster's record.
 pub(crate) fn seal(
     sealer: &Sealer,
     cluster: &ClusterId,

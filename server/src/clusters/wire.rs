@@ -50,7 +50,8 @@ pub fn parse_node_name(field: &str, text: &str) -> Result<NodeName, OperationErr
     checked.map_err(|problem| OperationError::invalid(field, problem))
 }
 
-/// Renders a cluster. The result never contains private keys, sealed or not.
+/// Converts a cluster to its API message. The message never contains private keys, even in
+/// encrypted form.
 pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     let ca = cluster.certificates.iter().find(|certificate| certificate.name == CA_CRT);
     let expiry = cluster.certificates.iter().map(|certificate| CertificateExpiry {
@@ -118,7 +119,8 @@ fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
     Some(ManifestsStatus { files, objects, state: outcome.into(), message, since })
 }
 
-/// Renders the credentials' server, user and expiry, without their secret.
+/// Converts an imported cluster's stored credentials to their API message: the API server address,
+/// user and expiry, but no secret.
 fn credentials(stored: &Credentials) -> ClusterCredentials {
     let not_after = stored.not_after_ms.and_then(timestamp);
     ClusterCredentials { server: stored.server.clone(), user: stored.user.clone(), not_after }

@@ -59,7 +59,8 @@ impl Boot {
         name.map_or_else(|| Some(own()), |name| self.profiles.get(name).cloned())
     }
 
-    /// Validates the section. An error contains the key and the reason.
+    /// Validates the `[boot]` section. An error contains the name of the invalid setting and the
+    /// reason.
     pub(super) fn check(&self) -> Result<(), (&'static str, String)> {
         let own = self.profile(None).unwrap_or_default();
         if own.kernel.is_empty() && own.initrd.is_empty() { own.check_args() } else { own.check() }?;

@@ -32,9 +32,9 @@ pub enum ConfigError {
         file: PathBuf,
         /// The 1-based line number.
         line: usize,
-        /// The key with its section.
+        /// The name of the unknown setting, including its TOML section.
         key: String,
-        /// The most similar known key, with its section.
+        /// The name of the most similar known setting, including its TOML section.
         nearest: Option<String>,
     },
     /// A value has the right type but is invalid.
@@ -44,7 +44,7 @@ pub enum ConfigError {
         file: PathBuf,
         /// The 1-based line number.
         line: usize,
-        /// The key with its section.
+        /// The name of the invalid setting, including its TOML section.
         key: String,
         /// The reason why the value is invalid.
         why: String,

@@ -22,7 +22,8 @@ pub struct Https {
 }
 
 impl Https {
-    /// Validates the section. An error holds the key and the reason.
+    /// Validates the settings of this HTTPS listener. An error contains the name of the invalid
+    /// setting and the reason.
     pub(super) fn check(&self) -> Result<(), (&'static str, String)> {
         if let Some(url) = &self.url {
             check_authority(url).map_err(|why| ("url", format!("{url:?} {why}")))?;
@@ -46,7 +47,8 @@ impl Https {
         Some(self.url.clone().unwrap_or_else(|| authority(&server.advertised_host(), port)))
     }
 
-    /// Validates the section like `check`, and also requires a certificate.
+    /// Validates the settings of this HTTPS listener like `check`, and also requires a certificate
+    /// if the listener is enabled.
     pub(super) fn check_with_certificate(&self) -> Result<(), (&'static str, String)> {
         self.check()?;
         match (self.port, &self.certificate) {

@@ -174,7 +174,8 @@ fn optional_id(id: Option<NonZeroU64>) -> String {
     )
 }
 
-/// Renders an optional key. An unset key becomes a comment that shows the effective value.
+/// Renders an optional setting as a TOML line. If `value` is `None`, renders a comment that shows
+/// `instead` as the default.
 fn optional(key: &str, value: Option<&str>, instead: &str) -> String {
     match value {
         Some(value) => format!("{key} = {}", quoted(value)),

@@ -128,7 +128,7 @@ fn invalid_hosts_and_urls_are_rejected() {
 }
 
 #[test]
-fn discovery_url_requires_a_port_and_certificate_and_key_require_each_other() {
+fn discovery_settings_are_rejected_if_url_lacks_port_or_only_one_of_certificate_and_key_is_set() {
     let server = Server { advertise: Some("boot.prod".to_owned()), ..Server::default() };
     let authority = |text: &str| parse(text).unwrap().discovery.authority(&server);
     assert_eq!(authority(""), None);
@@ -227,7 +227,7 @@ fn urls_default_to_advertised_address() {
 }
 
 #[test]
-fn wildcard_listen_address_advertises_concrete_address() {
+fn server_advertises_a_specific_address_when_listening_on_the_wildcard_address() {
     let host = Server::default().advertised_host();
     assert!(!host.parse::<IpAddr>().unwrap().is_unspecified(), "{host}");
 }

@@ -1,7 +1,7 @@
-//! Rate-limits the audit records that a user can generate with calls that are open to every role.
+//! Rate-limits the audited API calls that any user may make, regardless of role.
 //!
-//! The audit log is never truncated. The limit is per server and not replicated, so that a rejected
-//! call costs no log entry.
+//! The limit is needed because the audit log is never truncated. It applies per server and is not
+//! replicated, so that a rejected call adds no Raft log entry.
 
 use std::{
     collections::HashMap,
@@ -13,8 +13,8 @@ use parking_lot::Mutex;
 
 /// Maximum burst of audited calls per user. Enough to get certificates for many clusters at once.
 pub const BURST: u32 = 100;
-/// Interval at which one more call is allowed. kubectl needs one certificate per hour for each
-/// cluster.
+/// Interval at which a user's rate limit regains one audited call. For comparison, kubectl needs
+/// one certificate per hour for each cluster.
 const REFILL: Duration = Duration::from_secs(20);
 
 /// A leaky-bucket rate limiter per user. Each bucket is stored as the time at which it will be

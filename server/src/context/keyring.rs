@@ -43,7 +43,7 @@ impl Keyring {
         Self { server, own, keys: Arc::new(watch::Sender::new(None)) }
     }
 
-    /// Returns the server's own keys, which unwrap its copies of the data keys.
+    /// Returns this server's own keys, with which it decrypts its copies of the fleet's data keys.
     pub fn own(&self) -> &Arc<OwnKeys> {
         &self.own
     }
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn keyring_loads_a_rotated_data_key_and_is_emptied_if_the_server_did_not_receive_it() {
+    fn keyring_loads_a_rotated_data_key_but_drops_all_keys_if_this_server_has_no_copy_of_it() {
         let first_server = mk_own(1);
         let mut fleet = mk_fleet(&first_server);
         let ring = Keyring::new(1, Arc::clone(&first_server));

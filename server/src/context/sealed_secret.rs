@@ -11,7 +11,7 @@ use muster_secrets::seal::{Sealer, SecretContext};
 /// revision, plus the fleet ID, data key version and format.
 #[derive(Clone, Copy, Debug)]
 pub enum Secret<'a> {
-    /// A private key of the fleet's PKI, by role.
+    /// A private key of the fleet's PKI, identified by the role of its CA, such as `root`.
     FleetKey(&'a str),
     /// A private key of a cluster, by kubeadm's file name.
     ClusterKey(&'a ClusterId, &'a str),
@@ -63,8 +63,8 @@ impl Secret<'_> {
         Ok(SealedSecret { revision, sealed })
     }
 
-    /// Decrypts the secret. Call this only for the server's own use, or after the `Release` command
-    /// that records the secret's disclosure has been committed.
+    /// Decrypts the secret. If the plaintext will leave this server, first commit the `Release`
+    /// command, which records the disclosure.
     pub fn open(self, sealer: &Sealer, secret: &SealedSecret) -> anyhow::Result<Zeroizing<Vec<u8>>> {
         sealer
             .open(&self.context(secret.revision), &secret.sealed)

@@ -13,8 +13,8 @@ pub const DISCOVERY_PATH: &str = "/discovery/v1/clusters/";
 /// The URL configuration from one server's settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UrlSettings {
-    /// Explicitly configured URL lists, which override all others. For an empty list, the servers'
-    /// own URLs are used.
+    /// The URL lists that are set explicitly in this server's configuration. They take precedence;
+    /// where a list is empty, the URLs that the servers advertise are used.
     pub configured: Urls,
     /// The URLs of this server's own listeners.
     pub own: Urls,
@@ -103,7 +103,8 @@ impl UrlSettings {
     }
 }
 
-/// Checks whether the server is a voter. One that is being promoted counts once it has the keys.
+/// Checks whether `server` is a voter. A server that is being promoted counts as a voter once it
+/// has a copy of a data key.
 fn is_voter(state: &State, server: &ServerRecord) -> bool {
     server.approval_status == ServerStatus::Voter && state.holds_any_data_key(server.id)
 }
@@ -140,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn urls_default_to_own_when_no_server_is_recorded() {
+    fn urls_default_to_those_of_this_server_when_the_state_lists_no_servers() {
         let settings = UrlSettings { own: mk_urls("a"), ..UrlSettings::default() };
         assert_eq!(settings.urls(&mk_state(), 1), mk_urls("a"));
     }

@@ -51,9 +51,9 @@ impl PlannedAction {
         Self::Propose(Box::new(command.into()))
     }
 
-    /// Reports a job as failed on behalf of its agent, so that it is retried. `attempt` is the
-    /// number of the node's join attempt, and matters only for jobs that are part of a join or
-    /// init.
+    /// Reports a job as failed on behalf of its agent, so that it is retried. `attempt` identifies
+    /// which try at joining the job belongs to; it matters only for jobs that are part of a node's
+    /// join or init.
     pub(crate) fn fail_job(job: &Job, attempt: u32, cause: Cause, why: &str) -> Self {
         let outcome = JobOutcome::Failed { cause: cause.to_string(), message: why.to_owned(), clean: true };
         Self::propose(Report { attempt, ..Report::new(job.node.clone(), job.id.clone(), outcome) })

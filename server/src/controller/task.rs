@@ -25,8 +25,9 @@ const TICK: Duration = Duration::from_secs(1);
 /// How long a server may go without responding before the agents connected to it no longer count as
 /// connected.
 const SILENCE_MAX_MS: u64 = 5_000;
-/// How long after `SILENCE_MAX_MS` the agents of an unresponsive server are recorded as
-/// disconnected. The sum of both is the time that an agent needs to detect an unresponsive server.
+/// The additional delay, after a server has been unresponsive for `SILENCE_MAX_MS`, before its
+/// agents are recorded as disconnected. The two delays together equal the time that an agent needs
+/// to detect an unresponsive server.
 const LOST_AFTER: Duration = Duration::from_secs(25);
 /// The minimum pause between planning passes, so that one pass covers a burst of changes, such as
 /// 1,000 agents connecting.
@@ -37,8 +38,8 @@ const PAUSE_FACTOR: u32 = 10;
 /// The base limit on the pause between planning passes. The pause doubles after each pass that
 /// finds nothing to do, up to this value plus [`PAUSE_PER_NODE`] for each node.
 const IDLE_PAUSE_MAX: Duration = Duration::from_millis(40);
-/// The amount that each node adds to the maximum pause between planning passes: 0.2 s for 10,000
-/// nodes. After a pass that found work, the pause is half of this amount per node.
+/// The time added to the maximum pause between planning passes for each node in the fleet (0.2 s in
+/// total for 10,000 nodes). After a pass that found work, the pause is half of that total.
 const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
 
 /// Runs the controller loop during each Raft term in which this server is the leader.
@@ -81,7 +82,8 @@ fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) 
     pause.max(PAUSE_MIN).max(took * PAUSE_FACTOR)
 }
 
-/// Computes and executes one plan. `silent` tracks when this leader first found each server
+/// Runs the planner once and executes the resulting actions. If `sweeps` is set, the periodic
+/// checks, such as expiry, also run. `silent` tracks when this leader first found each server
 /// unresponsive.
 async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
     let live = live_servers(&server.store);
@@ -146,7 +148,8 @@ async fn execute(server: &Server, planned: PlannedAction) {
     }
 }
 
-/// Returns a proposal error to the caller, and logs and discards any other error.
+/// Returns the error in `outcome` if it is a Raft proposal error. Logs any other error with the
+/// message `failure` and returns `Ok`.
 fn keep_propose_error(outcome: Result<(), OperationError>, failure: &'static str) -> Result<(), ProposeError> {
     match outcome {
         Ok(()) => Ok(()),

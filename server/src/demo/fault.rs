@@ -49,7 +49,8 @@ pub(super) async fn inject(
     Ok(format!("the leader was {done} after {at:.1} s"))
 }
 
-/// Returns the status in `item` if it has a leader in a term later than `term`.
+/// Returns the fleet status in the watch item `item` if it shows a leader in a Raft term later than
+/// `term`.
 fn status_with_leader_after(term: u64, item: Item) -> Option<Status> {
     match item {
         Item::Status(status) if status.leader_id != 0 && status.raft_term > term => Some(status),
@@ -62,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn status_with_leader_after_matches_only_a_leader_in_a_later_term() {
+    fn fleet_status_shows_a_new_leader_only_if_it_has_a_leader_and_a_later_raft_term() {
         let status = |leader_id, raft_term| Item::Status(Status { leader_id, raft_term, ..Status::default() });
         assert!(
             status_with_leader_after(0, status(0, 3)).is_none() && status_with_leader_after(3, status(1, 3)).is_none()

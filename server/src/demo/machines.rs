@@ -51,9 +51,11 @@ pub(super) struct Machines {
     all: Vec<Machine>,
     running: JoinSet<anyhow::Result<()>>,
     shutdown: CancellationToken,
-    /// Minimum and maximum duration of a kubeadm phase, for machines added later.
+    /// Minimum and maximum duration of a simulated kubeadm phase. A change applies only to machines
+    /// that are added afterwards.
     pub(super) phase: (Duration, Duration),
-    /// Whether machines added later support fault injection.
+    /// Whether the simulated machines support fault injection. A change applies only to machines
+    /// that are added afterwards.
     pub(super) have_faults: bool,
 }
 

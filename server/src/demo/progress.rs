@@ -87,8 +87,9 @@ impl<'a> Progress<'a> {
         Self { session, cluster, total, started: Instant::now(), phases: Phases::new(), last_printed: None, bar, pages }
     }
 
-    /// Watches the cluster until `reached` returns true. Tolerates unreachable servers, since a
-    /// failover takes about a second.
+    /// Watches the cluster until `reached` returns true for the number of machines in each phase
+    /// and their total. Retries while the servers are unreachable, as they are for about a second
+    /// during a failover.
     ///
     /// # Errors
     /// Fails if there is no progress for `STALL_TIMEOUT`.

@@ -30,8 +30,8 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Timeout for a graceful server shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a learner must keep up before it is promoted. Shorter than in production to keep the
-/// demo fast.
+/// How long a Raft learner must keep up with the leader before it is promoted to voter. Shorter
+/// than in production to keep the demo fast.
 const PROMOTE_AFTER: &str = "500ms";
 
 /// The servers started by the demo, numbered from 1. Empty when using an existing fleet. Kills any
@@ -361,7 +361,7 @@ fn log(directory: &Path) -> PathBuf {
     directory.join("server.log")
 }
 
-/// The last lines of a log, for an error.
+/// Returns the last 10 lines of the log file at `path`, for use in an error message.
 fn tail(path: &Path) -> String {
     let text = fs::read_to_string(path).unwrap_or_default();
     let lines: Vec<&str> = text.lines().collect();

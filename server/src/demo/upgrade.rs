@@ -101,8 +101,8 @@ impl Upgrade<'_> {
         Ok(message)
     }
 
-    /// Waits until a control-plane node has included `faults` in its preflight report, which makes
-    /// them take effect in the simulated cluster.
+    /// Waits until a control-plane node lists `faults` in its preflight report. The simulated
+    /// cluster reads the faults to inject from that report.
     async fn wait_for_fault_report(&self, faults: &str) -> anyhow::Result<()> {
         let (cluster, role) = (self.spec.name.clone(), Role::ControlPlane.word().to_owned());
         let (request, started) = (ListNodesRequest { cluster, role, ..ListNodesRequest::default() }, Instant::now());

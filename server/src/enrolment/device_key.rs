@@ -1,4 +1,5 @@
-//! Verifies signatures made with a machine's device key.
+//! Verifies signatures made with a machine's device key: a key in its TPM or firmware that
+//! identifies it across reboots.
 
 use muster_state::{Digest, NodeId, record::VerifiedDeviceKey};
 use muster_trust::device_key::{DeviceKeyProof, Subject};
@@ -7,15 +8,18 @@ use super::{machine::Claims, signing::Renewal};
 use crate::context::Server;
 use crate::peers::backend::SignError;
 
-/// Verifies and returns the device key that signed an enrolment, if any. The caller must check the
-/// nonce.
+/// Verifies the signature that a machine's device key (in its TPM or firmware) made over an
+/// enrolment request. Returns that key, or `None` if the request has no such signature. The caller
+/// must check the nonce.
 pub(super) fn verify_for_enrolment(claims: &Claims) -> Result<Option<VerifiedDeviceKey>, SignError> {
     let Claims { nonce, fleet, csr_der, sealing_key, device_key, .. } = claims;
     let Some(proof) = device_key else { return Ok(None) };
     verify(proof, Subject::Enrolment { fleet, nonce, csr: csr_der, sealing_key }).map(Some)
 }
 
-/// Verifies and returns the device key that signed a node's renewed identity key, if any.
+/// Verifies the signature that a node's device key (in its TPM or firmware) made over a certificate
+/// renewal request. Returns that key, or `None` if the request has no such signature or the node
+/// has no certificate.
 pub(super) fn verify_for_renewal(
     server: &Server,
     node: &NodeId,

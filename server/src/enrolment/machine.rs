@@ -33,7 +33,8 @@ pub struct Claims {
     pub facts: Facts,
     /// The last certificate issued for the machine's key, in DER, or empty if it has none.
     pub certificate: Vec<u8>,
-    /// The machine's device key, and that key's signature over its other keys.
+    /// The machine's device key (in its TPM or firmware), and that key's signature over the CSR and
+    /// HPKE public key in this request.
     pub device_key: Option<DeviceKeyProof>,
 }
 
@@ -94,8 +95,9 @@ async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -
     proof::check_known(server, is_for_log, Refusal::TokenUnknown).await
 }
 
-/// Detects and records that the fleet's state was rolled back. The sign is a machine presenting a
-/// certificate, possibly expired, that this fleet issued but the state has no record of.
+/// Records that the fleet's state was rolled back if a machine's `certificate` proves it: this
+/// fleet issued the certificate, but the state has no record of it. An expired certificate also
+/// counts.
 async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
     let leaf = CertificateDer::from(certificate);
     let Ok(presented) = Peer::of_certificate(&leaf) else { return Ok(()) };

@@ -31,7 +31,8 @@ pub(crate) struct StatementFields<'a> {
     pub(crate) fleet: &'a str,
     /// Certificate signing request, in PKCS#10 DER.
     pub(crate) csr_der: &'a [u8],
-    /// HPKE public key.
+    /// The HPKE public key of the enrolling machine or server, to which secrets for it are
+    /// encrypted.
     pub(crate) sealing_key: &'a [u8],
 }
 
@@ -87,8 +88,9 @@ fn verify_token(token: &TokenProof, purpose: Purpose, statement: &[u8]) -> Resul
     Ok((token.id.as_str().into(), Digest(key)))
 }
 
-/// Fails with `unknown` unless the state contains the presented token or key. Runs before anything
-/// is written to the Raft log, so that made-up tokens and keys cannot grow the log.
+/// Returns the error `unknown` unless `is_known` finds the client's token or key in the replicated
+/// state. Runs before anything is written to the Raft log, so that made-up tokens and keys cannot
+/// grow the log.
 pub(crate) async fn check_known(
     server: &Server,
     is_known: impl Fn(&State) -> bool + Copy + Send,

@@ -31,11 +31,13 @@ use crate::{peers::backend::SignError, store::ProposeError};
 pub struct Renewal {
     /// Fingerprint of the identity key that the node presented in TLS.
     pub key: Digest,
-    /// The key generation that is being renewed.
+    /// The generation of the identity key being replaced: a counter that increases with each
+    /// renewal.
     pub generation: u64,
     /// Certificate signing request for the new key, in PKCS#10 DER.
     pub csr: Bytes,
-    /// The device key's signature over the new key.
+    /// A signature over the new key's CSR, made with the node's device key (in its TPM or
+    /// firmware).
     pub device_key: Option<DeviceKeyProof>,
 }
 
@@ -54,8 +56,8 @@ impl From<NotAVoter> for SignError {
     }
 }
 
-/// Issues a node's certificate, and returns it with the generation of its key. The first committed
-/// certificate wins, so that two servers signing concurrently return the same one.
+/// Issues a node's certificate, and returns it with the generation (version number) of the node's
+/// key. If two servers sign concurrently, both return the certificate that was committed first.
 ///
 /// # Errors
 /// Returns a [`SignError`] if the request is invalid or refused, or this server cannot sign.
@@ -146,8 +148,8 @@ fn sealed(
     seal_to(&key, &context.encode_to_vec(), &payload).context("sealing a payload")
 }
 
-/// Encodes a payload for sealing. The returned buffer is zeroed on drop; the intermediate prost
-/// message is not.
+/// Serialises a job payload before it is encrypted. The returned buffer is zeroed on drop; the
+/// intermediate prost message is not.
 fn encode(payload: Payload) -> Zeroizing<Vec<u8>> {
     let file = |file: File| WireFile {
         path: file.path,

@@ -30,8 +30,8 @@ pub struct Export {
 }
 
 impl Export {
-    /// Starts an export: commits the release of etcd snapshot `number` to `caller`, and decrypts
-    /// its key. Number 0 selects the newest snapshot.
+    /// Starts exporting etcd snapshot `number`: records in the audit log that it is disclosed to
+    /// `caller`, and then decrypts its key. Number 0 selects the newest snapshot.
     ///
     /// # Errors
     /// Returns an error if the snapshot does not exist, or no reachable server has a copy.

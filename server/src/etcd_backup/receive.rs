@@ -15,7 +15,7 @@ pub struct SnapshotChunk {
     pub node: NodeId,
     /// Fingerprint of the identity key that the node presented.
     pub key: Digest,
-    /// ID of the snapshot's key.
+    /// ID of the snapshot's encryption key, which also identifies the snapshot.
     pub id: String,
     /// Byte offset of this chunk in the snapshot.
     pub offset: u64,
@@ -67,7 +67,8 @@ pub async fn receive(server: &Server, chunk: SnapshotChunk) -> Result<(), SignEr
     Ok(server.store.propose(RecordSnapshot { node, id, content, server: server.id, ceiling_bytes }).await?)
 }
 
-/// Unseals the key of the cluster's pending snapshot `id`, and returns a verifier for it.
+/// Decrypts the private key of the cluster's requested etcd snapshot `id`, and returns a verifier
+/// that uses it to check the uploaded chunks.
 fn verifier(server: &Server, cluster: &ClusterId, id: &str) -> Result<Verifier, SignError> {
     let pending = server.store.read(|state| state.clusters.get(cluster)?.snapshots.pending.clone());
     let (keys, sealed) = (server.keys()?, pending.ok_or(SignError::Moved)?.secret);

@@ -56,7 +56,8 @@ pub(super) struct CompleteSnapshot {
     pub(super) bytes: u64,
     /// SHA-256 of the file.
     pub(super) sha256: Digest,
-    /// The verifier that accepted all chunks, if one was given.
+    /// The verifier that checked every chunk of the snapshot, or `None` if the chunks were written
+    /// without one.
     pub(super) verifier: Option<Verifier>,
     id: String,
     file: NamedTempFile,
@@ -145,8 +146,9 @@ impl Disk {
         Ok(i128::from(disk.f_bavail) * i128::from(disk.f_frsize) - i128::from(self.keep_free_bytes))
     }
 
-    /// Appends a chunk, where `position` is its offset and the snapshot's total size. Returns the
-    /// complete snapshot after the last chunk. On error, all received chunks are discarded.
+    /// Appends a chunk to snapshot `id`. `position` is the pair (offset of the chunk, total size of
+    /// the snapshot), in bytes. Returns the complete snapshot after the last chunk. On error, all
+    /// received chunks are discarded.
     pub(super) fn append(&self, id: &str, position: (u64, u64), data: &[u8]) -> io::Result<Option<CompleteSnapshot>> {
         self.append_verified(id, position, data, None)
     }

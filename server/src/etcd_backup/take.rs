@@ -52,10 +52,11 @@ fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
     able.take(MAX_CONCURRENT.saturating_sub(in_progress)).collect()
 }
 
-/// Requests an etcd snapshot from `node`, and returns the ID of the snapshot's key.
+/// Requests an etcd snapshot from `node`, and returns the ID of the key generated to encrypt that
+/// snapshot.
 ///
 /// # Errors
-/// Returns an error if this server has no keys, or the command is refused.
+/// Returns an error if this server has no data keys, or the state machine rejects the request.
 pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result<String, OperationError> {
     let private = SealingPrivateKey::generate().context("generating the snapshot's key")?;
     let id = hex::encode(private.public().as_bytes());

@@ -21,8 +21,8 @@ const CHECKSUM_BYTES: u64 = 32;
 pub(super) struct Verifier {
     key: SealingPrivateKey,
     encryptor: Encryptor,
-    /// The part of the upload that precedes the etcd database. Holds the default value until the
-    /// first chunk has arrived.
+    /// The data that precedes the etcd database in a snapshot upload. Has the default value until
+    /// the first chunk has arrived.
     preamble: Preamble,
     /// The number of database bytes that have yet to arrive, excluding the checksum.
     unhashed_bytes: u64,

@@ -13,14 +13,16 @@ use super::SnapshotChunk;
 use crate::api::caller::NodeCaller;
 use crate::api::wire::time::timestamp;
 
-/// Converts an uploaded snapshot piece, adding the identity of the node that sent it.
+/// Converts an uploaded chunk of an etcd snapshot from its protobuf message, and adds the identity
+/// of the node that sent it.
 pub fn parse_piece(NodeCaller { id: node, key }: NodeCaller, wire: WirePiece) -> SnapshotChunk {
     let WirePiece { id, offset, total_bytes, data, revision, simulated } = wire;
     let data = Bytes(data);
     SnapshotChunk { node, key, id, offset, total_bytes, data, revision, simulated }
 }
 
-/// Renders an etcd snapshot's metadata, without its key.
+/// Converts an etcd snapshot's metadata to its API message. The snapshot's encryption key is
+/// omitted.
 pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
     EtcdSnapshot {
         number: snapshot.number,

@@ -45,8 +45,8 @@ pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) ->
     render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, role(server, request)).map(Response::new)
 }
 
-/// Renders the overview for a user with `role`. `seen` is the last observed Raft status, and
-/// `stale` is true if no quorum confirmed it.
+/// Builds the fleet overview that `muster status` shows to a user with the given `role`. `seen` is
+/// the last observed Raft status, and `stale` is true if no quorum confirmed that status.
 pub(crate) fn render(
     server: &Server,
     (seen, stale): (&Group, bool),
@@ -82,8 +82,8 @@ fn boot_release(release: &Release) -> BootRelease {
     BootRelease { name: release.name.clone(), files: release.files.iter().map(file).collect() }
 }
 
-/// Builds the part of the overview that comes from the replicated state. `sealed` is always false,
-/// because a sealed server does not serve this RPC.
+/// Builds the part of the fleet overview that comes from the replicated state. The `sealed` field
+/// is always false, because a server that cannot decrypt its keys does not serve this RPC.
 pub(crate) fn from_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
     Overview {
         version: program::version(),

@@ -26,7 +26,8 @@ pub struct Backup {
     pub archive: Archive,
     /// The etcd snapshots to stream into `archive`, in order.
     pub snapshots: Vec<Source>,
-    /// The names of the clusters that have etcd snapshots, none of which can be read.
+    /// The names of the clusters for which etcd snapshots exist but none can be read for this
+    /// backup.
     pub missing: Vec<String>,
 }
 
@@ -89,11 +90,13 @@ pub fn snapshot_input(sealer: &Sealer, cluster: &Cluster, snapshot: &Snapshot) -
     Ok(SnapshotInput { cluster: cluster.spec.name.clone(), bytes: content.bytes, sha256: content.sha256, key })
 }
 
-/// Signs a backup with the root CA key and encrypts it to `recipient`. It contains `state` as of
-/// log entry `index`, the data keys of its secrets, the audit log and `snapshots`.
+/// Creates a backup that is signed with the root CA key and encrypted to `recipient`. The backup
+/// contains `state` as of Raft log entry `index`, the data keys that decrypt the state's secrets,
+/// the audit log and `snapshots`.
 ///
 /// # Errors
-/// Returns [`OperationError::FailedPrecondition`] if this server has not loaded one of the data keys yet.
+/// Returns [`OperationError::FailedPrecondition`] if this server has not loaded one of the data
+/// keys yet.
 pub fn seal(
     (state, history): (&State, &History),
     sealer: &Sealer,

@@ -1,5 +1,5 @@
-//! Creates a fleet on first start: its CAs and its first data key, all sealed before they enter the
-//! log.
+//! Creates a fleet when its first server starts. Generates the CAs and the first data key, and
+//! encrypts all keys before they are written to the Raft log.
 
 use std::collections::BTreeMap;
 
@@ -32,8 +32,9 @@ pub fn build(seal_key: &SealKey, server_id: u64, now_ms: u64) -> anyhow::Result<
     Ok(CreateFleet { id, version: version::newest(), root, intermediates, keys, wrapped })
 }
 
-/// Returns the intermediate CA certificates and the sealed keys of all CAs, keyed by role.
-/// `revision` returns the revision of each role's key.
+/// Returns the intermediate CA certificates and the encrypted private keys of all CAs, in maps
+/// indexed by CA role. `revision` gives the revision number with which each role's private key is
+/// stored.
 pub(crate) fn stored(
     pki: &FleetPki,
     root_key: &SecretBytes,

@@ -108,7 +108,7 @@ mod tests {
     use crate::context::{testing::TestServer, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn new_server_ignores_old_cas_while_replaying_log() {
+    async fn new_server_keeps_its_trusted_cas_while_replaying_log_entries_from_before_it_joined() {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let first_server = &test_server.server;
         let later = FleetPki::generate(first_server.fleet.as_str(), first_server.store.clock_ms())

@@ -13,7 +13,8 @@ pub(super) struct Syncer {
     /// sled's main file. Opened before any write, so that `fsync` on it reports every writeback
     /// error.
     db: File,
-    /// The other files that have already been synced. sled never modifies them after writing them.
+    /// The database files, apart from sled's main file, that have already been synced to disk. sled
+    /// never modifies these files after writing them.
     synced: BTreeSet<PathBuf>,
 }
 

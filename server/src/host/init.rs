@@ -245,7 +245,7 @@ impl Service<'_> {
     }
 }
 
-/// The fix for a host that cannot use encrypted credentials.
+/// The fix suggested to the user when the host cannot use systemd's encrypted credentials.
 const USE_KEY_FILE: &str = "to use a key file instead of a credential (which needs systemd 250), set kind = \"file\" under \
                             [seal] in /etc/muster/server.toml, and add the lines [Service] and LoadCredentialEncrypted= \
                             with `systemctl edit muster`";

@@ -38,7 +38,7 @@ pub fn path(config: &Config) -> PathBuf {
 }
 
 impl Marker {
-    /// Creates the marker for `membership`.
+    /// Creates a marker that records the server ID and fleet of `membership`.
     pub fn of(membership: &Membership) -> Self {
         Self { server: membership.server, fleet: membership.fleet.clone() }
     }
@@ -48,8 +48,9 @@ impl Marker {
         (self.server, &self.fleet) == (membership.server, &membership.fleet)
     }
 
-    /// Reads the marker, or returns `None` if it is missing or unreadable. That is safe, because
-    /// the marker is only an additional check.
+    /// Reads the marker file that records this host's server ID, or returns `None` if the file is
+    /// missing or unreadable. Ignoring such a file is safe, because the marker is only an
+    /// additional check.
     pub fn read(path: &Path) -> Option<Self> {
         let bytes = fs::read(path).ok().filter(|bytes| bytes.len() <= BYTES_MAX)?;
         let text = std::str::from_utf8(&bytes).ok()?;

@@ -17,8 +17,8 @@ const PASSPHRASE: &str = "seal-passphrase";
 /// Environment variable that holds a passphrase.
 const PASSPHRASE_VARIABLE: &str = "MUSTER_SEAL_PASSPHRASE";
 
-/// Loads the seal key. On the server's first start (`first`), creates a missing key file and calls
-/// `made` with its path. Later starts need the original key.
+/// Loads the seal key. If `first` is true (the server's first start) and the key file is missing,
+/// creates the file and calls `made` with its path. Later starts require the original key.
 ///
 /// # Errors
 /// Returns an error if the key is missing, invalid or readable by other users.

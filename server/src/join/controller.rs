@@ -58,8 +58,8 @@ fn next(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAc
     Some(PlannedAction::propose(Instruct { node: node.id.clone(), steps, token, certify_kubelet }))
 }
 
-/// Checks whether the `kubeadm-certs` Secret will still exist when the node reads it, or the node
-/// does not need it.
+/// Returns `true` if the joining node does not need the `kubeadm-certs` Secret, or if the Secret
+/// will still exist when the node reads it.
 pub(super) fn certificates_are_available(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> bool {
     let direct = node
         .placement()

@@ -1,6 +1,6 @@
-//! Builds a cluster's kubeadm discovery file. Without a token, the file contains no more than the
-//! public `cluster-info`. A caller that presents a join command's token gets a file that includes
-//! that token.
+//! Builds a cluster's kubeadm discovery file. If the caller presents the bootstrap token of a join
+//! command, the file includes that token. Otherwise it contains only what the public `cluster-info`
+//! ConfigMap does.
 
 use std::{
     collections::BTreeMap,
@@ -24,8 +24,8 @@ use super::payload::open_token;
 use crate::context::{NotAVoter, Server};
 use crate::store::ProposeError;
 
-/// Window in which repeated downloads with the same token from the same network are recorded only
-/// once. Otherwise a token holder could flood the events.
+/// The period during which repeated discovery file downloads with the same token and from the same
+/// network are recorded only once. This prevents a token holder from flooding the event log.
 const DEDUP_WINDOW: Duration = Duration::from_secs(60);
 /// Maximum number of recent discovery file downloads that are tracked, using about 1 MB. Further
 /// downloads are rejected, so this limits how many machines can join per minute.

@@ -14,7 +14,7 @@ use muster_state::{
 pub struct Instruction {
     /// Number of the current join attempt.
     pub attempt: u32,
-    /// The node's name, fixed at admission. Empty until then.
+    /// The node's name, which is assigned when the node is admitted to a cluster. Empty until then.
     pub node_name: String,
     /// Name of the node's cluster.
     pub cluster: String,
@@ -106,8 +106,9 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     })
 }
 
-/// Returns the cluster file's settings for new certificates. No defaults are assumed for an
-/// imported cluster, which may have settings that its file omits.
+/// Returns the key algorithm and lifetime for new certificates, from the cluster file. The default
+/// lifetime is not assumed for an imported cluster, whose actual settings may be missing from the
+/// file.
 fn renewal_settings(cluster: &Cluster) -> RenewalSettings {
     let fields = &cluster.spec.kubeadm;
     let life_ms = certificate_lifetime(fields).and_then(|life| u64::try_from(life.as_millis()).ok());

@@ -51,7 +51,8 @@ pub enum Discovery {
 }
 
 impl Discovery {
-    /// Returns the token purpose for a join command with this discovery method.
+    /// Returns the [`Purpose`] to record on the bootstrap token of a join command that uses this
+    /// discovery method.
     fn purpose(self, role: Role, name: Option<NodeName>) -> Purpose {
         match (self, name) {
             (Self::Token, Some(name)) => Purpose::NamedJoinCommand(role, name),
@@ -65,8 +66,8 @@ impl Discovery {
 pub struct PrintedJoinCommand {
     /// The command line. Contains the token's secret.
     pub text: SecretText,
-    /// Expiry of the token, in Unix milliseconds. `None` if its lifetime starts only when the
-    /// cluster's first control plane is up.
+    /// Expiry of the bootstrap token, in Unix milliseconds. `None` if the cluster has no control
+    /// plane yet, in which case the token's lifetime starts once the first one is up.
     pub expires_ms: Option<u64>,
     /// Lifetime of the token, in milliseconds.
     pub ttl_ms: u64,
@@ -85,11 +86,12 @@ pub struct PrintedJoinCommand {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 #[strum(serialize_all = "lowercase")]
 pub enum Approval {
-    /// Muster approves the first CSR for the command's node name.
+    /// Muster approves the first kubelet CSR for the node that the join command names.
     Muster,
-    /// An administrator approves it with kubectl, because the command names no node.
+    /// An administrator approves the kubelet's CSR with kubectl, because the join command names no
+    /// node.
     Manual,
-    /// The cluster approves it automatically, for any node name.
+    /// The cluster approves the kubelet's CSR automatically, for any node name.
     Cluster,
 }
 
@@ -198,8 +200,8 @@ fn check(cluster: &Cluster, role: Role, params: &JoinCommandParams) -> Result<()
     Err(OperationError::FailedPrecondition(why))
 }
 
-/// Checks whether anonymous access to `cluster-info` is disabled. Uses the cluster's spec until the
-/// actual access has been checked.
+/// Checks whether anonymous access to `cluster-info` is disabled. Uses the access last observed in
+/// the cluster, or the cluster's spec if there is no observation yet.
 fn is_closed(cluster: &Cluster) -> bool {
     match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
         Some(public) => !public,

@@ -63,9 +63,9 @@ pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<
     Ok(Bytes(certificate.to_vec()))
 }
 
-/// Returns the shortest certificate lifetime that the cluster's own signer may use. Patches and
-/// manual edits can override the cluster file, so the values that the control planes report are
-/// included.
+/// Returns the shortest certificate lifetime that the cluster's kube-controller-manager may be
+/// configured to issue. Considers both the cluster file and the values that the control planes
+/// report, because patches and manual edits can override the file.
 fn lifetime(state: &State, cluster: &Cluster) -> Duration {
     let reports = state.control_planes(&cluster.id).filter_map(|node| node.preflight.as_ref());
     let observed = reports.filter_map(|report| parse_signing_duration(&report.signing_duration));

@@ -1,6 +1,6 @@
-//! Seals the Raft log positions that agents store and present when they reconnect. An unknown
-//! position makes the fleet assume a data rollback and pause, so machines must not be able to forge
-//! one.
+//! Encrypts and authenticates the Raft log positions that agents store and present when they
+//! reconnect. If an agent presents a position that is not in the log, the servers assume that their
+//! data was rolled back and pause all clusters, so machines must not be able to forge one.
 
 use muster_secrets::seal::SecretContext;
 use muster_state::NodeId;

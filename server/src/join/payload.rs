@@ -32,7 +32,7 @@ pub struct Payload {
     pub config_path: String,
     /// Secret values to redact from the job's output.
     pub scrub: Vec<Zeroizing<String>>,
-    /// Whether the agent must request the kubelet's client certificate first.
+    /// Whether the agent must request the kubelet's client certificate before it runs the job.
     pub needs_kubelet_certificate: bool,
 }
 

@@ -23,8 +23,8 @@ const ADDRESS_CHECK: &str = "NodeAddress";
 /// larger offset, a new one is not yet valid on the machine.
 const CLOCK_OFFSET_MAX_MS: i64 = 4 * 60 * 1000;
 
-/// The preflight findings with which an agent reports that the kubeadm or kubelet version is
-/// unavailable.
+/// The names of the preflight findings that an agent reports when it cannot determine the kubeadm
+/// or kubelet version.
 const NO_VERSION: [&str; 3] = ["KubeadmMissing", "KubeletMissing", "VersionUnknown"];
 
 /// Returns the clock or version problem that blocks a machine from joining, or an empty string if
@@ -47,9 +47,10 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
     }
 }
 
-/// Returns the reason an unjoined machine's address cannot work in its cluster, if any. `attached`
-/// must contain only nodes with a connected agent, because a stale record may belong to this same
-/// machine.
+/// Returns the reason why the address of a machine that has not joined yet cannot work in its
+/// cluster, if any. `attached` lists the nodes to check for a duplicate address. It must contain
+/// only nodes with a connected agent, because a disconnected node may be a stale record of this
+/// same machine.
 pub fn address_problem<'a>(cluster: &Cluster, node: &Node, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
     // A simulated machine may have fake addresses.
     let placement = node.placement().filter(|_| !node.simulated && !node.has_joined())?;
@@ -78,9 +79,9 @@ fn subnet_overlap_problem(cluster: &Cluster, node: &Node) -> Option<String> {
     ))
 }
 
-/// Reports that the address which the node would use for etcd and its API server also belongs to
-/// another machine. Applies only if each machine has a unique address too, as is typical of virtual
-/// machines with a NAT adapter.
+/// Returns a message if another machine also has `address`, which the node would use for etcd and
+/// its API server. The conflict is reported only if each of the two machines also has an address
+/// that the other lacks, as is typical of virtual machines with a NAT adapter.
 fn duplicate_address_problem<'a>(
     node: &Node,
     address: IpAddr,
@@ -144,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_kubeadm_version_is_reported_unless_the_agent_already_reported_it_as_fatal() {
+    fn server_reports_a_missing_kubeadm_version_unless_the_agent_already_reported_it_as_fatal() {
         let mut spec = ClusterSpec::default();
         spec.kubernetes.version = "v1.36.2".into();
         let mut report = Preflight { kubelet_version: "v1.36.2".into(), ..Preflight::default() };

@@ -144,7 +144,8 @@ fn ca(url: &Value) -> Option<String> {
 }
 
 /// Returns the files and directories that must already exist on a control plane, without
-/// duplicates. Paths in flags are skipped if there are patches, which can change any flag.
+/// duplicates. Paths named in component flags are included only if `is_unpatched` is true, because
+/// kubeadm patches can change any flag.
 fn control_plane_paths(fields: &KubeadmFields, is_unpatched: bool) -> Vec<String> {
     let mut seen = BTreeSet::new();
     let all = volumes(fields).chain(host_files(fields).into_iter().filter(|_| is_unpatched));

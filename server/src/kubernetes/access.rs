@@ -141,8 +141,9 @@ pub(crate) async fn connect(server: &Server, cluster: &Cluster, identity: Identi
     Ok(access.connect(destinations).await?.api.client)
 }
 
-/// Lists the cluster's API destinations in order of preference: the endpoint, the kubeconfig's
-/// server, then the joined control planes, with those under maintenance last.
+/// Lists the ways to reach the cluster's API, in order of preference: the control plane endpoint,
+/// the server in the cluster's kubeconfig, then each joined control plane. Control planes under
+/// maintenance come last.
 pub(crate) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let mut named = vec![&cluster.spec.kubernetes.endpoint];
     named.extend(cluster.credentials.as_ref().map(|credentials| &credentials.server));

@@ -57,7 +57,8 @@ impl<B> Bounded<B> {
         if is_watch { OBJECT_BYTES_MAX } else { RESPONSE_BYTES_MAX }
     }
 
-    /// Subtracts `data` from the remaining bytes; `None` if the limit is exceeded.
+    /// Counts the length of `data` against the response size limit. Returns `None` if the limit is
+    /// exceeded.
     fn count(&mut self, data: &[u8]) -> Option<()> {
         if !self.is_watch {
             self.left = self.left.checked_sub(data.len())?;

@@ -1,7 +1,7 @@
-//! Manages the `kubeadm-certs` Secret, which exists only while control planes need it to join (a
-//! join window). Uploads the Secret, extends its lifetime while they wait, and then deletes it.
-//! Each window has its own certificate key. The end of a window and the next key are committed to
-//! the Raft log before anything is deleted.
+//! Manages the `kubeadm-certs` Secret, which exists only while control planes need it to join.
+//! Uploads the Secret, extends its lifetime while they wait, and then deletes it. Before the
+//! deletion, a Raft log entry records that the Secret is no longer needed and rotates the
+//! certificate key, so the next upload uses a new key.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -33,9 +33,11 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The next action for the `kubeadm-certs` Secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CertsAction {
-    /// The Secret is needed, but is missing or about to expire.
+    /// Upload the `kubeadm-certs` Secret, because a node needs it and it is missing or about to
+    /// expire.
     Upload,
-    /// No node needs the Secret any more. Record that, and rotate the certificate key.
+    /// Record that no node needs the `kubeadm-certs` Secret any more, and rotate the certificate
+    /// key.
     EndWindow,
     /// Control planes have finished joining and the certificate key has been rotated. Delete the
     /// Secret.

@@ -15,7 +15,7 @@ use muster_state::{
 use super::{cluster_change_filter, error::LinkError, http_calls::raw, settings};
 use crate::context::Server;
 
-/// The interval between checks, which detect when public access is granted again.
+/// The interval between checks of whether `cluster-info` is publicly readable.
 const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 /// The interval between checks while public access is revoked. It is shorter because each `kubeadm
 /// upgrade apply` restores access.

@@ -35,8 +35,9 @@ use crate::{
     store::{ProposeError, StateStore},
 };
 
-/// The maximum number of CSRs that are remembered as awaiting manual approval. A remembered CSR is
-/// submitted to the Raft log only once per connection; any others are submitted again.
+/// The maximum number of CSRs that are remembered as awaiting manual approval. Remembering a CSR
+/// avoids proposing it to the Raft log more than once per API connection. CSRs beyond this limit
+/// may be proposed repeatedly.
 const WAITING_MAX: usize = 1_000;
 
 /// The interval between checks of CSRs whose approval is delayed until a grace period ends, their
@@ -85,8 +86,8 @@ struct Requests<'a> {
     /// The CSRs whose approval is delayed, by UID. There is at most one for each joining machine
     /// and each join command.
     held: BTreeMap<String, HeldRequest>,
-    /// The time at which each CSR's token was first seen to be deleted, by UID. Uses the monotonic
-    /// clock, because the servers' wall clocks may differ.
+    /// The time at which this server first saw that each CSR's bootstrap token was deleted, by CSR
+    /// UID. Uses the monotonic clock, because the servers' wall clocks may differ.
     token_deleted_at: BTreeMap<String, Instant>,
 }
 
@@ -137,12 +138,13 @@ impl Requests<'_> {
     }
 }
 
-/// The pass in which a CSR is evaluated.
+/// Whether a CSR is being evaluated normally, or for the final time after its approval was delayed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Round {
     Any,
-    /// The final pass, after all other CSRs have been evaluated and the CSR's bootstrap token can
-    /// no longer be used to create another CSR.
+    /// The final evaluation of a CSR whose approval was delayed. It happens after all other CSRs
+    /// have been evaluated and the CSR's bootstrap token can no longer be used to create another
+    /// CSR.
     Last,
 }
 
@@ -164,8 +166,8 @@ impl Requests<'_> {
         Ok(())
     }
 
-    /// Stores a CSR whose approval is delayed. Also enforces `LISTED_MAX`, because a watch can
-    /// deliver more objects than a list may contain.
+    /// Remembers a CSR whose approval is delayed. Fails if more than `LISTED_MAX` such CSRs are
+    /// stored, because the limit on list size does not apply to objects that a watch delivers.
     fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), LinkError> {
         self.held.insert(uid, held);
         if self.held.len() > LISTED_MAX { Err(too_many_objects(self.api.resource_url())) } else { Ok(()) }

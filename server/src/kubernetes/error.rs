@@ -14,18 +14,19 @@ use crate::store::ProposeError;
 /// An error from a Kubernetes API request, or from the leader's connection to a cluster's API.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LinkError {
-    /// The connection to the cluster's API is unusable. The condition is stored in the cluster's
-    /// record.
+    /// The connection to the cluster's API is unusable. The kind of failure is stored in the
+    /// cluster's record.
     #[error("{condition:?}: {message}")]
     Down {
-        /// The kind of failure.
+        /// The reason why the connection to the cluster's API is unusable.
         condition: LinkCondition,
         /// A description of the failure.
         message: String,
         /// The API server's `Retry-After`, if any.
         wait: Option<Duration>,
     },
-    /// The agent of a control plane could not connect to its own API server or to the endpoint.
+    /// An agent on a control plane could not connect to the local API server or to the control
+    /// plane endpoint.
     #[error("{0}")]
     NotServing(String),
     /// The resourceVersion has expired (410), so the objects must be listed again.

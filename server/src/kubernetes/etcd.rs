@@ -23,7 +23,7 @@ pub(crate) use self::observer::{Observed, Observer};
 use super::{cluster_change_filter, health, task::Shared};
 use crate::{context::Server, store::ProposeError};
 
-/// The interval between observations during a join or a removal.
+/// The interval between etcd checks while a node is joining etcd or a member is being removed.
 const BUSY_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of consecutive failures after which etcd is recorded as unreachable. A single failure
 /// may be just a leader election.
@@ -64,7 +64,8 @@ fn watched(MemberReport { id, name, peer_urls, learner, status }: MemberReport) 
 }
 
 impl Watcher<'_> {
-    /// Records an observation, then executes the member removals that are still pending.
+    /// Records the result of an etcd check and, if etcd has a quorum, executes the pending member
+    /// removals. `after` is the sequence number of Muster's last event before the check began.
     async fn act(&mut self, after: u64, observed: Observed) -> Result<(), ProposeError> {
         match observed {
             Observed::NoAccess => Ok(()),
@@ -111,7 +112,8 @@ impl Watcher<'_> {
         Ok(())
     }
 
-    /// Abandons removals that have been pending for too long, because the decision may be outdated.
+    /// Abandons etcd member removals that have been pending for too long, because the decision to
+    /// remove the member may be outdated.
     async fn abandon_stale_removals(&self) -> Result<(), ProposeError> {
         for removal in self.removals().into_iter().filter(|removal| self.is_old(removal)) {
             self.end(removal, "etcd was unavailable for several minutes".into()).await?;

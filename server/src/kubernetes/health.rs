@@ -32,7 +32,7 @@ const MIN_INTERVAL: Duration = Duration::from_secs(1);
 /// The time for which a condition must stay unhealthy before it is recorded. A single failure may
 /// be a restart or an election.
 const DEBOUNCE: Duration = Duration::from_secs(4);
-/// The maximum number of names or details in one message.
+/// The maximum number of node names or details listed in a condition's message.
 const NAMED_MAX: usize = 3;
 
 type Conditions = BTreeMap<ClusterCondition, Condition>;
@@ -88,8 +88,8 @@ pub(super) async fn record_etcd(shared: &Shared, observed: &Observed) -> bool {
     record(shared, conditions.unwrap_or_default(), None).await
 }
 
-/// Resets the conditions that are True to Unknown, because no leader has observed the cluster
-/// recently.
+/// Changes the cluster's True conditions to Unknown. Called when no Muster leader has probed the
+/// cluster recently.
 pub(super) async fn expire(shared: &Shared) {
     let store = &shared.server.store;
     let known = store.read(|state| Some(state.clusters.get(&shared.id)?.health.conditions.clone()));
@@ -113,7 +113,9 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    /// Checks whether the observation `new` passes debouncing and may replace `recorded`.
+    /// Checks whether the newly observed condition `new` may replace the `recorded` one. A healthy
+    /// condition may do so immediately, and an unhealthy one only after it has persisted for
+    /// `DEBOUNCE`.
     fn admits(&mut self, kind: ClusterCondition, new: &Condition, recorded: Option<&Condition>, now: Instant) -> bool {
         let last = self.unhealthy.remove(&kind);
         if new.status.is_healthy() {

@@ -83,8 +83,8 @@ async fn exchange(
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Readiness {
     Ready,
-    /// Not ready. Contains the names of the failed checks, or the HTTP status if the response lists
-    /// none.
+    /// The API server is not ready. Contains the names of the failed checks, or the HTTP status if
+    /// the response lists none.
     NotReady(String),
 }
 

@@ -38,8 +38,8 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 /// The interval between checks that Muster's own RBAC and admission policy in the cluster are
 /// unchanged.
 const DRIFT_INTERVAL: Duration = Duration::from_secs(30);
-/// The length of an outage after which the Nodes are listed again, because etcd may have been
-/// restored.
+/// The minimum duration of an API outage that causes the Nodes to be listed again, because etcd may
+/// have been restored in the meantime.
 const RELIST_AFTER: Duration = Duration::from_secs(10);
 /// The minimum interval between repairs of Muster's own RBAC in the cluster.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(300);
@@ -50,8 +50,8 @@ struct Link<'a> {
     nodes: Option<NodeWatch<'a>>,
     /// A label change that may have been applied to only some Nodes.
     relabel: Option<Relabel>,
-    /// The last destination used. It is tried first, so that renewing credentials does not change
-    /// the route.
+    /// The API server address and routes that were last used. They are tried first on reconnect, so
+    /// that renewing credentials does not change the route.
     destination: Option<Destination>,
     disconnected: Instant,
     needs_rights: bool,
@@ -114,7 +114,7 @@ fn read<T>(shared: &Shared, value: fn(&State, &Cluster) -> T) -> Option<T> {
     shared.server.store.read(|state| Some(value(state, state.clusters.get(&shared.id)?)))
 }
 
-/// Waits until `value` differs from `known`.
+/// Waits until the result of calling `value` on the cluster's current record differs from `known`.
 async fn changed<T: PartialEq>(shared: &Shared, known: Option<T>, value: fn(&State, &Cluster) -> T) {
     let differs = |state: &State| (state.clusters.get(&shared.id).map(|it| value(state, it)) != known).then_some(());
     if shared.server.store.until(is_cluster_or_node_change, differs).await.is_err() {
@@ -215,8 +215,8 @@ async fn only_if(
     if wanted { work.await } else { std::future::pending().await }
 }
 
-/// Returns an error, which forces a reconnect, when the connected API server fails or is not ready
-/// while another one is.
+/// Periodically checks the connected API server. Returns an error, which forces a reconnect, if
+/// that server fails, or if it is not ready while another API server is.
 async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<Infallible, LinkError> {
     loop {
         sleep(HEARTBEAT).await;

@@ -225,8 +225,9 @@ async fn restore_labels(api: &Api<Node>, store: &StateStore, cluster: &ClusterId
     Ok(is_done)
 }
 
-/// Applies `relabel` to its Nodes, skipping any that do not exist, and adds the names of patched
-/// Nodes to `changed`. Returns `false` if a conflict requires a retry.
+/// Applies the label and taint change `relabel` to the Nodes that it lists, skipping any that do
+/// not exist. Adds the names of patched Nodes to `changed`. Returns `false` if a conflict requires
+/// a retry.
 async fn relabel_all(api: &Api<Node>, relabel: &Relabel, changed: &mut Vec<String>) -> Result<bool, LinkError> {
     for name in &relabel.nodes {
         let node = match with_timeout("get Node", api.get(name.as_str())).await {

@@ -103,7 +103,8 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     Ok(())
 }
 
-/// Applies the bindings that are missing or differ. Writes nothing if all are correct.
+/// Applies those RBAC objects of the cluster's bootstrap token groups that are missing or have
+/// changed. Writes nothing if all are correct.
 pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), LinkError> {
     for binding in wanted(cluster)? {
         let path = path(&binding);

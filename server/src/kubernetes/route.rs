@@ -35,7 +35,8 @@ const DIRECT_TIMEOUT: Duration = Duration::from_secs(3);
 const TUNNEL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time for which only direct addresses are tried before a tunnel is also tried.
 const HEAD_START: Duration = Duration::from_millis(300);
-/// The buffer between TLS and a tunnel, in each direction.
+/// The size in bytes of the buffer between a TLS connection and the agent tunnel that carries it,
+/// in each direction.
 const BUFFER_BYTES: usize = 32 * 1024;
 /// The maximum number of addresses to try per machine. A machine may report hundreds, and its
 /// advertised address is among the first.
@@ -90,8 +91,9 @@ impl Destination {
         Self { direct: vec![target], ..Self::default() }
     }
 
-    /// Creates the destination of a service on a joined control plane. `server_name` is verified on
-    /// the tunnel route.
+    /// Creates the routes to a service on a joined control plane: directly to `port`, and through
+    /// the agent's tunnel to `target`. Through the tunnel, the service's certificate must be valid
+    /// for `server_name`.
     pub(crate) fn on(cluster: &Cluster, node: &Node, port: u16, target: TunnelTarget, server_name: &str) -> Self {
         let declared = node.placement().and_then(|location| cluster.spec.named_node(&location.name));
         let declared = declared.into_iter().flat_map(|(_, named)| named.addresses());
@@ -111,7 +113,8 @@ impl Destination {
 /// informative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Evidence {
-    /// Inconclusive: the route may be at fault.
+    /// The connection failure says nothing about the peer, because the network path may be at
+    /// fault.
     None,
     /// The peer presented a certificate that was rejected.
     Untrusted,
@@ -262,8 +265,8 @@ pub(super) async fn open_tunnel(
     Ok(near)
 }
 
-/// Takes the node's idle tunnel from the voter that the node's agent is connected to. Asks all
-/// voters, because the state may not show the agent's connection yet.
+/// Acquires the idle tunnel that the node's agent has opened to one of the Muster voters. Asks all
+/// voters, because the replicated state may not show the agent's current connection yet.
 async fn claim_tunnel(server: &Server, node: &NodeId) -> Option<Tunnel> {
     let attached = server.store.read(|state| state.nodes.get(node)?.attached).map(|at| at.server);
     let voters = server.store.status().members.into_iter().filter(|(_, member)| member.voter);

@@ -1,5 +1,5 @@
-//! Reconciles the settings that `kubeadm upgrade` reverts: bindings that Muster has deleted, and
-//! add-ons that the cluster file excludes.
+//! Restores the cluster settings that `kubeadm upgrade` reverts. An upgrade recreates the role
+//! bindings that Muster has deleted, and installs the add-ons that the cluster file excludes.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -31,11 +31,11 @@ use crate::{clock::now_ms, context::Server, store::StateStore};
 
 /// The interval between checks for kubeadm's CSR auto-approval bindings.
 const INTERVAL: Duration = Duration::from_secs(30);
-/// The delay after a failed check.
+/// The delay before retrying a failed reconciliation of a cluster's settings.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 const KUBEADM_CONFIG: &str = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config";
-/// The annotation that marks a kubeadm binding which Muster restored in preparation for no longer
-/// managing the cluster, so that the binding is not deleted again.
+/// The annotation that keeps Muster from deleting a kubeadm role binding again. Muster sets it when
+/// it restores the binding, before it stops managing the cluster.
 const RESTORED: &str = "muster/restored";
 /// The versions of kubeadm's configuration in which an add-on cannot be disabled.
 const WITHOUT_DISABLED: [&str; 2] = ["kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v1beta3"];
@@ -44,7 +44,8 @@ const WITHOUT_DISABLED: [&str; 2] = ["kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v
 /// init phase addon`.
 const RECENTLY_CREATED_MS: u64 = 3600 * 1000;
 
-/// Reconciles all settings whenever they are due, and the auto-approval bindings every 30 seconds.
+/// Reconciles a cluster's role bindings and add-ons whenever a drift check is due. Also checks
+/// every 30 seconds whether kubeadm's CSR auto-approval bindings have been recreated.
 pub(super) async fn run(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let (store, mut next_check) = (&server.store, Instant::now() + INTERVAL);
     let mut watch = store.watch(cluster_change_filter(id));
@@ -111,8 +112,8 @@ async fn check_approvals(client: &Client, store: &StateStore, id: &ClusterId) ->
     record_correction(store, id, corrected.join(", ")).await.and(outcome)
 }
 
-/// Deletes the kubeadm bindings that `settings` excludes, and adds a description of each deletion
-/// to `corrected`.
+/// Deletes the kubeadm role bindings that `settings` disables: those for CSR auto-approval and for
+/// anonymous access to `cluster-info`. Adds a description of each deletion to `corrected`.
 pub(super) async fn delete_bindings(
     client: &Client,
     settings: &ClusterSettings,
@@ -191,8 +192,8 @@ pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), 
     manifests::apply(&client, &[binding]).await
 }
 
-/// Records an event that lists the settings which Muster has corrected (`set_again`), unless there
-/// are none.
+/// Records an event that reports corrected cluster settings. `set_again` describes the corrections;
+/// if it is empty, nothing is recorded.
 pub(super) async fn record_correction(store: &StateStore, id: &ClusterId, set_again: String) -> Result<(), LinkError> {
     if !set_again.is_empty() {
         store.propose(RecordDriftCheck { cluster: id.clone(), nodes: Vec::new(), set_again }).await?;
@@ -226,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addon_counts_as_new_for_one_hour() {
+    fn addon_counts_as_recently_created_for_one_hour() {
         let addon = json!({ "metadata": { "creationTimestamp": "1970-01-02T03:04:05Z" } });
         let created_ms: u64 = (27 * 3600 + 4 * 60 + 5) * 1000;
         assert!(is_recently_created(&addon, created_ms + RECENTLY_CREATED_MS));

@@ -24,15 +24,18 @@ use muster_state::{
 use super::{error::LinkError, http_calls::with_timeout};
 use crate::context::Server;
 
-/// The time after which a signature is overdue. The signer normally takes less than a second.
+/// The time to wait for a bootstrap token's signature in `cluster-info` before reporting it as
+/// missing. Signing normally takes less than a second.
 const SIGNATURE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The polling interval while a signature is expected. One read covers all tokens.
+/// The interval between reads of `cluster-info` while a bootstrap token waits to be signed. One
+/// read covers all tokens.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
-/// The polling interval when all signatures are overdue.
+/// The interval between reads of `cluster-info` once every unsigned token has waited longer than
+/// `SIGNATURE_TIMEOUT`.
 const OVERDUE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The tokens whose Secret exists but whose signature has not appeared yet. Its size is bounded by
-/// the number of tokens in the state.
+/// The bootstrap tokens that have a Secret but no signature in `cluster-info` yet. There are never
+/// more of them than tokens in the replicated state.
 #[derive(Default)]
 pub(super) struct Unsigned {
     waiting: BTreeMap<TokenId, Waiting>,
@@ -75,8 +78,8 @@ impl Unsigned {
         Some(self.last_checked.map_or(Duration::ZERO, |last_checked| pause.saturating_sub(last_checked.elapsed())))
     }
 
-    /// Reads `cluster-info` if a check is due. Returns the tokens that are signed, and records
-    /// overdue ones in the Raft log.
+    /// Checks `cluster-info` for token signatures, if the polling interval has elapsed. Returns the
+    /// newly signed tokens, and records in the Raft log those whose signature has timed out.
     pub(super) async fn check_signatures(
         &mut self,
         client: &Client,

@@ -13,8 +13,8 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::{etcd, health, link, nodes::NodeCache};
 use crate::context::Server;
 
-/// The polling interval. Watching state changes is not enough, because a server may receive its
-/// keys after becoming leader.
+/// The interval between checks for clusters that need a task. Watching state changes is not enough,
+/// because a server may receive its data keys after becoming leader.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The time without a Raft leader after which the recorded cluster conditions are stale.
 const STALE_AFTER: Duration = Duration::from_secs(20);
@@ -61,7 +61,8 @@ pub async fn run(server: Server) {
     }
 }
 
-/// Runs one task per cluster. Dropping this future at the end of the term aborts all tasks.
+/// Runs one task per initialised cluster for one Raft term. Dropping this future aborts all tasks.
+/// If `is_stale` is true, each task first marks its cluster's conditions as stale.
 async fn run_term(server: Server, is_stale: bool) {
     let mut watch = server.store.watch(|change| matches!(change, Change::Cluster(_)));
     let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<ClusterId, AbortHandle>::new());

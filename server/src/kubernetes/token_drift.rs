@@ -31,8 +31,9 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// How long after a token's deletion Muster checks that its Secret is really gone. By then, any
 /// late write from a previous leader has arrived or timed out.
 const RECHECK_DELAY_MS: u64 = 15 * 1000;
-/// The time after deletion beyond which a token is no longer checked, so that each is checked only
-/// once or twice. Kubernetes deletes expired tokens itself.
+/// How long after its deletion a bootstrap token is still checked for a leftover Secret, in
+/// milliseconds. The limit means that each token is checked only once or twice. Kubernetes deletes
+/// expired tokens itself.
 const RECHECK_WINDOW_MS: u64 = 60 * 60 * 1000;
 
 /// Compares the cluster's tokens with the state immediately and then every 10 minutes, until an

@@ -21,8 +21,8 @@ use super::{error::LinkError, nodes, secrets, signatures::Unsigned};
 use crate::join::token_secret;
 use crate::{context::Server, join::token_secret::TokenObject};
 
-/// The maximum number of tokens per round, so that the first nodes can proceed while more tokens
-/// are created.
+/// The maximum number of token Secrets processed in one batch, so that the first nodes can start
+/// joining while more Secrets are created.
 const BATCH_SIZE: usize = 64;
 /// The polling interval, used in addition to watching state changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -51,7 +51,8 @@ pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &Cluster
     }
 }
 
-/// Returns up to `BATCH_SIZE` tokens whose Secrets must be created and that match `also`.
+/// Returns up to `BATCH_SIZE` tokens whose Secrets must be created. Skips tokens for which the
+/// predicate `also` returns false.
 fn tokens_to_create(state: &State, cluster: &ClusterId, now_ms: u64, also: impl Fn(&TokenId) -> bool) -> Vec<TokenId> {
     let cluster = state.clusters.get(cluster).into_iter();
     let tokens = cluster.flat_map(|cluster| state.tokens_to_create(cluster, now_ms));
@@ -98,8 +99,9 @@ async fn record_drift(
     Ok(server.store.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
 }
 
-/// Creates one batch of token Secrets and returns their number. A token is recorded as present
-/// immediately, or once it is signed if it needs a signature.
+/// Creates one batch of token Secrets and returns how many were created. Records each token as
+/// present in the cluster, except those that still need a signature in `cluster-info`, which are
+/// added to `unsigned`.
 async fn create_secrets(
     client: &Client,
     server: &Server,
@@ -172,7 +174,7 @@ async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<
 }
 
 /// Renders a token's Secret, including its expiry, from the current state. Returns `None` if the
-/// token no longer matches `is_due`.
+/// token no longer exists or the predicate `is_due` returns false for it.
 fn object(
     server: &Server,
     cluster: &ClusterId,

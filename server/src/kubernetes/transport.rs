@@ -57,18 +57,20 @@ pub(crate) struct Transport {
     bearer: Option<HeaderValue>,
 }
 
-/// A client for one destination. Its connections close when the last clone of `client` is dropped,
-/// which also ends their watches.
+/// A Kubernetes client for one API server. Dropping the last clone of `client` closes its
+/// connections and ends their watches.
 #[derive(Clone)]
 pub(crate) struct ApiClient {
     pub(crate) client: Client,
-    /// A description of the route used by the most recent connection.
+    /// A description of how the most recent connection reached the API server: directly or through
+    /// a tunnel.
     pub(crate) route: Arc<Mutex<String>>,
 }
 
 impl Transport {
-    /// Creates a transport. Requests are anonymous without `credential`, and use only direct routes
-    /// without `server`.
+    /// Creates a transport for a cluster's API servers. If `credential` is `None`, requests are
+    /// anonymous. If `server` is `None`, connections are always direct and never use an agent's
+    /// tunnel.
     ///
     /// # Errors
     /// Returns an error if the PEM CA certificate or the credential cannot be parsed.

@@ -127,7 +127,8 @@ enum Step {
     Watch,
 }
 
-/// Middleware between the watcher and the client that applies the list limits and the backoff.
+/// Middleware between kube-runtime's watcher and the client. It limits the size and duration of
+/// list responses, and backs off before a list or watch is repeated.
 struct Guard {
     client: Client,
     is_watching: Arc<AtomicBool>,

@@ -142,7 +142,8 @@ pub fn change(
     }
 }
 
-/// Returns a note on the nodes that run a minor version other than `is`.
+/// Returns a note that lists the nodes still to be upgraded: those whose minor version differs from
+/// that of the argument `is`. Returns `None` if there are none.
 fn others(state: &State, cluster: &Cluster, is: &KubernetesVersion) -> Option<String> {
     let others = running(state, cluster).filter(|one| one.version.minor() != is.minor());
     let others: Vec<String> = others.map(|one| format!("{} ({})", one.node.label(), one.version)).collect();

@@ -1,5 +1,5 @@
-//! Renders the status of upgrades, drains and reboots, and describes what the planner is waiting
-//! for.
+//! Renders the status of upgrades, drains and reboots for the admin API, including the reasons why
+//! they are waiting.
 
 use muster_cluster::release::{EtcdVerdict, VersionNumbers};
 use muster_proto::admin::v1::{
@@ -218,7 +218,8 @@ impl WaitFormatter<'_> {
         format!("pool {name} has {} down, and maxUnavailable is {budget}{}", down().count(), others.collect::<String>())
     }
 
-    /// Returns the suggested command for maintenance that has stopped because of `wait`.
+    /// Returns the command that a user should run to unblock maintenance. `wait` is the reason why
+    /// it is blocked.
     fn suggested_command(&self, wait: Wait) -> String {
         let cancel = format!("muster cluster upgrade {} --cancel", self.cluster.spec.name);
         match wait {

@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn server_is_caught_up_after_continuous_low_lag() {
+    fn server_counts_as_caught_up_once_its_lag_has_stayed_low_for_the_minimum_duration() {
         let mut tracker = CatchUpTracker::default();
         for second in 0..10 {
             assert!(!observe_at(&mut tracker, second, Some(LAG_MAX), Some(100)), "{second}");

@@ -60,9 +60,8 @@ pub struct View<'a> {
     pub status: &'a Status,
     /// Learners that have been up to date long enough to be promoted.
     pub caught_up: &'a BTreeSet<u64>,
-    /// Servers that were seen to present a voter's certificate. Promotion requires that
-    /// certificate, because a lagging server would otherwise not accept the promoted server as a
-    /// voter.
+    /// The servers known to present a voter's certificate. A learner is promoted only once it does,
+    /// because a lagging server would otherwise not accept it as a voter.
     pub certified: &'a BTreeSet<u64>,
     /// Whether this server has the data keys.
     pub has_keys: bool,

@@ -89,8 +89,8 @@ pub(crate) async fn remove_pending_nodes(
     Ok(Response::new(RemovePendingNodesResponse { removed }))
 }
 
-/// Renders the node's current state. If the node no longer exists, returns `before`, or only the id
-/// if `before` is `None`.
+/// Renders a node for the admin API. If the node no longer exists, returns the earlier rendering
+/// `before`, or a node with only its id set if `before` is `None`.
 pub(super) fn render_node(server: &Server, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
     let removed_node = || Node { id: id.to_string(), ..Node::default() };
     // A removed node has no suggested next command.

@@ -21,9 +21,11 @@ use crate::api::wire::time::timestamp;
 use crate::context::OperationError;
 use crate::{clusters::wire::condition, maintenance};
 
-/// The readiness source before the Node object has been observed: the node's own agent.
+/// The label for a node's readiness as reported by its own agent. Used until Muster has observed
+/// the Node object.
 const AGENT_REPORTED: &str = "agent-reported";
-/// The readiness source once the Node object has been observed: the cluster's API.
+/// The label for a node's readiness as reported by the Kubernetes API. Used once Muster has
+/// observed the Node object.
 const API_REPORTED: &str = "api-reported";
 /// The prefix of every key fingerprint.
 const SHA256: &str = "sha256:";
@@ -81,9 +83,9 @@ pub fn render(state: &State, node: &Node) -> Wire {
     }
 }
 
-/// Returns the user-written reasons that the node's status message may quote. For a machine that
-/// awaits approval, these include the reasons for removing earlier nodes with the same key or
-/// hardware.
+/// Returns the free-text reasons, entered by users, that the node's status message may quote. For a
+/// machine that awaits approval, these include the reasons given for removing earlier nodes with
+/// the same key or hardware.
 fn user_reasons(state: &State, node: &Node) -> Vec<String> {
     let removed = node.pending_from().map(|_| {
         let undoable = state.undoable(node).and_then(|was| state.removed_nodes.get(&was.id));

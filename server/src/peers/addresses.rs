@@ -16,8 +16,8 @@ const HINTS_MAX: usize = 8;
 /// Maximum number of servers for which unconfirmed addresses are kept. No fleet has this many.
 const SERVERS_MAX: usize = 64;
 
-/// Addresses of servers that moved. Clones share them.
-/// Locked only for a map operation, never across an await.
+/// The new addresses of servers whose address in the Raft log is out of date. Clones share the
+/// data. The mutex is never held across an await.
 #[derive(Clone, Debug, Default)]
 pub struct PeerAddresses(Arc<Mutex<AddressBook>>);
 
@@ -29,8 +29,8 @@ struct AddressBook {
     hints: BTreeMap<ServerId, Vec<Peer>>,
 }
 
-/// A server's actual address, which overrides its address in the Raft log (`logged`) until that one
-/// changes.
+/// A server's new address, which overrides its outdated address in the Raft log. The override ends
+/// when the log records any different address.
 #[derive(Debug)]
 struct AddressChange {
     logged: Option<Peer>,
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn address_announced_by_a_server_overrides_the_raft_log_until_the_log_changes() {
+    fn announced_address_overrides_the_one_in_the_raft_log_until_that_one_is_updated() {
         let addresses = PeerAddresses::default();
         assert_eq!(addresses.resolve(2, &at("old")), at("old"));
         addresses.clone().confirm(2, Some(&at("old")), &at("new"));
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn address_hints_are_bounded() {
+    fn unconfirmed_addresses_are_limited_per_server_and_in_the_number_of_servers() {
         let addresses = PeerAddresses::default();
         (0..1_000).for_each(|number| addresses.hint(2, at(&number.to_string())));
         (0..1_000).for_each(|server| addresses.hint(server, at("there")));

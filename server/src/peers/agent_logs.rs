@@ -16,7 +16,8 @@ const LINES_MAX: usize = 500;
 /// A reader's position in one node's agent log on one server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor {
-    /// The generation (start count) of the server that the lines were read from.
+    /// The number of times that the server holding the log had started when the lines were read.
+    /// Used to detect a restart of that server.
     pub start: u64,
     /// The sequence number of the last line read.
     pub sequence: u64,
@@ -42,8 +43,8 @@ pub struct LogPart {
     pub lines: Vec<OutputLine>,
 }
 
-/// Reads the agent log lines requested by `request`. `start` is this server's generation; a cursor from
-/// another generation reads from the beginning.
+/// Reads the agent log lines requested by `request`. `start` is the number of times this server has
+/// started. If the request's cursor predates the last restart, reads from the beginning.
 pub async fn read(sessions: &Sessions, start: u64, request: &LogRequest) -> LogPart {
     let after = if request.after.start == start { request.after.sequence } else { 0 };
     let mut lines = sessions.next_lines(&request.node, after, request.wait.min(WAIT_MAX)).await;

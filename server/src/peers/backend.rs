@@ -19,7 +19,8 @@ pub struct ServerInfo {
     pub votes: bool,
     /// Whether the server has been permanently removed.
     pub removed: bool,
-    /// The latest generation (start count) that the server has registered; 0 if none.
+    /// The number of times the server has started, as recorded in the replicated state; 0 if no
+    /// start is recorded.
     pub generation: u64,
     /// The version of the fleet's state, which the server's binary must support.
     pub state_version: Version,
@@ -30,7 +31,7 @@ pub struct ServerInfo {
 pub enum SnapshotRequest {
     /// Reads the next chunk of a stored etcd snapshot. The chunk is empty at the end.
     Read {
-        /// The id of the snapshot's key.
+        /// The id of the etcd snapshot: the public key that it is encrypted to, in hexadecimal.
         id: String,
         /// The byte offset to read from.
         offset: u64,
@@ -56,8 +57,8 @@ pub enum SignError {
     /// A temporary failure: retry later or on another voter. Holds the reason.
     #[error("{0}")]
     Unavailable(String),
-    /// The state has changed since the request was made, so the secret or data is no longer to be
-    /// delivered.
+    /// The requested secret or data is no longer available, because the replicated state has
+    /// changed since the request was made.
     #[error("the requested secret or data is no longer available")]
     Moved,
     /// An internal error on the voter. Its log has the details.

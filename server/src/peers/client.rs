@@ -116,8 +116,8 @@ impl Client {
         let _ = self.inner.replaced.subscribe().wait_for(counts).await;
     }
 
-    /// Uses these credentials from now on. Existing connections are replaced when they are next
-    /// used.
+    /// Sets the credentials with which this server connects to its peers. Existing connections are
+    /// replaced when they are next used.
     pub fn set_credentials(&self, credentials: Credentials) {
         *self.inner.credentials.write() = Some(Arc::new(credentials));
     }
@@ -139,7 +139,8 @@ impl Client {
         self.certificate_under(to, peer, known).await
     }
 
-    /// Like `certificate`, but verifies with `verifier`.
+    /// Fetches the certificate that server `to` presents now, and checks it with `verifier` instead
+    /// of this server's default verifier.
     ///
     /// # Errors
     /// Returns [`TransportError::Unreachable`] if the connection or the verification fails.

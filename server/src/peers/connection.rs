@@ -51,10 +51,11 @@ pub(super) struct Established {
     pub(super) since: Instant,
     /// When to dial a replacement connection.
     replace_at: Instant,
-    /// The number of consecutive failures before this connection.
+    /// The number of consecutive connection attempts that failed before this connection was
+    /// established.
     failures: u32,
-    /// The certificate that this server presented on this connection, or is presenting on its
-    /// replacement.
+    /// The fingerprint of the certificate that this server presented in its most recent dial to the
+    /// peer. When the certificate changes, the connection is replaced.
     own_fingerprint: Fingerprint,
     /// Whether the peer presented a voter's certificate.
     pub(super) to_voter: bool,
@@ -128,7 +129,7 @@ impl Connection {
         }
     }
 
-    /// Makes the connection due for replacement.
+    /// Expires the connection, so that its next use dials a replacement.
     #[cfg(test)]
     pub(super) fn expire(&self) {
         self.state.send_modify(|state| {

@@ -70,9 +70,9 @@ impl RaftAccess {
         state.accepted_by.insert(peer);
     }
 
-    /// Enables Raft messages and returns true, provided that every peer whose startup check is
-    /// outstanding is in `contacted`. Otherwise returns false: the caller must first contact the
-    /// remaining peers, or they would stay blocked forever.
+    /// Enables Raft messages and returns true if `contacted` contains every peer that has yet to
+    /// check this server for data loss. Otherwise returns false: the caller must first contact the
+    /// remaining peers, or messages to them would stay blocked forever.
     #[must_use]
     pub fn allow(&self, contacted: &BTreeSet<ServerId>) -> bool {
         let mut state = self.0.state.lock();
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn raft_messages_are_blocked_until_enabled_and_the_peer_has_run_the_startup_check() {
+    fn raft_messages_are_blocked_until_enabled_and_the_peer_has_checked_this_server_for_data_loss() {
         let access = RaftAccess::default();
         access.require([2, 3]);
         access.accepted_by(2);

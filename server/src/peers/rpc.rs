@@ -14,7 +14,7 @@ use super::backend::SnapshotRequest;
 use super::start_check::{Announcement, StartId};
 use crate::telemetry::metrics::PeerCall;
 
-/// A request. Who may send it depends on its kind.
+/// A request from one server to another. The variant determines which servers may send it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerRequest {
     /// A Raft request. It is allowed only after each of the two servers has verified that the other
@@ -22,11 +22,11 @@ pub enum PeerRequest {
     Raft(RaftRequest),
     /// A request from any member of the group.
     Member(MemberRequest),
-    /// Reads the server's clock. Fleet time follows the clocks of a quorum of voters.
+    /// Reads the recipient's clock. The servers derive a common time from the clocks of a quorum of
+    /// voters.
     ReadClock,
     /// Reports the log position and vote of a server that has just started. The recipient rejects
-    /// that server if it previously acknowledged later entries or votes, which means that it has
-    /// lost data.
+    /// the sender if the sender has lost entries or votes that it acknowledged earlier.
     AnnounceStart(Announcement),
     /// Asks whether the recipient is the process with the given start id and address. Used to
     /// detect two processes that run as the same server, one of them on a copy of the other's data.
@@ -135,7 +135,7 @@ impl Malformed {
     }
 }
 
-/// Converts the id of the sender's process run to its wire form.
+/// Converts a `StartId`, which identifies one run of a server process, to its protobuf message.
 pub fn render_start(start: StartId) -> WireStart {
     WireStart { generation: start.generation, number: start.number }
 }

@@ -317,8 +317,8 @@ impl<M: Machine> PeerServer<M> {
         members.map(|(id, member)| (id, self.client.addresses().resolve(id, &member.peer))).collect()
     }
 
-    /// Checks the envelope against the caller's certificate and this server's id. Returns the
-    /// sender's id.
+    /// Checks that the fleet, sender and recipient named in a message match the caller's
+    /// certificate and this server. Returns the sender's id.
     fn sender(&self, caller: Option<&Caller>, envelope: Option<&Envelope>) -> Result<ServerId, Status> {
         let caller = caller.filter(|caller| caller.0.spiffe.role() == Role::Server);
         let caller = &caller.ok_or_else(|| Status::unauthenticated("this call needs a server's certificate"))?.0.spiffe;
@@ -351,7 +351,7 @@ impl<M: Machine> PeerServer<M> {
     }
 }
 
-/// Returns the sender's peer address from the envelope.
+/// Returns the peer address that the sender included in its message's `Envelope` header.
 fn address(envelope: Option<&Envelope>) -> Peer {
     Peer { address: envelope.map(|envelope| envelope.address.clone()).unwrap_or_default() }
 }

@@ -26,7 +26,8 @@ use parking_lot::Mutex;
 pub struct StartId {
     /// The number of times the server has started with its data directory.
     pub generation: u64,
-    /// A random number that distinguishes process runs with the same start count (`generation`).
+    /// A random number that distinguishes two processes started from copies of the same data
+    /// directory.
     pub number: u64,
 }
 
@@ -50,7 +51,7 @@ pub struct Announcement {
     pub last_index: Option<u64>,
     /// The vote stored on the server's disk.
     pub vote: Option<Vote>,
-    /// The newest state version that the server's binary supports.
+    /// The newest version of the replicated state's format that the server's binary supports.
     pub knows: Version,
 }
 
@@ -73,9 +74,9 @@ pub enum StartRejection {
     /// The server's binary is too old to apply the current log.
     #[error("the fleet's state has version {in_force}, but this binary supports up to {knows}")]
     VersionTooOld {
-        /// The newest state version that the binary supports.
+        /// The newest version of the replicated state's format that the server's binary supports.
         knows: Version,
-        /// The fleet's current state version.
+        /// The version of the replicated state's format that the fleet currently uses.
         in_force: Version,
     },
     /// The server has lost log entries that it acknowledged.
@@ -97,7 +98,7 @@ pub enum StartRejection {
     LostVote {
         /// The term of the server's stored vote, or 0 if it has none.
         term: u64,
-        /// The term of the vote that a peer saw.
+        /// The term of the lost vote, which a peer saw the server cast.
         given: u64,
     },
     /// The data directory is a copy, or was restored from one.
@@ -108,8 +109,8 @@ pub enum StartRejection {
     StaleGeneration {
         /// The generation (start count) that the server reported.
         generation: u64,
-        /// The highest start count of this server that a peer has seen. It equals `generation` if
-        /// another process has already used that count.
+        /// The highest number of starts that a peer has recorded for the rejected server. It equals
+        /// `generation` if another process has already started with that count.
         known: u64,
     },
     /// Another process is running with this server's id.
@@ -146,8 +147,8 @@ impl StartRejection {
     }
 }
 
-/// What this server has seen its peers acknowledge since it started. Clones share the data.
-/// Locked only for a map operation, never across an await.
+/// The Raft votes and log entries that each peer has acknowledged since this server started. Clones
+/// share the data. The mutex is never held across an await.
 #[derive(Clone, Debug, Default)]
 pub struct PeerHistories(Arc<Mutex<BTreeMap<ServerId, PeerHistory>>>);
 
@@ -161,8 +162,8 @@ struct PeerHistory {
 }
 
 impl PeerHistories {
-    /// Records that the server has accepted the vote of `leader` and holds all entries up to
-    /// `last`.
+    /// Records that `server` has accepted the leader identified by the Raft vote `leader`, and has
+    /// stored all log entries up to index `last`.
     pub fn acknowledged(&self, server: ServerId, leader: Vote, last: Option<u64>) {
         let mut all = self.0.lock();
         let seen = all.entry(server).or_default();
@@ -188,8 +189,8 @@ impl PeerHistories {
         self.0.lock().get(&server).is_some_and(|seen| seen.start == Some(start))
     }
 
-    /// Records a message from the process run `start` of `server`. Returns false if a newer process
-    /// has taken over that server's id; the message must then be ignored.
+    /// Checks whether to accept a message from `server`, and records the sending process, which
+    /// `start` identifies. Returns false if a newer process has taken over that server's id.
     pub fn accept_message_from(&self, server: ServerId, start: StartId) -> bool {
         let mut all = self.0.lock();
         let known = &mut all.entry(server).or_default().start;

@@ -37,8 +37,8 @@ pub(super) fn has_server(config: &Config) -> anyhow::Result<bool> {
     Ok(DataDirectory::was_used(data_dir) || identity.membership().is_some_and(joined))
 }
 
-/// Checks that a new server can be created here, or an earlier join request resumed. With
-/// `give_up`, deletes an unused fleet that this machine created.
+/// Checks that the data directory can hold a new server or resume an earlier join request. If
+/// `give_up` is true (`--discard-fleet`), deletes an unused fleet that this machine created.
 ///
 /// # Errors
 /// Returns a [`Failure`] that names the conflict and how to resolve it.
@@ -62,8 +62,9 @@ pub(super) async fn prepare_data_dir(config: &Config, joins: Pin, give_up: bool)
     Err(Failure::new(Exit::Conflict, why).with_next(config.start_command()).into())
 }
 
-/// Handles a machine that is already a server of the target fleet, of a fleet that it created, or
-/// of another fleet.
+/// Handles a join on a machine whose data directory already belongs to a server. Fails with advice,
+/// unless that server's fleet is unused and `give_up` (`--discard-fleet`) is true, in which case
+/// the fleet is deleted.
 async fn handle_existing_server(config: &Config, identity: &Identity, joins: Pin, give_up: bool) -> anyhow::Result<()> {
     let (data_dir, membership) = (&config.server.data_dir, identity.membership());
     let id = membership.map_or(FOUNDER, |membership| membership.server);

@@ -33,7 +33,7 @@ pub struct Claims {
     pub urls: ServerUrls,
     /// Version of the server's binary.
     pub version: String,
-    /// Newest state version that the server's binary supports.
+    /// The newest version of the replicated state's format that the server's binary supports.
     pub knows: Version,
 }
 

@@ -29,8 +29,9 @@ pub enum ServerSelection {
     All,
 }
 
-/// Renders a server list. `own` is the responding server's Raft status, and `seen` is its own or
-/// the leader's view of the group.
+/// Renders the server list for the admin API. `own` is the responding server's Raft status. `seen`
+/// is the Raft status that supplies the details of each member: the leader's if available,
+/// otherwise the same as `own`.
 pub fn list(state: &State, own: &Status, seen: &Status, which: ServerSelection, stale: bool) -> ServerList {
     ServerList {
         items: items(state, seen, which),

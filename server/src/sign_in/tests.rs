@@ -28,7 +28,7 @@ fn code(link: &str) -> &str {
 }
 
 #[tokio::test(start_paused = true)]
-async fn code_is_single_use_and_expires() {
+async fn sign_in_code_is_single_use_and_expires() {
     let (sign_in, ann) = mk_sign_in(now_ms());
     let (first, second) = (sign_in.link(&ann).unwrap(), sign_in.link(&ann).unwrap());
     assert_eq!(sign_in.redeem(code(&first), LOCALHOST), Ok(ann));
@@ -58,7 +58,7 @@ fn no_sign_in_link_is_issued_when_the_dashboard_certificate_has_expired() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn expiring_map_is_bounded_and_keyed_by_secret() {
+async fn expiring_map_finds_entries_by_secret_and_evicts_the_first_to_expire_when_full() {
     let (mut map, later) = (ExpiringMap::new(2), |seconds| Instant::now() + Duration::from_secs(seconds));
     let secrets = [20, 10, 30].map(|seconds| map.insert(later(seconds), seconds).unwrap());
     let found = secrets.each_ref().map(|secret| map.find(secret, Instant::now()).copied());

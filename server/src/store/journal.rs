@@ -42,7 +42,8 @@ impl fmt::Display for Revision {
 pub struct Journal(Arc<Mutex<Entries>>);
 
 struct Entries {
-    /// The revision just before the first entry.
+    /// The revision just before the journal's oldest entry: the earliest from which a watch can
+    /// resume.
     base: Revision,
     /// The entries, oldest first, without gaps.
     entries: VecDeque<(Revision, Arc<[Change]>)>,
@@ -70,7 +71,8 @@ impl Journal {
         }
     }
 
-    /// Clears the journal after entries were missed, invalidating all earlier revisions.
+    /// Clears the journal, so that no watch can resume from an earlier revision. Called when the
+    /// journal has missed some Raft log entries.
     pub(super) fn forget(&self) {
         *self.0.lock() = Entries::default();
     }
@@ -103,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn revision_is_valid_on_every_server_that_applied_it() {
+    fn watch_can_resume_from_a_revision_on_any_server_that_has_applied_that_log_entry() {
         let (one, other) = (Journal::default(), Journal::default());
         let (start, first) = (one.since(None).0, add(&one, 3, 1));
         assert_eq!(entries_since(&other, first), None, "the other server has not applied the entry yet");
@@ -115,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn watch_cannot_resume_from_a_revision_once_a_later_change_was_evicted_or_missed() {
+    fn watch_cannot_resume_when_the_journal_has_evicted_or_missed_a_later_change() {
         let journal = Journal::default();
         let (first, second) = (add(&journal, 1, 1), add(&journal, 2, 1));
         let third = add(&journal, 3, CHANGES_MAX);

@@ -17,7 +17,8 @@ pub(super) struct NodeWatches {
     // Locked only for map operations, never across an await.
     inner: Arc<Mutex<Inner>>,
     fleet: watch::Sender<()>,
-    /// The change journal. The dispatch task maintains it, since it receives these entries anyway.
+    /// The journal of recent changes, from which watches resume. The task that notifies watchers
+    /// also appends to it.
     pub(super) journal: Journal,
 }
 
@@ -78,7 +79,8 @@ impl NodeWatches {
         NodeWatch { watches: self.clone(), key, woken }
     }
 
-    /// Registers a watcher for future changes to fleet-level records.
+    /// Registers a watcher for future changes to fleet-wide records, such as CAs, data keys and
+    /// users.
     pub(super) fn watch_fleet(&self) -> watch::Receiver<()> {
         self.fleet.subscribe()
     }

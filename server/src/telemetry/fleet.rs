@@ -46,9 +46,9 @@ struct Last {
 }
 
 impl FleetSampler {
-    /// Takes one sample. Visits all nodes and tokens while the caller holds the state's lock.
-    /// `now_ms` is the current fleet time, needed because the state's own clock only advances with
-    /// commands.
+    /// Updates the metrics from the current replicated state. Visits all nodes and tokens while the
+    /// caller holds the state's lock. `now_ms` is the current time in Unix milliseconds, needed
+    /// because the state's own timestamp advances only when a command is applied.
     pub fn sample(&mut self, state: &State, now_ms: u64) {
         nodes(state, now_ms.max(state.now_ms));
         health(state, now_ms.max(state.now_ms));
@@ -227,8 +227,8 @@ fn control_plane_certificates(state: &State, now_ms: u64) {
     gauge!(names::CONTROL_PLANES_DUE).set(count_value(planes().filter(is_due).count()));
 }
 
-/// Counts the events after sequence number `seen`. Reasons are a closed set, so they are safe as
-/// labels.
+/// Counts the events after sequence number `seen`, by type and reason. The set of reasons is fixed,
+/// so label cardinality is bounded.
 fn events(state: &State, seen: u64) {
     for event in state.events.iter().rev().take_while(|event| event.sequence > seen) {
         let kind = if event.warning { "Warning" } else { "Normal" };

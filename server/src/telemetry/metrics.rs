@@ -73,7 +73,7 @@ pub const NODES_UNHEALTHY: &str = "muster_nodes_unhealthy";
 pub const CLUSTER_UPGRADES: &str = "muster_cluster_upgrades";
 /// Number of machines cordoned by Muster.
 pub const NODES_CORDONED: &str = "muster_nodes_cordoned";
-/// Number of clusters whose maintenance has stopped and needs manual intervention.
+/// Number of clusters whose upgrade or reboots have stopped and need manual intervention.
 pub const MAINTENANCE_STOPPED: &str = "muster_maintenance_stopped";
 /// Unix time at which node maintenance last made progress, in the cluster that has gone longest
 /// without progress.
@@ -88,7 +88,8 @@ pub const JOINS: &str = "muster_joins_total";
 pub const JOIN_DURATION: &str = "muster_join_duration_seconds";
 /// Time spent in each phase by nodes that became Ready.
 pub const JOIN_PHASE_DURATION: &str = "muster_join_phase_duration_seconds";
-/// Number of node join locks currently held, by kind.
+/// Number of locks currently held by joining nodes, by kind. The locks serialise `kubeadm init` and
+/// etcd joins.
 pub const LOCKS_IN_USE: &str = "muster_join_locks_in_use";
 /// Number of nodes waiting for a lock before they can join.
 pub const LOCKS_WAITING: &str = "muster_join_locks_waiting";
@@ -343,7 +344,8 @@ pub enum AuthenticationFailure {
     Locked,
     /// An enrolment or discovery token is invalid, spent, expired or revoked.
     Token,
-    /// A proof of possession failed verification.
+    /// The client failed to prove that it holds its private key: its signed enrolment request or
+    /// its CSR is invalid.
     Proof,
 }
 

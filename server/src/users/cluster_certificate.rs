@@ -35,7 +35,8 @@ pub struct ClientCertificateParams {
     pub csr: Vec<u8>,
     /// Requested lifetime in seconds, or 0 for the maximum.
     pub ttl_seconds: u32,
-    /// Whether the caller will also create the RBAC bindings. Recorded in the audit log.
+    /// Whether this request also creates the cluster's RBAC bindings for Muster users. Used for the
+    /// audit record.
     pub binds: bool,
 }
 

@@ -30,7 +30,8 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum file size in bytes, about 5 times the size of a chain of 12 certificates.
 const BYTES_MAX: u64 = 256 * 1024;
 
-/// A certificate and its key in PEM files. The last valid pair that was read is presented.
+/// An HTTPS certificate and its key, loaded from PEM files. If the files become invalid, the server
+/// keeps using the last valid pair.
 pub struct WebCertificate {
     /// The configuration section that specifies the files.
     section: &'static str,
@@ -58,10 +59,12 @@ impl WebCertificate {
         Ok(Self { section, certificate, key, current: RwLock::new(current) })
     }
 
-    /// Reloads the files for new handshakes. Returns whether they changed.
+    /// Reloads the certificate and key files, for use in later TLS handshakes. Returns whether the
+    /// files changed.
     ///
     /// # Errors
-    /// As [`WebCertificate::read`]. The previous certificate stays in use.
+    /// Fails in the same cases as [`WebCertificate::read`]. The previous certificate then stays in
+    /// use.
     pub fn reload(&self) -> anyhow::Result<bool> {
         let next = read(&self.certificate, &self.key)?;
         let mut current = self.current.write();
@@ -136,7 +139,8 @@ impl fmt::Debug for WebCertificate {
     }
 }
 
-/// Matches names as browsers do: the subject's common name is ignored.
+/// Checks whether the certificate `leaf` is valid for `host`. As in browsers, only subject
+/// alternative names count, not the common name.
 fn is_for_host(leaf: &CertificateDer<'_>, host: &str) -> bool {
     let name = ServerName::try_from(host.trim_matches(['[', ']']));
     let leaf = EndEntityCert::try_from(leaf);

@@ -48,8 +48,8 @@ impl Download {
     }
 }
 
-/// Serves the connections from `incoming` until it ends, or until `shutdown`. `incoming` does the
-/// handshakes and limits their number.
+/// Serves HTTP on each connection from `incoming`, until that stream ends or `shutdown` is
+/// cancelled. The caller is responsible for TLS handshakes and connection limits.
 pub(crate) async fn serve<S>(
     mut incoming: impl Stream<Item = (S, IpAddr)> + Unpin,
     router: Router,

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 use muster_state::limits::network;
 use parking_lot::Mutex;
 
-/// The number of slots that one machine or user needs at a time.
+/// The number of concurrent connections that one machine or user normally needs.
 const SLOTS_PER_CLIENT: usize = 8;
 
 /// A limited number of connection slots, counted in total and per key `K`, which by default is the
@@ -16,7 +16,8 @@ const SLOTS_PER_CLIENT: usize = 8;
 pub struct ConnectionSlots<T = (), K = IpAddr> {
     all: usize,
     per_network: usize,
-    /// This many slots are reserved for networks that hold fewer than [`SLOTS_PER_CLIENT`].
+    /// The number of connection slots reserved for client networks that have fewer than
+    /// [`SLOTS_PER_CLIENT`] connections.
     reserve: usize,
     // Locked only for a map operation, never across an await.
     taken: Arc<Mutex<SlotCounts<T, K>>>,
@@ -28,7 +29,7 @@ struct SlotCounts<T, K> {
     by_network: BTreeMap<K, (usize, Arc<T>)>,
 }
 
-/// A slot, which is released on drop.
+/// A permit for one connection, which is released on drop.
 #[derive(Debug)]
 pub struct ConnectionSlot<T = (), K: Ord = IpAddr> {
     taken: Arc<Mutex<SlotCounts<T, K>>>,
@@ -37,7 +38,8 @@ pub struct ConnectionSlot<T = (), K: Ord = IpAddr> {
 }
 
 impl<T: Default> ConnectionSlots<T> {
-    /// Takes a slot for a connection from that address, if one is free.
+    /// Acquires a connection slot for the client address `from`. Returns `None` if the total or
+    /// per-network limit is reached.
     #[must_use]
     pub fn take(&self, from: IpAddr) -> Option<ConnectionSlot<T>> {
         self.take_for(network(from))
@@ -64,7 +66,8 @@ impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
         Self { reserve, ..self }
     }
 
-    /// Takes a slot for that key, if one is free.
+    /// Acquires a connection slot and counts it against `network`. Returns `None` if the total or
+    /// per-network limit is reached.
     #[must_use]
     pub fn take_for(&self, network: K) -> Option<ConnectionSlot<T, K>> {
         let mut taken = self.taken.lock();

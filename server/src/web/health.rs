@@ -13,7 +13,7 @@ pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 /// clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Check {
-    /// A short word, such as `seal` or `leader`.
+    /// The name of the health check, such as `seal` or `leader`.
     pub name: &'static str,
     /// The outcome; `Err` contains the failure reason.
     pub result: Result<(), String>,
@@ -57,8 +57,8 @@ impl Health {
         (HealthReporter(sender), Self(receiver))
     }
 
-    /// Returns the liveness check: whether the main loop is running. A sealed server is alive,
-    /// because a restart would not unseal it.
+    /// Returns the liveness check: whether the main loop is running. The check passes even while
+    /// the server is sealed (its data keys are unavailable), because a restart would not fix that.
     pub fn liveness(&self) -> Vec<Check> {
         vec![Check::new("main-loop", self.liveness_failure(Instant::now()))]
     }
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn readiness_follows_latest_report() {
+    fn readiness_reflects_the_checks_most_recently_reported_by_the_main_loop() {
         let (reporter, health) = Health::starting();
         reporter.report(vec![Check::new("seal", None), Check::new("leader", Some("none known".to_owned()))]);
         assert_eq!(failed(&health.readiness()), ["leader"]);
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn report_refreshes_heartbeat() {
+    fn reporting_health_checks_updates_the_liveness_timestamp() {
         let (reporter, health) = Health::starting();
         let reported_at = health.0.borrow().at;
         reporter.report(Vec::new());

@@ -53,11 +53,12 @@ impl State {
         node.has_joined() && (self.renewal(node).is_some() || node.has_due_certificates(self.wall_ms(now_ms)))
     }
 
-    /// Checks whether a cluster pause blocks a control plane's certificate renewal.
+    /// Checks whether a control plane's certificate renewal is blocked because its cluster is
+    /// paused.
     ///
-    /// A pause never blocks a renewal that a user requested. It does not block the renewal of
-    /// expired certificates either, because that control plane is already down, unless the
-    /// certificates may only appear expired because of a wrong clock.
+    /// A pause does not block a renewal that a user requested, or the renewal of certificates that
+    /// have expired. Expired certificates are not exempt while the cluster is paused for a clock
+    /// mismatch, because they may only appear expired.
     pub fn is_renewal_paused(&self, node: &Node, now_ms: u64) -> bool {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
         let is_down = self.has_expired(node, now_ms) && !cluster.is_paused_for(PauseReason::ClockMismatch);
@@ -92,8 +93,8 @@ impl State {
         Some(cluster.renewals.entry(id.clone()).or_default())
     }
 
-    /// Records the result of a renewal job. The agent has already sent its updated preflight
-    /// report.
+    /// Records the result of a certificate renewal job. Expects that the agent has already reported
+    /// the expiry dates of the new certificates.
     pub(crate) fn record_renewal_result(&mut self, job: &Job) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get(&job.node) else { return };

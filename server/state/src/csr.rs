@@ -93,7 +93,8 @@ pub(crate) struct Judgement {
     pub(crate) token: Option<TokenId>,
     /// Whether the bootstrap token appears to be stolen.
     pub(crate) stolen: bool,
-    /// How far the CSR has progressed through the approval delay of strict mode.
+    /// The stage of the CSR's approval delay, which applies if the cluster uses strict CSR
+    /// approval.
     pub(crate) hold: Hold,
 }
 

@@ -27,9 +27,9 @@ const MANUAL_UPGRADE_IDLE_MS: u64 = 10 * MINUTE_MS;
 const QUIET_MS: u64 = 20_000;
 
 impl State {
-    /// Returns the settings that the leader must reconcile through the cluster's API, if a drift
-    /// check is due. For an imported cluster, they do not include removing role bindings or
-    /// add-ons.
+    /// Returns the cluster settings that the leader must enforce through the Kubernetes API, or
+    /// `None` if no drift check is due. The settings of an imported cluster never ask for role
+    /// bindings or add-ons to be removed.
     pub fn settings_due(&self, cluster: &Cluster, now_ms: u64) -> Option<ClusterSettings> {
         let times = cluster.drift.settings;
         let is_old = now_ms.saturating_sub(times.checked_ms.max(cluster.created_ms)) >= DAY_MS;
@@ -150,8 +150,8 @@ impl State {
         names.iter().filter_map(note).min()
     }
 
-    /// Returns the start of an event message about corrected drift in a setting that was last known
-    /// to be correct at `last_ms`.
+    /// Returns the opening words of an event message about corrected drift. They state the time
+    /// elapsed since `last_ms`, when the setting was last known to be correct.
     pub(crate) fn drift_corrected_message(&self, last_ms: u64) -> Message {
         let span = match self.now_ms.saturating_sub(last_ms).div_ceil(MINUTE_MS).max(1) {
             minutes @ ..120 => msg::minutes(&minutes),

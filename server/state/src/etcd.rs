@@ -74,15 +74,15 @@ pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     if declared.is_empty() { node.facts.addresses.clone() } else { declared }
 }
 
-/// Checks whether the node shares an address with the lock's last holder, if that holder was
-/// removed or its machine was reset.
+/// Checks whether `node` has one of the etcd addresses of the last holder of `lock`, and that
+/// holder was removed or its machine was reset.
 pub fn reuses_abandoned_address(cluster: &Cluster, lock: &ClusterLock, node: &Node) -> bool {
     lock.abandoned && addresses(cluster, node).iter().any(|address| lock.addresses.contains(address))
 }
 
-/// Returns the etcd learner that the lock holder's failed join left behind, if the holder has since
-/// been reset or removed. Only a learner that has the holder's address and never started is
-/// returned.
+/// Returns the etcd learner left by a failed join of the node that holds the `etcd-join` lock, if
+/// that node has since been reset or removed. The learner must have that node's address and must
+/// never have started.
 pub fn left_behind<'a>(cluster: &'a Cluster, lock: &ClusterLock) -> Option<&'a WatchedMember> {
     let is_over = lock.holder.is_some() && lock.etcd_check_requested && lock.abandoned;
     let view = cluster.etcd.as_ref().filter(|_| is_over)?;
@@ -107,7 +107,8 @@ impl State {
         self.former_member(node).or_else(|| members.iter().find(|watched| watched.member.name == place.name.as_str()))
     }
 
-    /// Returns why the node cannot join etcd now even if the lock is free, or `None` if it can.
+    /// Returns why the node cannot join etcd now, apart from another node holding the `etcd-join`
+    /// lock. Returns `None` if there is no such reason.
     pub fn etcd_join_blocker(&self, cluster: &ClusterId, node: &Node) -> Option<Message> {
         if let Some(job) = self.exclusive_job(cluster) {
             let holder = self.nodes.get(&job.node).map(Node::label).unwrap_or_default();
@@ -143,9 +144,9 @@ impl State {
         learner.name.is_empty() && lock.addresses.iter().any(is_its) && self.nodes_of(&cluster.id).any(is_back)
     }
 
-    /// Records that the join of the `etcd-join` lock's holder ended before its member became a
-    /// voter. The lock is kept until a later etcd member list shows no learner. `abandoned` means
-    /// that the holder's machine was reset or its node was removed.
+    /// Keeps the `etcd-join` lock held until a new etcd member list shows no learner. Call this if
+    /// the join of `holder` ended before its etcd member became a voter. `abandoned` means that the
+    /// holder's machine was reset or its node was removed.
     pub(crate) fn want_etcd_evidence(&mut self, cluster: &ClusterId, holder: &NodeId, abandoned: bool) {
         let last_event = self.last_event;
         let Some(record) = self.clusters.get_mut(cluster) else { return };

@@ -145,8 +145,8 @@ impl State {
         staying
     }
 
-    /// Prunes a cluster's snapshots by age. Then, while the total size exceeds the ceiling, drops
-    /// the oldest snapshot of the cluster that uses the most space.
+    /// Prunes a cluster's snapshots by age. Then, while the snapshots of all clusters exceed
+    /// `ceiling` bytes in total, drops the oldest snapshot of the cluster that uses the most space.
     pub(crate) fn prune_snapshots(&mut self, id: &ClusterId, ceiling: u64, now_ms: u64) {
         let bytes = |cluster: &Cluster| cluster.snapshots.kept.iter().map(|it| it.content.bytes).sum::<u64>();
         loop {

@@ -55,7 +55,7 @@ text_id! {
 }
 
 impl JobId {
-    /// Returns the ID of the job with this number. Join steps have no number.
+    /// Returns the job ID `job-<number>`. Join steps use their names as IDs instead.
     pub fn numbered(number: u64) -> Self {
         Self(format!("job-{number}"))
     }

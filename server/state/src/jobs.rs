@@ -40,7 +40,8 @@ impl State {
         control_planes.flat_map(|node| &node.jobs).filter_map(|job| Some((job, job.task()?)))
     }
 
-    /// Adds a job to a node, after `fill` has completed its fields. Returns the job number.
+    /// Adds a job of this kind to a node, and returns the job number. `fill` sets the job's
+    /// remaining fields before it is added.
     pub(crate) fn add_job(&mut self, node: &NodeId, kind: JobKind, fill: impl FnOnce(Job) -> Job) -> u64 {
         self.last_job += 1;
         let job = fill(Job::new(JobId::numbered(self.last_job), node, kind, self.now_ms));
@@ -51,8 +52,8 @@ impl State {
         self.last_job
     }
 
-    /// Drops the matching tasks (jobs planned by the leader) and notifies their nodes. Later
-    /// reports on those tasks are ignored.
+    /// Drops the cluster's tasks (jobs planned by the leader) for which `is_moot` returns `true`,
+    /// and notifies their nodes. Later reports on those tasks are ignored.
     pub(crate) fn drop_tasks(&mut self, cluster: &ClusterId, is_moot: impl Fn(&Job, &Task) -> bool) {
         let moot = self.tasks(cluster).filter(|(job, task)| is_moot(job, task));
         for (owner, id) in moot.map(|(job, _)| (job.node.clone(), job.id.clone())).collect::<Vec<_>>() {
@@ -81,10 +82,10 @@ impl State {
     /// Returns the next update of Node labels and taints. `unfinished` is an interrupted update
     /// that may have reached only some of its Nodes.
     ///
-    /// If the pool is unchanged, `unfinished` is repeated. Otherwise the returned update replaces
-    /// the values that `unfinished` was setting with the pool's current ones. The node records
-    /// still hold the values from before `unfinished`, so [`State::relabel_due`] cleans those up
-    /// afterwards.
+    /// If the pool's labels and taints have not changed since, `unfinished` is returned again.
+    /// Otherwise the returned update replaces the values that `unfinished` was setting with the
+    /// pool's current ones. [`State::relabel_due`] later removes the values from before
+    /// `unfinished`, which the node records still contain.
     pub fn relabel_next(&self, cluster: &Cluster, unfinished: Option<&Relabel>) -> Option<Relabel> {
         if cluster.may_be_outdated() {
             return None;

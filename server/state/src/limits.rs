@@ -19,9 +19,9 @@ pub const PENDING_MAX: usize = 10_000;
 /// The maximum number of machines pending approval per source network (see [`network`]). A whole
 /// rack may be behind one address.
 pub const PENDING_PER_ADDRESS_MAX: usize = 512;
-/// How long a node must be disconnected before it is replaced by a pending machine that enrolled
-/// with the node's token: 2 minutes. This outlasts an agent's switch to another server, which backs
-/// off for at most 30 seconds.
+/// How long a node must be disconnected before a machine that enrols with the node's enrolment
+/// token may replace it: 2 minutes. This is longer than an agent needs to switch to another server,
+/// with a backoff of at most 30 seconds.
 pub const NODE_DISCONNECTED_MS: u64 = 2 * 60 * 1000;
 /// How long a node must be disconnected before a machine with the same device key is admitted in
 /// its place, if a server saw the agent's connection close. This outlasts the restart of a killed
@@ -76,7 +76,7 @@ pub const POOLS_MAX: usize = 64;
 /// The maximum number of nodes that one pool in a cluster file may list by name.
 pub const NAMED_NODES_MAX: usize = 5_000;
 /// The maximum number of enrolment tokens, including spent and revoked ones that have not been
-/// swept.
+/// garbage-collected yet.
 pub const ENROLMENT_TOKENS_MAX: usize = 50_000;
 /// How long an enrolment token is kept after its expiry: 30 days. During that time, errors can
 /// distinguish a spent token from an expired one.
@@ -84,8 +84,9 @@ pub const ENROLMENT_TOKEN_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
 /// The maximum number of machines that one enrolment token may admit. Each use is recorded with its
 /// node.
 pub const TOKEN_USES_MAX: u32 = 100_000;
-/// The maximum number of bootstrap tokens, including deleted ones that have not been swept. This
-/// allows one per node of the largest fleet, and as many again that are being deleted.
+/// The maximum number of bootstrap tokens, including deleted ones that have not been
+/// garbage-collected yet. This allows two per node of the largest fleet: one in use and one being
+/// deleted.
 pub const BOOTSTRAP_TOKENS_MAX: usize = 200_000;
 /// The maximum number of events about the misuse of one token. Further misuses are only counted, so
 /// that an attacker cannot push other events out of the event history.
@@ -95,7 +96,8 @@ pub const EVENTS_MAX: usize = 10_000;
 /// The number of audit records kept in the state, about 300 bytes each. Servers write them to disk
 /// within seconds, and fetch older ones that they missed from their peers.
 pub const AUDIT_RECORDS_IN_STATE: usize = 16_384;
-/// The maximum number of replies stored for retried requests.
+/// The maximum number of command replies that are stored, so that a retried request gets its
+/// original reply.
 pub const REPLIES_MAX: usize = 10_000;
 /// How long a reply is stored for retried requests: 1 hour, far longer than any client timeout.
 pub const REPLY_KEPT_MS: u64 = 3600 * 1000;
@@ -118,9 +120,9 @@ pub const ROUND_NODES_MAX: usize = 50;
 /// installs only the final version, and until then its kubelet may be at most 3 minor versions
 /// behind the API server.
 pub const RELEASES_MAX: usize = 3;
-/// The maximum number of nodes that one condition lists.
+/// The maximum number of nodes that one cluster status condition names as its cause.
 pub const CONDITION_NODES_MAX: usize = 16;
-/// The maximum number of tokens in one command.
+/// The maximum number of bootstrap tokens that one state machine command may update.
 pub const COMMAND_TOKENS_MAX: usize = 500;
 /// The maximum number of events per minute about CSRs that were not made with a node's token.
 /// Kubelets and unapproved clients can submit CSRs without limit, and must not displace all other
@@ -142,7 +144,8 @@ pub const PENDING_SERVERS_MAX: usize = 16;
 /// The number of removed servers that are remembered, so that a returning one gets a specific
 /// error. The oldest are dropped, but their IDs are never reused.
 pub const REMOVED_SERVERS_KEPT: usize = 256;
-/// The maximum number of server tokens, including spent and expired ones that have not been swept.
+/// The maximum number of tokens for adding Muster servers, including spent and expired ones that
+/// have not been garbage-collected yet.
 pub const SERVER_TOKENS_MAX: usize = 256;
 /// The maximum number of URLs per server listener.
 pub const SERVER_URLS_MAX: usize = 16;
@@ -181,15 +184,15 @@ pub const ETCD_MEMBERS_MAX: usize = 64;
 pub const ETCD_URLS_MAX: usize = 8;
 
 /// The maximum number of a machine's addresses that are recorded as possible etcd addresses. The
-/// advertised address is among the first.
+/// rest are dropped, which is safe because the address that etcd advertises is among the first.
 pub const ETCD_ADDRESSES_MAX: usize = 64;
 
 /// The number of CSRs that are remembered per bootstrap token, and the number of serving
 /// certificate CSRs that are remembered per node.
 pub const REQUESTS_KEPT: usize = 4;
-/// How long strict CSR approval waits, after a machine reports that its kubelet is starting, before
-/// it deletes the bootstrap token, in milliseconds. A kubelet needs the token for 1 or 2 seconds to
-/// submit its CSR, and a moment longer to start watching the CSR.
+/// The delay between a machine's report that its kubelet is starting and the deletion of its
+/// bootstrap token, in milliseconds. Applies only in strict CSR approval mode. A kubelet needs the
+/// token for 1 or 2 seconds to submit its CSR, and a moment longer to start watching the CSR.
 pub const CSR_GRACE_PERIOD_MS: u64 = 3_000;
 /// How long a bootstrap token may still work after its Secret is deleted, in milliseconds. API
 /// servers cache a token for 10 seconds (kube-apiserver,

@@ -45,8 +45,8 @@ pub const MAINTENANCE_JOB_KINDS: [JobKind; 5] = [
     JobKind::Reboot,
 ];
 
-/// The duration after which a drain counts as slow. A slow drain causes an event. If the slow
-/// machine was to be upgraded first in its pool, another machine may go first instead.
+/// The duration after which a drain counts as slow and causes an event. If the machine is its
+/// pool's canary (the first to be upgraded), another machine may become the canary instead.
 pub(crate) const SLOW_MS: u64 = 30_000;
 /// The interval at which the leader polls a Node that has just begun a maintenance step, such as
 /// draining.
@@ -68,7 +68,7 @@ pub struct MaintenancePlan<'a> {
 }
 
 impl MaintenancePlan<'_> {
-    /// Returns the wait reason that needs a user's intervention, if there is one.
+    /// Returns the reason why maintenance cannot continue until a user intervenes, if there is one.
     pub fn blocking_wait(&self, cluster: &Cluster) -> Option<Wait> {
         let snapshots = &cluster.snapshots;
         let snapshots_fail =
@@ -80,8 +80,8 @@ impl MaintenancePlan<'_> {
         self.plan.waits.iter().copied().find(stops)
     }
 
-    /// Checks whether progress is expected soon, as opposed to waiting for a resume or for the
-    /// maintenance hours.
+    /// Checks whether maintenance is expected to progress soon, as opposed to being paused or
+    /// waiting for a maintenance window.
     pub fn expects_progress(&self) -> bool {
         self.plan.waits.iter().any(|wait| !matches!(wait, Wait::Paused | Wait::Hours | Wait::Round))
     }
@@ -172,14 +172,14 @@ fn poll_interval_ms(waited_ms: u64) -> u64 {
 }
 
 impl Cluster {
-    /// Returns the result of the cluster's last inspection, if that inspection started at or after
-    /// `from_ms`.
+    /// Returns the result of the leader's last inspection of the cluster and its etcd, if that
+    /// inspection started at or after `from_ms`.
     pub fn survey_since(&self, from_ms: u64) -> Option<Survey> {
         (self.maintenance.survey_ms >= from_ms).then(|| serde_json::from_str(&self.maintenance.survey).ok()).flatten()
     }
 
-    /// Returns whether the cluster's etcd is compatible with the current upgrade version, or `None`
-    /// while that is unknown.
+    /// Returns whether the cluster's etcd is compatible with the Kubernetes version being rolled
+    /// out, or `None` while that is unknown.
     pub fn etcd_verdict(&self) -> Option<EtcdVerdict> {
         let upgrade = self.maintenance.running()?;
         if self.spec.has_external_etcd() {
@@ -190,8 +190,8 @@ impl Cluster {
 }
 
 impl State {
-    /// Plans the cluster's maintenance: the next moves and the reasons for waiting. Returns `None`
-    /// if no maintenance is pending.
+    /// Plans the cluster's upgrade, drains and reboots: the actions to take now and the reasons for
+    /// waiting. Returns `None` if no maintenance is pending.
     pub fn plan_maintenance<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<MaintenancePlan<'a>> {
         let reboots = cluster.spec.pools.iter().any(|pool| pool.reboot == Reboot::WhenRequired);
         let pool_of = |node: &Node| cluster.spec.pool(&node.placement()?.pool);

@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn arguments_and_lists_are_bounded() {
+    fn message_arguments_are_truncated_and_long_lists_are_abbreviated() {
         let long = msg::quote(&"cause", &"x".repeat(2 * limits::TEXT_MAX));
         assert_eq!(long.quoted_text().map(str::len), Some(limits::TEXT_MAX));
         assert_eq!(long.to_string().len(), limits::TEXT_MAX);

@@ -21,7 +21,7 @@ use strum::{Display, IntoStaticStr, VariantArray};
     VariantArray,
 )]
 pub enum Phase {
-    /// The machine has been seen, but no decision has been made.
+    /// The machine is known to Muster, but has been neither approved nor denied.
     Discovered,
     /// A user must approve the machine.
     PendingApproval,
@@ -35,15 +35,17 @@ pub enum Phase {
     WaitingForInit,
     /// The node is the first control plane and is running `kubeadm init`.
     Initialising,
-    /// The node's bootstrap token is not in the cluster yet, or its join is held back.
+    /// The node is waiting for its bootstrap token to be created in the cluster, or for another
+    /// precondition of joining.
     WaitingForToken,
     /// The control plane is writing certificates and manifests, and starting its kubelet.
     Preparing,
-    /// The control plane is waiting for its turn to join etcd.
+    /// The control plane node is waiting for the `etcd-join` lock, which lets only one node join
+    /// etcd at a time.
     WaitingForEtcdLock,
     /// The control plane is running kubeadm's `etcd-join` phase, until its etcd member is a voter.
     JoiningEtcd,
-    /// The node is running `kubeadm join`, or its last part.
+    /// The node is running `kubeadm join`, or the phases of it that remain after the etcd join.
     Joining,
     /// The node has joined, but its Node is not Ready yet.
     WaitingForNodeReady,

@@ -10,47 +10,52 @@ use std::sync::atomic::{AtomicU8, Ordering};
 /// A deliberate bug that a test can enable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray)]
 pub enum Bug {
-    /// The log acknowledges a write before it is synced to disk.
+    /// Injected bug: the log acknowledges a write before it is synced to disk.
     EarlyAck = 1,
-    /// The log skips the first of several records that are appended together.
+    /// Injected bug: the log skips the first of several records that are appended together.
     AppendLeavesHole,
-    /// Truncated log entries stay in the cache and are read from there.
+    /// Injected bug: truncated log entries stay in the cache and are read from there.
     StaleCache,
-    /// At startup, every log entry is treated as committed.
+    /// Injected bug: at startup, every log entry is treated as committed.
     CommittedTooFar,
-    /// The log is purged while the snapshot that replaces it is still being saved.
+    /// Injected bug: the log is purged while the snapshot that replaces it is still being saved.
     PurgeBeforeSnapshot,
-    /// A snapshot received from the leader is used but never saved.
+    /// Injected bug: a snapshot received from the leader is used but never saved.
     InstalledNotSaved,
-    /// The stored replies are omitted from snapshots.
+    /// Injected bug: loading a snapshot loses the stored replies that deduplicate retried requests.
     RepliesNotInSnapshot,
-    /// A read returns the server's local state as if it were the latest.
+    /// Injected bug: a read returns the server's local, possibly stale state as if it were the
+    /// latest.
     LocalRead,
-    /// Applying a command reads the local clock.
+    /// Injected bug: applying a command reads the local clock, so replicas can diverge.
     ClockInApply,
-    /// Applying a command uses a random number.
+    /// Injected bug: applying a command uses a random number, so replicas can diverge.
     ChanceInApply,
-    /// The replies of one log entry go to the wrong callers.
+    /// Injected bug: the replies to the commands in one log entry go to the wrong callers.
     AnswersMixedUp,
-    /// A token is redeemed with a separate read and write.
+    /// Injected bug: an enrolment token is checked and consumed in separate steps, so it can be
+    /// used too many times.
     SplitRedemption,
-    /// A lock is granted without checking whether it is already held.
+    /// Injected bug: a lock is granted without checking whether it is already held.
     LockGivenTwice,
-    /// A retried request is executed again.
+    /// Injected bug: a retried request is executed again instead of being deduplicated.
     RequestRepeated,
-    /// The leader serves a read without confirming its leadership with a quorum.
+    /// Injected bug: the leader serves a read without confirming its leadership with a quorum.
     ReadWithoutQuorum,
-    /// A proposal whose outcome is unknown is reported as not applied.
+    /// Injected bug: a proposal whose outcome is unknown is reported as not applied.
     UnknownTakenForNothing,
-    /// A proposal that was already applied is applied again.
+    /// Injected bug: a proposal that was already applied is applied again.
     ProposalRepeated,
-    /// A restarted server numbers its proposals from 1 again, as if it were its first start.
+    /// Injected bug: a restarted server numbers its proposals from 1 again, as if it were its first
+    /// start.
     GenerationForgotten,
-    /// A proposal that is restricted to one Raft term is applied in another.
+    /// Injected bug: a proposal that is restricted to one Raft term is applied in another.
     FenceIgnored,
-    /// Timestamps use only the leader's clock.
+    /// Injected bug: command timestamps come from the leader's clock alone, instead of from the
+    /// clocks of a quorum.
     LeadersClock,
-    /// A leader applies entries, and reports them as committed, before they are on its own disk.
+    /// Injected bug: a leader applies entries, and reports them as committed, before they are on
+    /// its own disk.
     NotOnOwnDisk,
 }
 

@@ -31,11 +31,11 @@ pub enum Reason {
     QueueEntryExpired,
     /// Events about pending machines are being rate-limited.
     QueueEventsOmitted,
-    /// A machine has the same hardware identity as a node.
+    /// An enrolling machine has the same hardware identifiers as an existing node.
     DuplicateHardware,
-    /// A machine has the disk of another node.
+    /// An enrolling machine reports that its disk previously belonged to an existing node.
     DiskMoved,
-    /// Two agents seem to use one key.
+    /// Two agents appear to be using the same node identity key.
     DuplicateAgent,
     /// A node proved again that it holds its identity key.
     IdentityVerified,
@@ -69,14 +69,15 @@ pub enum Reason {
     LockReleased,
     /// A user force-released a lock.
     LockForceReleased,
-    /// The `etcd-join` lock is kept until the etcd members have been listed.
+    /// The `etcd-join` lock stays held after a join, until etcd's member list shows that releasing
+    /// it is safe.
     EtcdCheckRequested,
     /// The `etcd-join` lock is still held, because the etcd member list does not show that
     /// releasing it is safe.
     EtcdCheckFailed,
     /// A cluster was created or imported.
     ClusterCreated,
-    /// A cluster file was applied.
+    /// A cluster's configuration file was applied.
     ClusterConfigured,
     /// A cluster's spec was updated to the version that its control planes run.
     VersionChangeDetected,
@@ -110,21 +111,23 @@ pub enum Reason {
     CredentialsReplaced,
     /// A cluster's CA certificates were renewed.
     CaCertificatesRenewed,
-    /// A cluster has a new certificate key.
+    /// A cluster's kubeadm certificate key, which encrypts the `kubeadm-certs` Secret, was
+    /// replaced.
     CertificateKeyReplaced,
     /// A cluster's `kubeadm-certs` Secret was written or deleted.
     CertsSecretChanged,
     /// An approved CSR may have come from someone other than the node.
     CertificateSuspicious,
-    /// The leader can use a cluster's API.
+    /// Muster's leader can access a cluster's Kubernetes API.
     ApiAvailable,
-    /// The leader cannot use a cluster's API.
+    /// Muster's leader cannot access a cluster's Kubernetes API.
     ApiUnavailable,
     /// A kubelet's CSR was approved.
     CsrApproved,
     /// A CSR was denied.
     CsrDenied,
-    /// Strict mode is delaying the approval of a CSR.
+    /// The approval of a CSR is delayed until its bootstrap token can no longer be used (strict CSR
+    /// approval mode).
     CsrHeld,
     /// A CSR needs manual approval.
     CsrWaiting,
@@ -162,13 +165,14 @@ pub enum Reason {
     FleetCreated,
     /// The fleet was restored from a backup.
     FleetRestored,
-    /// A machine proved that the fleet's data was rolled back.
+    /// A machine presented evidence that the servers' data was rolled back to an earlier state.
     DataRolledBack,
     /// A backup was sent to a user.
     BackupExported,
-    /// A new state version was activated.
+    /// An upgrade of Muster's servers finished: a new version of the replicated state was
+    /// activated.
     ServerUpgradeFinished,
-    /// The servers' states have diverged.
+    /// The replicated state differs between Muster's servers.
     StateDiverged,
     /// A CA rotation started, and the fleet has a new root CA.
     CaRotated,
@@ -178,7 +182,7 @@ pub enum Reason {
     EpochStarted,
     /// An old data key was deleted.
     EpochEnded,
-    /// A server was given the data keys.
+    /// A server was given the data keys, which encrypt the fleet's secrets.
     DataKeysDistributed,
     /// A server token was created.
     ServerTokenCreated,

@@ -51,13 +51,13 @@ pub enum Refusal {
         /// A description of the problem and of the valid values.
         problem: Message,
     },
-    /// A limit of the state has been reached.
+    /// A limit on the number of stored items of some kind has been reached.
     #[error("{what}: the limit of {limit} is reached")]
     #[strum(serialize = "QueueFull")]
     Full {
         /// The resource that is limited.
         what: Message,
-        /// The limit.
+        /// The maximum number of items allowed.
         limit: u64,
     },
     /// The state is too large for a command that adds to it.
@@ -95,17 +95,18 @@ pub enum Refusal {
         /// A description of the mismatch.
         problem: Message,
     },
-    /// The key belongs to a node that is connected from different hardware.
+    /// The machine's identity key belongs to a node that is connected from different hardware.
     #[error(
         "this key belongs to {node}, which runs on other hardware ({differs}): this disk is a copy, and its machine enrols as a new one"
     )]
     KeyInUse {
         /// The name or ID of the node.
         node: String,
-        /// The hardware identifier of this machine and the one on record.
+        /// A description of the hardware identifier that differs, with the connecting machine's
+        /// value and the recorded value.
         differs: Message,
     },
-    /// The machine was denied.
+    /// A user denied the machine's request to enrol.
     #[error("a user denied this machine: {0}; `muster node remove` lets it enrol again")]
     Denied(Message),
     /// The node is locked (quarantined).
@@ -129,10 +130,12 @@ pub enum Refusal {
         /// The name or ID of the node that has the name.
         holder: String,
     },
-    /// The record no longer matches what the caller read.
+    /// A value that the command depends on, such as a node's key or reported facts, has changed
+    /// since the caller read it.
     #[error("{what} changed since you last checked; review with `muster describe node` and retry")]
     FactsChanged {
-        /// The part that changed, such as the key fingerprint or the facts.
+        /// The value that changed, such as the node's key fingerprint or the facts that its machine
+        /// reported.
         what: Message,
     },
     /// The operation is not possible in the node's current phase.
@@ -166,12 +169,13 @@ pub enum Refusal {
     /// initialised.
     #[error("{0}")]
     Fleet(Message),
-    /// The given generation of the node's identity is not the current one.
+    /// A key renewal specified a key generation (the counter that each renewal increments) other
+    /// than the node's current one.
     #[error("generation {given} is not current ({current})")]
     WrongGeneration {
-        /// The generation that the caller gave.
+        /// The key generation that the renewal request specified.
         given: u64,
-        /// The current generation.
+        /// The node's current key generation, which each key renewal increments.
         current: u64,
     },
     /// The server token is missing or unknown, or its secret is wrong. These cases are deliberately
@@ -218,7 +222,8 @@ pub enum Refusal {
         server: u64,
         /// The number of times that the data directory was opened, according to the server.
         given: u64,
-        /// The highest count that the fleet has recorded.
+        /// The highest start count (the number of times that the data directory was opened) that
+        /// the fleet has recorded for the server.
         current: u64,
     },
     /// The data keys or their versions have changed since the command was built.
@@ -235,13 +240,14 @@ pub enum Refusal {
         /// The fleet's active state version.
         in_force: Version,
     },
-    /// These servers do not support the new state version yet.
+    /// The upgrade cannot be finished, because the listed servers do not support the new state
+    /// version yet.
     #[error(
         "the upgrade can't be finished while server {} runs an older version: upgrade it, or remove it with \
          `muster server remove`", list(.0)
     )]
     UpgradeBlocked(BTreeSet<u64>),
-    /// The server's binary is too old to apply the current log.
+    /// The server's binary is too old to support the fleet's active state version.
     #[error(
         "the fleet's state has version {in_force}, but this server's binary supports at most {knows}: install the \
          release that the other servers run (`muster server list`), or a later one"
@@ -285,7 +291,8 @@ fn mebibytes(bytes: u64) -> u64 {
     bytes / 1024 / 1024
 }
 
-/// Formats the number of nodes other than the named one, as " and N more".
+/// Returns the suffix " and N more" for a message that names one of `all` nodes. The suffix is
+/// empty if there are no other nodes.
 fn and_more(all: u64) -> Message {
     if all > 1 { msg::and_more(&(all - 1)) } else { Message::default() }
 }

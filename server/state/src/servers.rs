@@ -76,8 +76,8 @@ impl State {
             || self.bootstrap_tokens.contains_key(id)
     }
 
-    /// Returns an ID that no server has ever had. The first server's ID counts as used even before
-    /// that server registers, because the data key is already wrapped for that ID.
+    /// Returns a server ID that has never been assigned. An ID for which a copy of the data key is
+    /// stored counts as assigned, which covers the first server before it registers.
     pub(crate) fn unused_server_id(&self) -> u64 {
         let founders = self.fleet.iter().flat_map(|fleet| fleet.epochs.values()).flat_map(|copies| copies.keys());
         founders.copied().fold(self.last_server, u64::max).saturating_add(1)

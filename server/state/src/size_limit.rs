@@ -25,17 +25,19 @@ pub(crate) struct StateSize {
     since: u64,
 }
 
-/// A command's effect on the state size, which determines up to which size the command is accepted.
+/// How a command affects the size of the state. Commands that grow the state more are rejected at a
+/// lower state size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// The command adds a record for an unknown machine without a token.
+    /// The command adds a record for an unknown machine that enrols without a token. Such commands
+    /// are the first to be rejected as the state grows.
     Unasked,
     /// The command adds records.
     Adds,
     /// The command changes existing records, which may grow slightly.
     Changes,
-    /// The command removes something, revokes access, or changes a server record, of which there
-    /// are few. It is accepted regardless of the state's size.
+    /// The command frees space, revokes access, or changes one of the few server records. Such
+    /// commands are accepted regardless of the state's size.
     Spares,
 }
 

@@ -81,7 +81,8 @@ pub struct State {
     pub version: Version,
     /// The state's time: the latest command timestamp, in Unix milliseconds. It never decreases.
     pub now_ms: u64,
-    /// How far the state's time is ahead of the servers' clock, in milliseconds.
+    /// How far the state's time (the latest command timestamp) is ahead of the servers' clocks, in
+    /// milliseconds.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub clock_lead_ms: u64,
     /// The fleet's own record, once the fleet is initialised.
@@ -92,13 +93,15 @@ pub struct State {
     pub nodes: BTreeMap<NodeId, Node>,
     /// The machines that were removed or denied, by their former ID.
     pub removed_nodes: BTreeMap<NodeId, RemovedNode>,
-    /// The SHA-256 digests of device keys that were seen on two machines.
+    /// The SHA-256 digests of device keys (keys kept in a machine's TPM or firmware) that were seen
+    /// on two machines.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) copied_device_keys: BTreeSet<Digest>,
     /// The latest certificate expiry of any removed node, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) left_certified_until_ms: u64,
-    /// The proof that the servers' data was rolled back, if a machine has presented any.
+    /// The evidence, presented by machines, that the servers' data was rolled back to an earlier
+    /// state. `None` if there is none.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub rollback: Option<Rollback>,
     #[serde(default, skip_serializing_if = "crate::is_default")]

@@ -27,7 +27,8 @@ pub const FIRST: Version = Version(1);
 /// The newest version that this binary supports. New fleets start with it.
 const NEWEST: Version = FIRST;
 
-/// Checks whether a command uses a feature of a version.
+/// A predicate that checks whether a command uses a feature introduced by a particular state
+/// version.
 type Uses = fn(&Command) -> bool;
 
 /// Each state version after [`FIRST`], with a predicate for the commands that need it. Entries are
@@ -106,9 +107,9 @@ impl State {
     }
 }
 
-/// Lets a test process simulate the binary before or after an upgrade, by setting the newest
-/// version that it supports. In these tests, renewing an enrolment token belongs to the version
-/// after [`NEWEST`].
+/// A test-only override of the newest state version that this binary supports, to simulate the
+/// binary before or after an upgrade. While the override is set, renewing an enrolment token
+/// requires the version after [`NEWEST`].
 #[cfg(all(feature = "testing", debug_assertions))]
 mod played {
     use std::sync::LazyLock;

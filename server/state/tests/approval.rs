@@ -68,7 +68,7 @@ fn pending_machine_gets_a_suggested_name_from_a_cluster_created_later() {
 }
 
 #[test]
-fn approval_with_stale_key_or_facts_is_rejected() {
+fn approval_is_rejected_if_the_machine_key_or_facts_changed_since_the_user_saw_them() {
     let mut world = World::new();
     let node = world.pending(1);
     let seen = approval(&world, &node);
@@ -102,7 +102,7 @@ fn locked_or_denied_machine_cannot_be_approved() {
 }
 
 #[test]
-fn node_name_is_unique_and_tied_to_its_pool() {
+fn node_name_must_be_unique_and_used_in_the_pool_that_declares_it() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let node = world.pending(2);
@@ -359,7 +359,7 @@ fn pending_machine_expires_unless_locked() {
 }
 
 #[test]
-fn reboot_emits_event_and_changed_preflight_is_reevaluated() {
+fn reboot_emits_an_event_and_preflight_is_rechecked_only_after_the_running_join_ends() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     world.advance_to(&node, JobKind::Init);

@@ -60,7 +60,7 @@ fn audit_records_form_hash_chain() {
 }
 
 #[test]
-fn export_has_readable_text_and_its_own_hash_chain() {
+fn audit_export_has_readable_text_and_a_hash_chain_that_reveals_edits() {
     let stored = Vec::from(World::busy().state.audit.latest);
     let export = |records: &[AuditRecord]| {
         let mut export = AuditExport::default();

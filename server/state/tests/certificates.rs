@@ -83,7 +83,7 @@ fn certificate_renewals_run_one_at_a_time_and_never_during_an_etcd_join() {
 }
 
 #[test]
-fn renewal_waits_while_another_control_plane_is_down_unless_expired_or_forced() {
+fn renewal_waits_for_a_down_control_plane_unless_forced_or_the_certificates_have_expired() {
     let (mut world, [one, two, three]) = (formed(), planes());
     report_certificates(&mut world, &three, 80, &["kube-apiserver"]);
     assert_eq!(
@@ -102,7 +102,7 @@ fn renewal_waits_while_another_control_plane_is_down_unless_expired_or_forced() 
 }
 
 #[test]
-fn failed_renewal_backs_off_and_a_renewal_without_effect_is_retried_only_on_request() {
+fn failed_renewal_backs_off_and_one_that_extends_no_expiry_is_retried_only_on_request() {
     let (mut world, [one, ..]) = (formed(), planes());
     let failure = || failed("no restart");
     for (days_left, outcome, pause_ms) in

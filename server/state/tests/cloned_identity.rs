@@ -38,7 +38,7 @@ fn enrolling_with_a_renewed_key_makes_it_the_current_key() {
 }
 
 #[test]
-fn key_used_on_other_hardware_is_rejected_or_gets_the_node_quarantined() {
+fn key_on_other_hardware_is_rejected_if_its_node_is_connected_and_else_quarantines_it() {
     let mut world = World::new();
     let node = world.worker(2);
     let shown = |machine, instance: u64, stream| RecordHello {
@@ -91,7 +91,7 @@ fn node_is_quarantined_when_two_agents_share_its_key_but_not_when_its_agent_rest
 }
 
 #[test]
-fn reset_machine_is_not_reported_ready() {
+fn node_is_no_longer_ready_after_its_machine_is_reset() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let node = world.worker(2);

@@ -48,7 +48,7 @@ fn cluster(world: &World) -> &Cluster {
 }
 
 #[test]
-fn health_is_recorded_only_if_the_status_reason_affected_nodes_or_versions_change() {
+fn cluster_health_is_recorded_only_when_more_than_its_message_or_timestamp_changes() {
     let mut world = World::new();
     assert_eq!(cluster(&world).condition(ApiServersReady).status, Unknown);
     let first = observed(ApiServersReady, False, "NotReady", &["cp1"]);
@@ -115,7 +115,7 @@ fn failure_and_recovery_emit_events_but_an_unknown_status_does_not() {
 }
 
 #[test]
-fn oversized_observation_is_truncated_and_recorded_once() {
+fn oversized_health_report_is_truncated_and_repeating_it_changes_nothing() {
     let mut world = World::new();
     let names = || (0..100).map(|number| format!("{number:03}{}", "x".repeat(1_000)));
     let long = "y".repeat(100_000);
@@ -226,7 +226,7 @@ fn static_pod_status_is_unknown_while_the_agent_is_disconnected() {
 }
 
 #[test]
-fn control_plane_is_healthy_only_if_observed_and_not_failing() {
+fn node_api_server_and_etcd_conditions_are_true_only_if_observed_to_be_healthy() {
     let mut world = formed();
     let members = ["cp1", "cp2"].map(|name| driver::member(name, false)).into();
     world.done(driver::observe_etcd(&world.state, &"c1".into(), members));

@@ -104,7 +104,7 @@ fn any_difference_in_the_state_changes_the_hash_of_at_least_one_part() {
 }
 
 #[test]
-fn hash_of_changed_records_differs_when_one_of_those_records_differs() {
+fn hash_of_state_changes_differs_between_replicas_if_a_changed_record_differs() {
     let world = voters(1);
     let node = world.state.nodes.keys().next().unwrap().clone();
     let traced = |state: &State| {

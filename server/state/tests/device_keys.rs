@@ -228,7 +228,7 @@ fn rebooted_worker_is_not_readmitted_while_its_kubernetes_node_is_ready() {
 }
 
 #[test]
-fn device_key_does_not_readmit_a_locked_removed_restored_or_possibly_running_node() {
+fn device_key_does_not_readmit_after_a_lock_or_removal_or_restore_or_if_the_node_may_be_up() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     let disconnected = || World { state: world.state.clone(), now_ms: world.now_ms };
@@ -281,7 +281,7 @@ fn new_certificate_requires_device_key_signature() {
 }
 
 #[test]
-fn firmware_key_is_bound_once_and_requires_pool_setting() {
+fn firmware_key_can_be_registered_for_a_node_only_once_and_only_if_its_pool_allows_it() {
     let (mut world, id) = with_worker(World::new(), Some(FIRMWARE));
     world.done(renewal(&world, &id, Some(FIRMWARE)));
     world.done(world.confirmation(&id, digest(101)));
@@ -341,7 +341,7 @@ fn labels_of_a_readmitted_node_are_checked_only_after_it_is_ready() {
 }
 
 #[test]
-fn pool_labels_added_while_a_worker_was_off_are_due_after_it_rejoins() {
+fn worker_is_relabelled_after_rejoining_if_its_pool_gained_labels_while_it_was_off() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     world.state.clusters.get_mut(&"c1".into()).unwrap().spec.pools[1].labels.insert("rack".into(), "7".into());

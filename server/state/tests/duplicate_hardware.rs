@@ -49,7 +49,7 @@ fn new_machine_with_the_hardware_ids_of_a_disconnected_node_counts_as_that_node(
 }
 
 #[test]
-fn duplicate_counts_as_a_different_machine_if_the_original_node_answers_a_probe() {
+fn machine_with_the_hardware_ids_of_a_node_counts_as_distinct_if_that_node_responds() {
     let mut world = World::new();
     let node = world.worker(1);
     send_hello(&mut world, &node);
@@ -103,7 +103,7 @@ fn pending_machine_with_spoofed_hardware_ids_does_not_block_or_evict_the_real_on
 }
 
 #[test]
-fn node_removal_blocks_no_similar_machine_and_only_the_removed_one_can_undo_it() {
+fn removed_node_can_be_restored_only_by_its_own_machine_and_does_not_block_similar_ones() {
     let mut world = World::busy();
     world.settle();
     world.done(RemoveNode { node: "04node".into(), reason: String::new(), force: false });

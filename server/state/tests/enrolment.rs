@@ -327,7 +327,7 @@ fn reenrolling_with_the_same_key_returns_the_same_certificate_until_it_expires()
 /// Denying a pending machine does not refund its token use; a refund would let an attacker with a
 /// stolen token retry.
 #[test]
-fn denied_machine_is_rejected_and_token_stays_spent() {
+fn denied_machine_cannot_enrol_again_and_its_token_stays_used_up() {
     let mut world = World::new();
     let token = world.token("t", "queue", None, 1);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
@@ -373,7 +373,7 @@ fn repeated_enrolment_causes_no_change() {
 }
 
 #[test]
-fn reusing_a_spent_token_emits_a_limited_number_of_events_on_the_node_it_admitted() {
+fn reuse_of_a_spent_token_emits_a_limited_number_of_events_for_the_node_that_spent_it() {
     let mut world = World::new();
     let (id, key_sha256) = world.token("t", "workers", None, 1);
     let misuse = RecordTokenMisuse { token: id.clone(), key_sha256, key: world::digest(2), from: "192.0.2.66".into() };

@@ -127,7 +127,7 @@ fn quorum_is_more_than_half() {
 }
 
 #[test]
-fn peer_url_must_match_address_and_kubeadm_port() {
+fn peer_url_matches_a_node_only_if_it_has_https_the_node_ip_address_and_port_2380() {
     for (url, address, belongs) in [
         ("https://192.0.2.2:2380", "192.0.2.2", true),
         ("https://192.0.2.2:2380/", "192.0.2.2", true),

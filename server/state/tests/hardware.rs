@@ -74,7 +74,7 @@ mod regression_tests {
     }
 
     #[test]
-    fn board_with_replaced_nic_is_recognized_by_serial() {
+    fn machine_is_recognized_by_its_serial_number_after_its_nic_is_replaced() {
         let mut world = World::new();
         let board = |adapter| Facts { uuid: String::new(), macs: facts(adapter).macs, ..facts(1) };
         let (node, _) = enrol_with_token(&mut world, 1, board(1));

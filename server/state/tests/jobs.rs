@@ -155,7 +155,7 @@ fn chained_jobs_run_in_order_and_a_failure_cancels_the_rest() {
 }
 
 #[test]
-fn open_and_finished_jobs_per_node_are_bounded() {
+fn numbers_of_unfinished_and_finished_jobs_per_node_are_limited() {
     let (mut world, worker) = formed();
     for _ in 0..=limits::ENDED_JOBS_KEPT {
         let number = world.done(inspect(&worker));

@@ -75,7 +75,7 @@ fn etcd_join_lock_is_released_as_soon_as_the_new_member_is_a_voter() {
 }
 
 #[test]
-fn lock_of_an_unconfirmed_etcd_join_is_kept_until_etcd_lists_no_learner() {
+fn etcd_join_lock_is_kept_until_etcd_lists_no_learner_if_promotion_was_not_confirmed() {
     for outcome in [
         done(None),
         done(Some(vec![member("cp2", true)])),

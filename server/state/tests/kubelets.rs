@@ -108,7 +108,7 @@ fn serving_csr_may_contain_only_the_name_and_declared_address_of_its_node() {
 }
 
 #[test]
-fn worker_cannot_get_api_server_name_or_certificate() {
+fn worker_cannot_use_an_api_server_dns_name_as_its_node_name_or_in_a_certificate() {
     let (mut world, id, _) = mk_joining();
     let own = node_name(&world, &id);
     let mut serving = CsrClaim {

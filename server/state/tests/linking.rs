@@ -214,7 +214,7 @@ fn csr_with_an_inactive_expired_or_orphaned_token_is_not_approved() {
 }
 
 #[test]
-fn csr_from_unknown_user_is_ignored_and_one_with_a_generic_token_awaits_manual_approval() {
+fn csr_is_ignored_if_its_user_is_unknown_and_needs_approval_if_its_token_names_no_node() {
     let (mut world, id, token) = mk_joining();
     let name = node_name(&world, &id);
     let claim = valid_csr(&name, &token);
@@ -236,7 +236,7 @@ fn muster_ignores_csrs_when_the_cluster_approves_them_itself() {
 }
 
 #[test]
-fn approved_csr_is_denied_after_node_quarantine_removal_failure_or_token_revocation() {
+fn approved_csr_is_denied_once_its_node_is_locked_removed_or_failed_or_its_token_revoked() {
     let (mut world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);

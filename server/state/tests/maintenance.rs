@@ -392,7 +392,7 @@ fn cancelling_an_upgrade_lets_the_running_job_finish_and_keeps_a_failed_node_cor
 }
 
 #[test]
-fn restarted_upgrade_warns_that_rollback_needs_older_snapshot() {
+fn upgrade_warns_that_rollback_needs_an_older_snapshot_if_the_new_version_already_runs() {
     for (runs, is_said) in [(OLD, false), (NEW, true)] {
         let mut fleet = Fleet::new();
         fleet.send_hello(&id(1), OLD, |hello| hello.preflight.api_server_version = runs.into());

@@ -138,7 +138,7 @@ fn approval_names_the_node_after_its_hostname_only_if_the_pool_allows_it() {
 }
 
 #[test]
-fn enrolling_again_updates_the_record_of_whether_the_machine_clock_is_wrong() {
+fn wrong_clock_report_of_a_machine_is_updated_when_it_enrols_again() {
     let mut world = named();
     let node = enrol_with_hostname(&mut world, 1, "a1").node;
     for day in ["1970-01-01", ""] {

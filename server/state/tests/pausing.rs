@@ -57,7 +57,7 @@ fn restore_pauses_drift_correction_until_spec_is_applied() {
 }
 
 #[test]
-fn rollback_pauses_the_cluster_until_resumed_and_old_proof_does_not_pause_it_again() {
+fn data_rollback_pauses_maintenance_until_resumed_and_only_new_evidence_pauses_it_again() {
     let mut world = with_work_due();
     let order = world.done(certificates::renew(&"01node".into()));
     let proof = RecordLostEntries { node: "04node".into(), issued_ms: world.now_ms };
@@ -99,7 +99,7 @@ fn clock_mismatch_pauses_the_cluster_only_if_most_control_planes_report_it() {
 }
 
 #[test]
-fn user_pause_blocks_certificate_renewal_unless_requested_or_certificates_expired() {
+fn paused_cluster_renews_certificates_only_on_request_or_once_they_have_expired() {
     let mut world = with_work_due();
     world.done(steer(MaintenanceAction::Pause));
     assert!(!may_start(&world)[0]);
@@ -109,7 +109,7 @@ fn user_pause_blocks_certificate_renewal_unless_requested_or_certificates_expire
 }
 
 #[test]
-fn machine_that_is_already_in_a_cluster_blocks_kubeadm_init_and_resume_is_rejected() {
+fn kubeadm_init_stays_blocked_and_cannot_be_resumed_if_a_machine_has_already_joined() {
     let (mut world, second) = (World::busy(), NodeId::from("02node"));
     let mut hello: RecordHello = world::hello(&second, world::facts(2));
     hello.preflight.joined = true;

@@ -90,7 +90,7 @@ fn oversized_facts_are_truncated() {
 }
 
 #[test]
-fn long_user_reason_does_not_cut_off_the_advice_in_an_event_message() {
+fn event_message_keeps_its_suggested_command_when_the_reason_from_the_user_is_too_long() {
     let events = |locks| {
         let mut world = World::new();
         let (node, reason) = (world.done(enrol(1, None)).node, "too long ".repeat(limits::TEXT_MAX));

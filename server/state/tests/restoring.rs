@@ -104,7 +104,7 @@ fn restore_keeps_root_ca_and_replaces_intermediates() {
 }
 
 #[test]
-fn restore_fails_without_a_fleet_with_a_used_key_version_or_if_reencryption_fails() {
+fn restore_fails_if_the_backup_is_empty_or_the_key_version_is_taken_or_reencryption_fails() {
     let reseal = |_: &SecretName, secret: &SealedSecret| Ok::<_, ()>(secret.clone());
     assert!(matches!(State::default().restore_as_new(mk_new_fleet(), reseal), Err(RestoreError::NotInitialised)));
     let same = NewFleet { epoch: 1, ..mk_new_fleet() };
@@ -210,7 +210,7 @@ fn reapproved_machine_resumes_without_rejoining() {
 }
 
 #[test]
-fn machine_can_be_reapproved_with_backed_up_key() {
+fn machine_can_be_reapproved_after_a_restore_with_the_key_recorded_in_the_backup() {
     let mut world = World::busy();
     world.settle();
     restore(&mut world);

@@ -113,7 +113,7 @@ fn secret_encrypted_with_a_deleted_data_key_is_rejected() {
 }
 
 #[test]
-fn data_key_copies_are_replaced_atomically() {
+fn data_key_copies_of_a_server_can_be_replaced_only_for_all_key_versions_at_once() {
     let mut world = mk_world();
     let copies = |epochs: &[u32]| epochs.iter().map(|epoch| (*epoch, Bytes(vec![2, 5]))).collect::<BTreeMap<_, _>>();
     let replace = |server, epochs: &[u32]| ReplaceDataKeyCopies { server, keys: copies(epochs) };

@@ -128,7 +128,7 @@ fn size_limit_evicts_the_oldest_snapshots_but_keeps_the_newest_replicated_one() 
 }
 
 #[test]
-fn only_control_plane_that_has_not_started_joining_is_adopted() {
+fn node_can_be_adopted_only_if_it_is_a_control_plane_that_has_not_started_joining() {
     let mut world = formed();
     let (new, worker) = (world.control_plane(7, "cp4"), world.worker(8));
     for node in [&new, &worker] {

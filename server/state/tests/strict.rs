@@ -86,7 +86,7 @@ fn mk_almost() -> (World, NodeId, TokenId, CsrClaim) {
 }
 
 #[test]
-fn only_csr_of_a_token_is_approved_once_the_token_can_no_longer_be_used() {
+fn csr_is_approved_only_after_its_token_is_deleted_and_api_server_caches_have_expired() {
     let (mut world, id, token, claim) = mk_asking();
     assert_eq!(next_action(&world, "u1", &claim), NextAction::Decide);
     assert!(is_held(&decide_csr(&mut world, "u1", &claim)));

@@ -30,7 +30,7 @@ fn starts(world: &mut World, server: u8, knows: Version) {
 }
 
 #[test]
-fn new_state_version_needs_all_servers_upgraded_and_they_can_downgrade_until_then() {
+fn state_version_is_activated_only_while_all_servers_run_a_binary_that_supports_it() {
     let mut world = fleet();
     assert_eq!((world.state.version, world.state.upgrade()), (newest(), Upgrade::None));
     assert_eq!(world.done(FinishServerUpgrade {}), newest(), "there is nothing to finish");

@@ -115,7 +115,7 @@ fn with_grants(name: &str, asker: &str) -> RevokeUser {
 }
 
 #[test]
-fn revoking_what_a_user_created_handles_cycles_and_does_not_revoke_the_caller() {
+fn cascading_user_revocation_handles_cycles_and_does_not_revoke_the_caller() {
     let mut world = World::new();
     world.done(add("ann", 1, Admin));
     by(&mut world, "ann", add("bob", 2, Admin));

@@ -78,7 +78,8 @@ impl DataDirectory {
         Ok(path)
     }
 
-    /// Returns the path of the file that holds the log's high-water mark.
+    /// Returns the path of the high-water mark file, which records the number of the log's last
+    /// durable write batch.
     #[must_use]
     pub fn high_water_mark(&self) -> PathBuf {
         self.path.join("WITNESS")
@@ -105,12 +106,12 @@ impl DataDirectory {
     }
 
     /// Returns the log directory. If there is none yet, calls `create` with an empty directory,
-    /// which it must fill and sync.
+    /// which `create` must fill and sync.
     ///
     /// # Errors
-    /// Returns [`Error::Damaged`] if the marker and the log are inconsistent, and [`Error::Format`]
-    /// or [`Error::PreRelease`] for an unsupported layout. Also returns I/O errors and errors from
-    /// `create`.
+    /// Returns [`Error::Damaged`] if only one of the log and the format marker file exists, and
+    /// [`Error::Format`] or [`Error::PreRelease`] for an unsupported layout. Also returns I/O
+    /// errors and errors from `create`.
     pub fn log(&self, create: impl FnOnce(&Path) -> Result<(), Error>) -> Result<PathBuf, Error> {
         let (log, unfinished) = (self.path.join(LOG), self.path.join(format!("{LOG}{UNFINISHED}")));
         let marker = self.path.join(MARKER);

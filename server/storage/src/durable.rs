@@ -55,7 +55,8 @@ type Records = Vec<(u64, Vec<u8>)>;
 pub struct Opened {
     /// The last saved vote.
     pub vote: Option<Vec<u8>>,
-    /// The stored committed position, which may lag behind the actual one.
+    /// The Raft commit position that was stored on disk, which may lag behind the actual commit
+    /// position.
     pub committed: Option<Vec<u8>>,
     /// The last purged record.
     pub purged: Option<PurgePoint>,
@@ -263,7 +264,7 @@ fn verify_identity(backend: &impl Backend, id: u64) -> Result<(), Error> {
     }
 }
 
-/// Returns the number of the last batch in the backend, or 0 if there is none.
+/// Returns the sequence number of the last write batch in the backend, or 0 if there is none.
 pub(super) fn last_batch(backend: &impl Backend) -> Result<u64, Error> {
     let found = read_value(backend, Kind::Batch)?;
     match found.as_deref().map(<[u8; 8]>::try_from) {

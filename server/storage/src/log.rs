@@ -30,7 +30,8 @@ pub(super) struct Values {
     pub(super) committed: Option<Vec<u8>>,
 }
 
-/// The range of the log, and the digest and size of each record.
+/// The in-memory index of the Raft log: its range of indices, and the digest and size of each
+/// record.
 #[derive(Debug, Default)]
 pub(super) struct Log {
     /// The index of the first record. `None` if nothing was ever appended or purged; the first
@@ -266,7 +267,8 @@ impl Extent {
     }
 }
 
-/// Reads and verifies a single value.
+/// Reads and verifies the metadata value of the given `kind`, such as the Raft vote. Returns `None`
+/// if it is not stored.
 ///
 /// # Errors
 /// Returns [`Error::Damaged`] if the value is corrupt, or an error from the backend.

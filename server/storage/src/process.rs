@@ -105,7 +105,8 @@ impl Drop for EndOnPanic {
     }
 }
 
-/// Logs `why` and aborts the process. Returns only in a simulation.
+/// Logs `why` and aborts the process. In a simulation, terminates only the simulated process and
+/// then returns.
 fn note_end(why: &str) {
     if let Some(process) = simulated() {
         return process.end(why);

@@ -34,19 +34,19 @@ const RECORD_KIND: u8 = 0x10;
 const VALUE_KEYS: u8 = 0x01;
 const RECORD_KEYS: u8 = 0x02;
 
-/// The kinds of single values stored next to the log. The numbers are persisted and must never be
-/// reused.
+/// The kinds of metadata values, such as the Raft vote, that are stored alongside the log records.
+/// The discriminants are persisted and must never be reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// The ID of the server that owns the log.
     Identity = 1,
     /// The Raft vote.
     Vote = 2,
-    /// The last known committed position, which may lag.
+    /// The last known Raft commit position, which may lag behind the actual one.
     Committed = 3,
     /// The last purged record.
     Purged = 4,
-    /// The bounds of the log, which reveal a missing first or last record.
+    /// The log's range of indices, stored so that a missing first or last record is detected.
     Extent = 5,
     /// The sequence number of the last write batch; see [`super::high_water_mark`].
     Batch = 6,
@@ -184,7 +184,8 @@ fn finish(bytes: &mut Vec<u8>) -> Digest {
     digest
 }
 
-/// Splits off and verifies the digest, and then checks the format version.
+/// Verifies the trailing digest and the format version of `bytes`, and returns the body and the
+/// digest. `what` names the data in errors.
 fn checked<'a>(what: &str, bytes: &'a [u8]) -> Result<(&'a [u8], Digest), Error> {
     let Some((body, digest)) = bytes.split_last_chunk::<DIGEST_BYTES>() else {
         return Err(Error::damaged(what, "it is too short"));

@@ -59,7 +59,7 @@ pub struct Segments {
     /// The open segments, oldest first. Never empty.
     segments: VecDeque<Segment>,
     locations: BTreeMap<Vec<u8>, ValueLocation>,
-    /// The sequence number of the next frame.
+    /// The sequence number of the next frame (encoded write batch).
     sequence: u64,
     synchronised: bool,
     /// Whether a torn write left bytes after the last complete frame.
@@ -70,7 +70,7 @@ struct Segment {
     number: u64,
     path: PathBuf,
     file: File,
-    /// The offset of the next frame.
+    /// The file offset at which the next frame (encoded write batch) will be written.
     end: u64,
     /// The file length, including preallocated space.
     allocated_bytes: u64,
@@ -213,7 +213,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Starts a new segment, and copies the few live values of old segments into it.
+    /// Starts a new segment. Copies into it the live values of the oldest segments that have little
+    /// live data, so that those segments can be removed.
     fn roll_segment(&mut self) -> Result<(), Error> {
         self.truncate_tail()?;
         let next = self.newest().number + 1;
@@ -255,8 +256,9 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes segments without live data. Going oldest first ensures that a deletion marker
-    /// outlives the value that it deleted, which would otherwise reappear after a restart.
+    /// Removes the oldest segments while they have no live data. Removing in this order ensures
+    /// that a tombstone outlives the value that it deleted, which would otherwise reappear after a
+    /// restart.
     fn remove_old(&mut self) -> Result<(), Error> {
         while self.segments.len() > 1 && self.segments[0].live_bytes == 0 {
             let path = &self.segments[0].path;

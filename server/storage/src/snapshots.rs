@@ -53,8 +53,8 @@ pub struct Snapshot {
 #[derive(Clone, Debug)]
 pub struct Snapshots {
     directory: PathBuf,
-    /// Serialises saves, because a local snapshot and one received from the leader may have the
-    /// same name.
+    /// A mutex that allows one save at a time, because a local snapshot and one received from the
+    /// leader may have the same file name.
     saving: Arc<Mutex<()>>,
 }
 

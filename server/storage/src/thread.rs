@@ -39,8 +39,8 @@ impl StoreThread {
     }
 }
 
-/// Aborts the process, because nothing may be acknowledged after a disk error. `what` names the
-/// data for the message, such as "the log".
+/// Aborts the process after a disk error, because no further write may be acknowledged. `what`
+/// names the affected data in the error message, such as "the log".
 pub fn end(what: &str, error: &Error) -> ! {
     process::end(&format!("cannot persist {what}: {}", format_chain(error)))
 }

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn filter_drops_only_packets_from_affected_hosts() {
+    fn packet_filter_drops_only_packets_from_hosts_with_an_injected_network_fault() {
         let addresses = [1, 2, 3].map(|last| Ipv4Addr::new(198, 18, 0, last));
         let faults = Faults::default().one_way(0, 1);
         assert!(faults.filter(1, &addresses).contains("ip saddr 198.18.0.1 drop"));

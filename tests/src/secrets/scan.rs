@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn planted_secrets_are_found_in_any_format() {
+    fn scan_finds_secrets_in_pem_json_yaml_debug_output_and_plain_text() {
         let (inventory, key) = mk_inventory();
         let directory = tempfile::tempdir().unwrap();
         let pem = key.serialize_pem();

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn every_plan_has_six_fault_kinds_and_overlapping_faults() {
+    fn every_fault_plan_has_at_least_six_kinds_of_fault_and_some_faults_overlap() {
         for seed in 0..500 {
             let plan = Plan::of(seed);
             assert!(plan.kinds().len() >= 6, "seed {seed}: {:?}", plan.kinds());

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn suspended_process_resumes_after_last_suspension_ends() {
+    async fn process_suspended_twice_runs_again_only_after_being_resumed_twice() {
         let process = mk_process();
         let count = counting(&process);
         process.stop();

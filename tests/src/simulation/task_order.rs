@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn watchers_of_one_value_run_in_spawn_order() {
+    async fn tasks_woken_by_the_same_watch_channel_run_in_spawn_order() {
         let task_order = Arc::new(TaskOrder::default());
         let scheduler_waker = tokio::spawn(task_order.clone().keep());
         let (value, order) = (watch::Sender::new(0), Arc::new(Mutex::new(Vec::new())));

@@ -148,7 +148,7 @@ fn unfinished_call(stream: u32) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn unapproved_client_with_incomplete_requests_stays_in_memory_budget() -> Result<()> {
+async fn enrolment_connection_with_incomplete_requests_stays_within_its_memory_budget() -> Result<()> {
     const MEASURED: usize = 400;
     let server = Server::bootstrap()?;
     let (tls, calls) = (connector(&server, None)?, [1, 3].map(unfinished_call).concat());

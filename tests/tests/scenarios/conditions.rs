@@ -42,7 +42,7 @@ fn wait_for_metric(fleet: &Fleet, status: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn dns_failure_is_reported_and_blocks_drains_and_its_condition_clears_after_failover() -> Result<()> {
+fn dns_failure_is_reported_and_blocks_drains_across_a_leader_failover_until_dns_recovers() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;
     [DNS, QUORUM].into_iter().try_for_each(|kind| wait_until_healthy(&fleet, kind))?;

@@ -148,7 +148,7 @@ fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
+fn ca_pin_mismatch_leaves_the_token_unused_and_reports_the_expected_and_actual_pins() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let token = token(&server, &["--cluster", "prod", "--pool", "worker"])?;
     let wrong = EnrolmentEndpoint { pin: format!("sha256:{}", "ab".repeat(32)), ..endpoint.clone() };
@@ -174,7 +174,7 @@ fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn machine_with_duplicate_hardware_ids_waits_for_approval_with_the_replace_flag() -> Result<()> {
+fn machine_with_duplicate_hardware_ids_stays_pending_until_approved_as_a_replacement() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let prod = |args: &[&str]| token(&server, &[args, &["--cluster", "prod"]].concat());
     let mut first = server.machine("first")?;
@@ -217,7 +217,7 @@ fn machine_with_duplicate_hardware_ids_waits_for_approval_with_the_replace_flag(
 }
 
 #[test]
-fn denied_machine_and_wrong_fingerprint_are_rejected() -> Result<()> {
+fn denied_machine_cannot_enrol_and_approval_with_a_wrong_fingerprint_fails() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let mut denied = server.machine("denied")?;
     denied.run(&endpoint, None, &["--once"])?;

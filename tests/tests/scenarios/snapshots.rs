@@ -118,7 +118,7 @@ fn etcd_snapshot_survives_a_corrupt_copy_and_a_lost_server_and_a_fleet_restore()
 
 #[test]
 #[ignore = "e2e: needs age"]
-fn stock_age_and_tar_open_backups_and_snapshots() -> Result<()> {
+fn backups_and_etcd_snapshots_can_be_extracted_with_the_standard_age_and_tar_tools() -> Result<()> {
     let server = Server::bootstrap()?;
     let mut machine = server.machine("cp1")?;
     machine.paste(&cluster_file().apply(&server)?[0].line, "")?;

@@ -5,7 +5,7 @@ use muster_tests::{ClusterFile, LONG_TIMEOUT, MEDIUM_TIMEOUT, SHORT_TIMEOUT, Ser
 
 #[test]
 #[ignore = "e2e: slow"]
-fn terminal_dashboard_shows_join_and_restores_terminal_on_exit() -> Result<()> {
+fn terminal_dashboard_shows_a_machine_joining_and_restores_the_terminal_on_exit() -> Result<()> {
     let server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "approve", &[]).apply(&server)?;
     let mut terminal = Terminal::of(&server, &["dashboard"])?;

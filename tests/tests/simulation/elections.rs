@@ -196,7 +196,7 @@ fn voter_without_quorum_reports_no_leader_and_keeps_term() {
 }
 
 #[test]
-fn voter_without_pre_vote_does_not_block_elections_with_its_higher_term_and_shorter_log() {
+fn leader_is_elected_although_a_voter_without_pre_vote_has_a_higher_term_and_shorter_log() {
     run_with_voters(3, async |group| {
         let (first, others) = (leader(group), followers(group));
         let (old, new) = (&others[0], &others[1]);

@@ -52,7 +52,7 @@ fn nothing_is_lost_duplicated_or_stale_under_seeded_faults() {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn additional_seeds_violate_no_invariant() {
+fn simulation_violates_no_invariant_with_the_extended_set_of_seeds() {
     check_seeds(SEEDS, E2E_SEEDS - SEEDS);
 }
 

@@ -28,7 +28,7 @@ fn mk_sources(environment: &[(&str, &str)], kernel: &str, file: &str) -> Setting
 }
 
 #[test]
-fn flags_override_environment_then_kernel_command_line_then_settings_file() {
+fn settings_precedence_is_flags_then_environment_then_kernel_command_line_then_file() {
     let kernel = format!("muster.server=kernel muster.ca={PIN_B}");
     let file = format!("server = [\"file\"]\nca_hash = \"{PIN_B}\"\n");
     let full = mk_sources(&[("server", "env"), ("ca_hash", PIN_A)], &kernel, &file);
@@ -42,7 +42,7 @@ fn flags_override_environment_then_kernel_command_line_then_settings_file() {
 }
 
 #[test]
-fn by_default_only_a_diskless_machine_looks_for_a_device_key_in_tpm_and_firmware() {
+fn tpm_and_firmware_are_searched_for_a_device_key_by_default_only_on_a_diskless_machine() {
     let root = tempfile::tempdir().unwrap();
     let [tpm, variables] = ["dev/tpmrm0", "sys/firmware/efi/efivars"].map(|path| root.path().join(path));
     let locations = |line: &str, kernel: &str, is_ephemeral: fn(&Path) -> bool| {

@@ -59,7 +59,7 @@ fn physical_ports_are_reported_without_virtual_functions() {
 }
 
 #[test]
-fn unstable_and_shared_addresses_are_ignored() {
+fn mac_addresses_are_ignored_if_they_may_change_or_be_shared_with_other_machines() {
     for other in [
         "lo 00:00:00:00:00:00",
         "docker0 02:42:00:00:00:01",

@@ -125,7 +125,7 @@ async fn orphan_cleanup_does_not_kill_daemons() {
 
 #[test]
 #[ignore = "e2e: needs root"]
-fn only_root_processes_in_host_pid_namespace_count_as_running() {
+fn process_counts_as_running_only_if_it_runs_as_root_in_the_host_pid_namespace() {
     let dir = tempfile::tempdir().unwrap();
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let cases = [("env", true), ("setpriv --reuid=65534", false), ("unshare --pid --kill-child", false)];

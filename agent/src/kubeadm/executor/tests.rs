@@ -236,7 +236,7 @@ async fn configured_skip_phases_are_merged_into_the_skip_phases_flag() {
 }
 
 #[tokio::test]
-async fn after_a_preflight_failure_the_ca_key_is_deleted_and_the_machine_is_not_reset() {
+async fn preflight_failure_deletes_the_ca_key_but_does_not_reset_the_machine() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "connection refused")], ..FakeHost::default() });
     let (outcome, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     let JobResult::Failed(failure) = outcome else { panic!("{outcome:?}") };
@@ -320,7 +320,7 @@ async fn later_join_step_reuses_the_kubeadm_config_written_by_an_earlier_step() 
 }
 
 #[tokio::test]
-async fn interrupted_job_is_resumed_or_reset() {
+async fn interrupted_join_runs_only_remaining_phases_if_resumed_and_resets_the_machine_if_abandoned() {
     let calls = async |kind, mode| {
         let host = Arc::new(FakeHost::default());
         let (outcome, ..) = execute(&host, mk_job(kind, mode, mk_payload())).await;

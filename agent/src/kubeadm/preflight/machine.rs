@@ -74,7 +74,8 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
 }
 
 impl Checks<'_> {
-    /// Records a finding, with the observed problem `seen` and the hint `fix`.
+    /// Records a preflight finding with the problem `seen` and the hint `fix`. A `fatal` finding
+    /// becomes a warning if `ignorePreflightErrors` lists `check`.
     pub(super) fn find(&mut self, check: &str, fatal: bool, seen: &str, fix: &str) {
         let (message, fatal) = (format!("{seen}. Fix: {fix}"), fatal && !self.requirements.ignores(check));
         self.findings.push(Finding { check: check.to_owned(), message, fatal });
@@ -114,7 +115,8 @@ impl Checks<'_> {
         self.paths_in(directory).iter().rev().map(|file| self.settings_in(file)).collect()
     }
 
-    /// Concatenates the settings in `PATH.d` and then those in `path`.
+    /// Concatenates the settings of the drop-in files in `{path}.d`, followed by those of the file
+    /// `path`.
     pub(super) fn with_drop_ins(&self, path: &str) -> String {
         self.files_in(&format!("{path}.d")) + &self.settings_in(path)
     }

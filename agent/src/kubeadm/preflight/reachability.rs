@@ -101,8 +101,9 @@ impl Checks<'_> {
         }
     }
 
-    /// Warns if the node's default address is a NAT guest address or differs from its source
-    /// address towards the cluster's endpoint.
+    /// Warns if other nodes may be unable to reach this node at the address of its default route.
+    /// This is the case if the address is the shared VirtualBox or QEMU NAT address, or if the
+    /// machine reaches the cluster's endpoint from a different address.
     fn node_address(&mut self, endpoint: Option<&SocketAddr>) {
         let has_flag = self.kubelet_flags().iter().any(|(_, name, _)| name == "node-ip");
         if self.requirements.kubelet_flags.contains_key("node-ip")
@@ -146,8 +147,8 @@ impl Checks<'_> {
         !names.is_empty()
     }
 
-    /// Returns the registries to probe for images that the runtime lacks. Skips those reached
-    /// through a proxy or mirror.
+    /// Returns the registries to test for reachability: those of required images that the container
+    /// runtime does not have yet. Skips registries reached through a proxy or mirror.
     async fn registries(&self) -> Vec<Target> {
         let (requirements, settings) = (self.requirements, self.runtime_settings());
         if requirements.image_repository.is_empty() || self.report.cri_socket.is_empty() {

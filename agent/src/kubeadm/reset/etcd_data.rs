@@ -13,7 +13,8 @@ use crate::kubeadm::membership::{LocalMember, MANIFEST};
 
 /// The directory for etcd data that a reset has moved aside, and for `audit.log`.
 pub(super) const BACKUP_DIR: &str = "/var/lib/muster-etcd-backup";
-/// The prefix of a renamed `member` directory. The time in Unix milliseconds follows.
+/// The name prefix that a reset gives to etcd's `member` directory when moving it aside. The time
+/// in Unix milliseconds follows the prefix.
 const DETACHED: &str = "member-";
 
 /// Renames etcd's `member` directories and deletes its manifest, so that etcd does not restart.

@@ -28,7 +28,8 @@ pub(super) struct ResetProof(SafetyReason);
 enum SafetyReason {
     /// The machine has neither an etcd manifest nor etcd data.
     NoEtcd,
-    /// Another member's linearizable member list does not contain this machine.
+    /// This machine is not an etcd member, according to a linearizable member list from another
+    /// member.
     NotAMember,
     /// `kubeadm init` did not complete, so no other node or user has credentials for this cluster.
     NeverServed,
@@ -84,9 +85,9 @@ impl Unproven {
 }
 
 impl Kubeadm {
-    /// Removes this machine's etcd member, if any, and returns proof that a reset is safe. If the
-    /// argument of a [`JobKind::Reset`] job names a user, the reset is forced even if the removal
-    /// fails.
+    /// Removes this machine's etcd member, if any, and returns proof that a reset is safe. A forced
+    /// [`JobKind::Reset`] job, whose argument is the name of the user who forced it, gets a proof
+    /// even if the removal fails, unless kubeadm is running.
     pub(super) async fn prove_reset_safe(&self, job: &Job, reporter: &JobReporter) -> Result<ResetProof, Unproven> {
         if cfg!(feature = "planted-bug-no-reset-guard") {
             return Ok(ResetProof(SafetyReason::NotAMember));

@@ -200,7 +200,7 @@ async fn failure_message_includes_last_kubelet_error() {
 }
 
 #[tokio::test]
-async fn log_excerpts_are_found_redacted_and_truncated() {
+async fn failure_message_quotes_the_relevant_log_error_redacted_and_truncated() {
     const API: &str = "/var/log/pods/kube-system_kube-apiserver-n1_1/kube-apiserver/3.log";
     const ETCD: &str = "/var/log/pods/kube-system_etcd-n1_2/etcd/0.log";
     let noise = "E1223 10:00:00.1 1 pod_workers.go:1] \"Error syncing pod, skipping\" err=\"CrashLoopBackOff\"";

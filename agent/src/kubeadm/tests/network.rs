@@ -244,7 +244,7 @@ async fn correctly_configured_machine_has_no_findings() {
 }
 
 #[tokio::test]
-async fn hosts_toml_counts_as_a_mirror_only_if_its_registry_and_config_path_match() {
+async fn containerd_mirror_is_recognised_only_if_hosts_toml_is_under_config_path_for_that_registry() {
     for (config_path, file, expected) in [
         ("", "certs.d/127.0.0.1:1", Some("config_path")),
         ("/etc/containerd/certs.d", "certs.d/docker.io", Some("HTTPS_PROXY")),

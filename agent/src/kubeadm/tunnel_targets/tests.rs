@@ -58,7 +58,7 @@ fn etcd_address_prefers_loopback_listener() {
 }
 
 #[tokio::test]
-async fn endpoint_address_comes_from_admin_conf() {
+async fn tunnel_to_the_cluster_endpoint_uses_the_server_address_in_admin_conf() {
     let (kubeadm, _root) = machine();
     assert!(error(&kubeadm, TunnelTarget::Endpoint).await.contains("cannot read /etc/kubernetes/admin.conf"));
     for (server, expected) in [("https://k8s.prod", "k8s.prod:443"), ("https://[fd00::1]:6443/", "[fd00::1]:6443")] {

@@ -57,7 +57,8 @@ impl Upgrade<'_> {
         self.target.files.iter().filter(|file| matches_architecture(file)).filter(is_for_role)
     }
 
-    /// Checks whether any binary is provided as a file. If so, no packages are used.
+    /// Checks whether the user provided kubeadm, kubelet or kubectl as a file. If so, the upgrade
+    /// does not use the package manager.
     pub(super) fn uses_files(&self) -> bool {
         self.target.files.iter().any(|file| ALL.iter().any(|program| program.name == file.name))
     }

@@ -32,13 +32,14 @@ pub(super) const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 /// The backup of the kubelet's configuration and flags, taken before the first `kubeadm upgrade` to
 /// this version.
 const OLD_SETTINGS: &str = "/var/lib/muster-upgrade/old/settings.json";
-/// The file that holds the runtime's socket since 1.34. kubeadm creates it during the upgrade to
-/// that version.
+/// The file that stores the container runtime's socket path since Kubernetes 1.34. kubeadm creates
+/// it during the upgrade to that version.
 const INSTANCE: &str = "/var/lib/kubelet/instance-config.yaml";
 
 /// The kubelet files that `kubeadm upgrade` creates or overwrites in place.
 const OVERWRITTEN: [&str; 4] = [KUBELET_CONFIG, KUBELET_FLAGS, INSTANCE, "/etc/kubernetes/kubelet.conf"];
-/// The name of the checkpoint that lists the directories in [`TMP`] before the job.
+/// The name of the checkpoint file that lists the directories that existed in [`TMP`] before the
+/// upgrade job, so that cleanup does not delete them.
 const DIRECTORIES: &str = "directories";
 
 /// File contents by path. They may contain secrets.

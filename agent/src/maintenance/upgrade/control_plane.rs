@@ -24,8 +24,8 @@ use crate::report::{JobResult, Observations};
 /// valid, in milliseconds.
 const SETTLED_MS: u64 = 3_000;
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
-/// The RBAC bindings that `kubeadm upgrade apply` recreates, as collection path under [`RBAC`] and
-/// name.
+/// The RBAC bindings that `kubeadm upgrade apply` recreates. Each entry is a resource path relative
+/// to [`RBAC`], and the binding's name.
 const BINDINGS: [(&str, &str); 3] = [
     ("clusterrolebindings", APPROVES_TOKENS),
     ("clusterrolebindings", APPROVES_RENEWALS),
@@ -34,7 +34,8 @@ const BINDINGS: [(&str, &str); 3] = [
 /// A copy of etcd's new manifest. It is reinstalled after a rollback if the old etcd version cannot
 /// read the data.
 const NEW_ETCD: &str = "/var/lib/muster-upgrade/etcd.yaml";
-/// The name of the checkpoint that lists the [`BINDINGS`] absent before the upgrade.
+/// The name of the checkpoint file that lists the [`BINDINGS`] that did not exist before the
+/// upgrade. The agent deletes them again after kubeadm recreates them.
 const ABSENT: &str = "absent";
 
 impl Upgrade<'_> {
@@ -260,8 +261,9 @@ impl Upgrade<'_> {
         }
     }
 
-    /// Runs `kubeadm upgrade` for the remaining work: cluster configuration, RBAC, kubelet
-    /// configuration and, on the last control-plane node, the add-ons.
+    /// Runs `kubeadm upgrade` to update the cluster configuration, RBAC, the kubelet configuration
+    /// and, on the last control-plane node, all add-ons except `excluded`. If `with_etcd` is set,
+    /// kubeadm also upgrades etcd.
     async fn finish_with_kubeadm(&self, with_etcd: bool, excluded: &[Addon]) -> Result<(), JobResult> {
         let mut words = if self.target.first { vec!["apply", &self.target.version, "--yes"] } else { vec!["node"] };
         let phases = self.phases(words[0]).await;

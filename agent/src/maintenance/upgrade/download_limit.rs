@@ -16,9 +16,9 @@ const MIB: u64 = 1024 * 1024;
 pub(super) const PROGRAM_BYTES_MAX: u64 = 512 * MIB;
 /// The maximum size of an image archive. All images of a release total less than 1 GiB.
 pub(super) const ARCHIVE_BYTES_MAX: u64 = 4096 * MIB;
-/// The upper bound on the disk space that a download must leave free: twice etcd's default quota. A
-/// download must leave this much or 10% of the disk (the kubelet's default eviction threshold),
-/// whichever is less.
+/// The cap on the free disk space that downloads must preserve: twice etcd's default quota. A
+/// download must leave 10% of the disk free (the kubelet's default eviction threshold), up to this
+/// cap.
 const KEEP_FREE_BYTES_MAX: u64 = 4096 * MIB;
 /// The interval between size checks. A fast network delivers tens of MiB in this time.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

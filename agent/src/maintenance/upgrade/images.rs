@@ -52,8 +52,8 @@ impl Upgrade<'_> {
         Ok(images)
     }
 
-    /// Returns the image for the `upgrade-etcd` step, or `None` if there is no such step or no
-    /// local etcd member.
+    /// Returns the etcd image that the `upgrade-etcd` job installs, or `None` if the upgrade has no
+    /// such job or this machine has no etcd manifest.
     pub(super) fn image_of_etcd_step(&self) -> Option<String> {
         let (present, tag) = (render::current_image(self.host, ETCD)?, &self.target.etcd_tag);
         (!tag.is_empty()).then(|| format!("{}:{tag}", render::name_and_tag(&present).0))

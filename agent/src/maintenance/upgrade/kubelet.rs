@@ -17,8 +17,9 @@ use crate::report::{JobResult, NodeObservation, Observations};
 
 /// A copy of the previous kubelet binary, for rollback.
 const OLD_KUBELET: &str = "/var/lib/muster-upgrade/old/kubelet";
-/// The name of the checkpoint that lists the static Pods to terminate while the kubelet is stopped.
-/// The kubelet can be rolled back once this checkpoint exists.
+/// The name of the checkpoint file that lists the static Pods to terminate while the kubelet is
+/// stopped. It is written just before the kubelet binary is replaced, so a rollback is attempted
+/// only if it exists.
 const PODS_TERMINATED: &str = "pods";
 /// The environment files from which kubeadm's systemd unit reads kubelet flags.
 const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
@@ -26,7 +27,8 @@ const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysc
 const REMOVED_BY_KUBEADM: &str = "--pod-infra-container-image";
 /// The first minor version whose kubelet refuses cgroup v1 by default.
 const REFUSES_CGROUP_V1: u32 = 35;
-/// The timeout for an already running new kubelet to report its version.
+/// How long to wait for the Node to report the target version if the new kubelet binary is already
+/// installed.
 const REPORT_LIMIT: Duration = Duration::from_secs(20);
 
 /// Returns the flag names in an environment file.
@@ -110,7 +112,8 @@ impl Upgrade<'_> {
         Ok(Observations { node: Some(Box::new(node)), ..done(format!("the kubelet runs {}", self.target.version)) })
     }
 
-    /// Restarts the kubelet, first replacing its binary with the staged one unless `is_installed`.
+    /// Replaces the kubelet binary with the downloaded target version, and restarts the kubelet. If
+    /// `is_installed` is set, the binary is already in place and the kubelet is only restarted.
     async fn replace_kubelet(&self, is_installed: bool) -> Result<(), JobResult> {
         let pods = self.pods_to_restart().await?;
         if !pods.is_empty() {

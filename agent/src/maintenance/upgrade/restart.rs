@@ -99,8 +99,8 @@ async fn finish(host: &dyn Host) -> Result<(), String> {
 }
 
 impl Upgrade<'_> {
-    /// Stops the kubelet, applies `change`, terminates `pods` and starts the kubelet. If the change
-    /// fails, no Pod is terminated.
+    /// Restarts static Pods: stops the kubelet, runs the future `change`, terminates the processes
+    /// of `pods` and starts the kubelet. If `change` fails, no Pod is terminated.
     pub(super) async fn restart(
         &self,
         pods: &[Pod],
@@ -129,7 +129,8 @@ impl Upgrade<'_> {
         changed.and(finish(self.host).await.map_err(to_failure))
     }
 
-    /// Completes an interrupted restart, even if the kubelet has been started since.
+    /// Completes an interrupted restart of static Pods, even if the kubelet has been started again
+    /// in the meantime.
     pub(super) async fn resume_restart(&self) -> Result<(), JobResult> {
         let left = left(self.host, &PODS.map(|pod| pod.name));
         let pods: Vec<Pod> = PODS.into_iter().filter(|pod| left.iter().any(|it| it.program == pod.name)).collect();

@@ -172,7 +172,7 @@ async fn control_plane_upgrade_runs_preflight_then_restarts_pods_once_then_runs_
 }
 
 #[tokio::test(start_paused = true)]
-async fn upgrade_skips_only_phases_that_the_installed_kubeadm_supports() {
+async fn skip_phases_flag_lists_only_phases_that_the_installed_kubeadm_has() {
     let (host, target) = mk_machine(true);
     host.world().is_before_1_32 = true;
     execute(&host, UpgradeControlPlane, &target).await.unwrap();
@@ -186,7 +186,7 @@ async fn upgrade_skips_only_phases_that_the_installed_kubeadm_supports() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_precondition_prevents_any_restart() {
+async fn upgrade_restarts_nothing_if_a_precondition_fails() {
     type InjectFault = fn(&mut World, &mut Target);
     let silent: InjectFault = |world, _| world.silent_members = vec!["n3".to_owned()];
     let cases: [(JobKind, InjectFault, &str); 5] = [
@@ -205,7 +205,7 @@ async fn failed_precondition_prevents_any_restart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pod_replacement_is_left_to_kubeadm_if_the_manifests_cannot_be_rendered() {
+async fn kubeadm_upgrades_the_static_pods_if_the_agent_cannot_render_their_manifests() {
     let (host, target) = mk_machine(true);
     host.world().refusal = Some(("init phase", "error: no"));
     execute(&host, UpgradeControlPlane, &target).await.unwrap();
@@ -224,7 +224,7 @@ async fn upgrade_refuses_to_change_etcd_data_directory() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unused_addon_is_not_installed() {
+async fn upgrade_does_not_install_an_addon_that_the_cluster_does_not_use() {
     let (host, target) = mk_machine(true);
     host.world().has_proxy = false;
     execute(&host, UpgradeControlPlane, &Target { excluded: Vec::new(), ..target }).await.unwrap();
@@ -305,7 +305,7 @@ async fn sole_control_plane_recovers_from_broken_kubelet_after_agent_crash() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn interrupted_pod_restart_waits_for_an_upgrade_job_if_someone_else_started_the_kubelet() {
+async fn interrupted_pod_restart_is_deferred_to_the_next_upgrade_job_if_the_kubelet_is_running_again() {
     let has_new_file = |world: &World| world.file(&ETCD.manifest()).contains("3.5.26");
     let (host, target) = crash_when(UpgradeEtcd, "", has_new_file).await;
     host.world().start_kubelet();

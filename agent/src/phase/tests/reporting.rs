@@ -24,7 +24,7 @@ fn result_is_resent_until_acknowledged() {
 }
 
 #[test]
-fn result_backlog_is_sent_in_bounded_batches() {
+fn unreported_results_are_sent_in_batches_that_fit_in_the_send_queue() {
     let state = State::Succeeded { seen: Observations::default(), elapsed_ms: 1, reported: false };
     let done = Entry { kind: JobKind::ReconcileWorker, state };
     let entries = (0..400).map(|number| (key(1, &format!("job-{number}")), done.clone())).collect();

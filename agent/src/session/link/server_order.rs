@@ -1,14 +1,15 @@
-//! Selects the order in which the agent tries the servers' node listeners.
+//! Selects the order in which an enrolled agent tries to connect to the servers.
 
 use crate::identity::Identity;
 use crate::settings::Settings;
 use crate::url::ServerUrl;
 
-/// The default port of the node listener.
+/// The default port on which servers accept connections from enrolled agents.
 const NODE_PORT: u16 = 9444;
 
-/// Returns the node listeners: first those received from the fleet, then the configured servers at
-/// the default port, in case the fleet's addresses have changed.
+/// Returns the server addresses that an enrolled agent connects to. Addresses received from servers
+/// come first. The configured servers follow, at [`NODE_PORT`], in case the received addresses are
+/// out of date.
 pub(super) fn node_urls(identity: &Identity, settings: &Settings) -> Vec<ServerUrl> {
     let mut urls: Vec<ServerUrl> = identity.node_urls.iter().filter_map(|url| url.parse().ok()).collect();
     for guess in settings.servers.iter().map(|server| server.with_port(NODE_PORT)) {
@@ -43,9 +44,9 @@ impl ServerOrder {
         (self.last_successful, self.fallback_offset) = (self.dialled, fallback_offset.into());
     }
 
-    /// Returns the index in [`node_urls`] to dial after `failures` consecutive failures. The list
-    /// has `all` entries, of which the first `named` came from the fleet. Each is tried once before
-    /// any is retried.
+    /// Returns the index in [`node_urls`] to dial after `failures` consecutive failures. `all` is
+    /// the length of that list, and `named` is the number of leading addresses that were received
+    /// from servers. Every address is tried once before any is retried.
     pub(super) fn next(&mut self, failures: usize, named: usize, all: usize) -> usize {
         let first = self.last_successful % all.max(1);
         let (mut others, guessed): (Vec<_>, Vec<_>) = (0..all).filter(|at| *at != first).partition(|at| *at < named);

@@ -18,13 +18,14 @@ pub enum Identifies {
     No,
     /// The value is a host name. Its parent domains are also replaced with pseudonyms.
     Host,
-    /// The value is identifying. Its pseudonyms start with this prefix, as in `serial-1`.
+    /// The value identifies a machine or its owner. Anonymised output replaces it with a pseudonym
+    /// that starts with the given prefix, as in `serial-1`.
     As(&'static str),
 }
 
-/// Defines a struct of self-reported values. Each field is written `name: Type = (label,
-/// Identifies)`. A field with an empty label is not displayed. An optional third item is displayed
-/// instead of the value when the field is set.
+/// Defines a struct of values that a machine reports about itself. Each field is written `name:
+/// Type = (label, Identifies)`. A field with an empty label is not displayed. If the tuple has a
+/// third element, that fixed text is displayed in place of the field's value.
 macro_rules! fields {
     ($(#[$doc:meta])* pub struct $name:ident {
         $($(#[$field_doc:meta])* $field:ident: $type:ty = ($label:literal, $identifies:expr $(, $words:literal)?),)*
@@ -209,7 +210,8 @@ impl Value for CertificateValidity {
     }
 }
 
-/// Each finding has its own row, and its message may be longer than other reported values.
+/// Displays each failed preflight check on its own row. Its message is truncated to `TEXT_MAX`
+/// bytes, a higher limit than for other reported strings.
 impl Value for Vec<Finding> {
     fn display_rows(&self) -> Vec<String> {
         let severity = |finding: &Finding| if finding.fatal { "blocks the join" } else { "warning" };

@@ -16,7 +16,7 @@ fn json_uses_camel_case_and_omits_empty_fields() {
 }
 
 #[test]
-fn unknown_fields_are_ignored_only_by_tolerant_parser() {
+fn unknown_json_fields_are_ignored_by_from_newer_but_rejected_by_plain_deserialisation() {
     let reported =
         r#"{"kernel":"6.1","tpm":{"version":[2,0]},"findings":[{"check":"Swap","fatal":true,"lines":["a"]}]}"#;
     let report: Preflight = crate::json::from_newer(reported).unwrap();

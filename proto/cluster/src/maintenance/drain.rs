@@ -6,11 +6,12 @@ use serde::{Deserialize, Serialize};
 /// it.
 pub const CORDONED_BY: &str = "muster/cordoned";
 
-/// The non-fatal finding reported when a package update requires a reboot.
+/// The name of the non-fatal preflight check that a machine reports as failed when a package update
+/// requires a reboot.
 pub const REBOOT_REQUIRED: &str = "RebootRequired";
 
-/// One round of cordons and evictions, which takes a few seconds at most. The leader repeats it
-/// until all Pods are evicted.
+/// A request to cordon Nodes and try once to evict their Pods, which takes a few seconds at most.
+/// Muster's leader repeats the request until all Pods are evicted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Drain {
@@ -32,13 +33,13 @@ pub struct DrainedNode {
     pub force: bool,
 }
 
-/// The result of one drain round.
+/// The result of one [`Drain`] request, which cordons Nodes and tries once to evict their Pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Drained {
     /// One entry for each Node in [`Drain::drain`].
     pub nodes: Vec<PodsLeft>,
-    /// The Nodes from [`Drain::uncordon`] that are no longer cordoned by Muster.
+    /// The Nodes from [`Drain::uncordon`] that Muster no longer keeps cordoned.
     pub uncordoned: Vec<String>,
     /// The Nodes in `uncordoned` that remain unschedulable because someone other than Muster
     /// cordoned them.

@@ -15,7 +15,8 @@ pub struct Target {
     /// The user-supplied binaries and image archives to install. If empty, the machine uses its own
     /// packages and image registry.
     pub files: Vec<NamedFile>,
-    /// The etcd image tag for `upgrade-etcd`, such as `3.5.26-0`. Empty if that step is not needed.
+    /// The etcd image tag that the `upgrade-etcd` job installs, such as `3.5.26-0`. Empty if etcd
+    /// needs no separate upgrade.
     pub etcd_tag: String,
     /// Whether the machine is a control plane node.
     pub control_plane: bool,
@@ -90,7 +91,7 @@ pub struct DeprecatedApi {
     pub api: String,
     /// The Kubernetes minor version that removes the API, such as `1.32`.
     pub removed_in: String,
-    /// The number of requests.
+    /// The number of requests that were made to the deprecated API.
     pub requests: u64,
     /// The field managers that wrote objects through this API, from `managedFields`. Read-only
     /// clients are not recorded.
@@ -113,8 +114,8 @@ pub struct Webhook {
 pub struct Kubelets {
     /// The kubelet version, such as `v1.33.4`.
     pub version: String,
-    /// The number of Nodes.
+    /// The number of Nodes that run this kubelet version.
     pub count: u32,
-    /// The names of the first few Nodes.
+    /// The names of the first few Nodes that run this kubelet version.
     pub nodes: Vec<String>,
 }

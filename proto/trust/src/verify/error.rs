@@ -93,7 +93,7 @@ pub enum VerifyError {
     /// The leaf does not chain to the anchor.
     #[error("the certificate does not chain to the {anchor}: {cause}")]
     Chain {
-        /// The name of the expected anchor.
+        /// The name of the trust anchor that the certificate was expected to chain to.
         anchor: &'static str,
         /// webpki's description of the first failure.
         cause: String,
@@ -148,7 +148,7 @@ pub enum VerifyError {
         /// The server ID in the certificate.
         seen: String,
     },
-    /// A learner signed or answered where a voter is required.
+    /// The server is a Raft learner, but only a voter is accepted.
     #[error("the server is a learner: only voters serve agents and users")]
     NotAVoter,
     /// The signature does not match the accompanying certificate.
@@ -166,7 +166,9 @@ fn list(pins: &[Pin]) -> String {
     pins.iter().map(Pin::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns a hint for a pin mismatch. Every Muster server presents its fleet's root.
+/// Returns troubleshooting advice for a server whose root CA does not have the pinned key. `seen`
+/// holds the key hashes of the roots that it presented. If there are none, the peer is not a Muster
+/// server.
 fn mismatch(seen: &[Pin]) -> &'static str {
     if seen.is_empty() {
         return "this is not a Muster server. Check the port, and let proxies and load balancers pass TLS through";
@@ -182,7 +184,8 @@ impl fmt::Debug for VerifyError {
 }
 
 impl VerifyError {
-    /// Returns a time at which the certificate is valid, if it is expired or not yet valid.
+    /// Returns the nearest time at which the rejected certificate is valid: its `notAfter` if it
+    /// has expired, or its `notBefore` if it is not yet valid. Returns `None` for other errors.
     pub(super) fn when_valid(&self) -> Option<UnixTime> {
         let then_s = match self {
             Self::Expired { not_after_s, .. } => *not_after_s,
@@ -192,8 +195,8 @@ impl VerifyError {
         Some(UnixTime::since_unix_epoch(Duration::from_secs(then_s)))
     }
 
-    /// Returns this machine's date, such as `2016-12-19`, if the certificate is expired or not yet
-    /// valid.
+    /// Returns the date on the local clock, such as `2016-12-19`, if this error is about an expired
+    /// or not yet valid certificate. Returns `None` for other errors.
     #[must_use]
     pub fn day_of_clock(&self) -> Option<String> {
         match self {
@@ -202,11 +205,11 @@ impl VerifyError {
         }
     }
 
-    /// Extracts the verification error from a connection error, however deeply tonic, tokio or
-    /// rustls wrapped it.
+    /// Finds the certificate verification error in a connection error, however deeply tonic, tokio
+    /// or rustls wrapped it.
     ///
-    /// This includes expired and not yet valid certificates, which are converted to rustls's own
-    /// errors so that the peer receives the "certificate expired" alert.
+    /// Also recognises rustls's own errors for expired and not yet valid certificates. The
+    /// verifiers return those errors so that the peer receives the "certificate expired" alert.
     pub fn find(error: &(dyn StdError + 'static)) -> Option<VerifyError> {
         causes(error).find_map(Self::find_in_error)
     }

@@ -19,8 +19,8 @@ use crate::verify::chain::{self, Target, Usage};
 use crate::verify::error::VerifyError;
 use crate::verify::tls13_signatures;
 
-/// Verifies that a server belongs to the anchored fleet. The dialled name or address is ignored,
-/// because a server is identified by its SPIFFE ID.
+/// Verifies that a server's certificate chains to the fleet's root CA. The dialled name or address
+/// is ignored, because a server is identified by its SPIFFE ID.
 #[derive(Debug, Clone)]
 pub struct ServerVerifier {
     anchors: Vec<Anchor>,
@@ -46,8 +46,8 @@ impl ServerVerifier {
         Self::new(anchor).expecting_fleet(fleet).refusing(removed)
     }
 
-    /// Accepts only voters. The handshake with a learner fails, so nothing is sent to it, not even
-    /// the caller's certificate.
+    /// Makes the verifier accept only servers that are Raft voters. The TLS handshake with a
+    /// learner fails before the client sends its certificate or any request.
     #[must_use]
     pub fn voters_only(mut self) -> Self {
         self.voters_only = true;
@@ -71,15 +71,16 @@ impl ServerVerifier {
         self
     }
 
-    /// Accepts only servers with this fleet ID. A restored fleet keeps its root but has a new ID.
+    /// Makes the verifier accept only servers with this fleet ID. The root CA alone does not
+    /// identify a fleet, because a fleet restored from a backup keeps its root but gets a new ID.
     #[must_use]
     pub fn expecting_fleet(mut self, fleet: &str) -> Self {
         self.fleet = Some(fleet.to_owned());
         self
     }
 
-    /// Accepts only the server with this ID. Peers need this because a stale address may reach the
-    /// wrong member.
+    /// Makes the verifier accept only the server with this ID. Raft peers use this check because an
+    /// outdated address may now belong to a different server.
     #[must_use]
     pub fn expecting_server(mut self, id: &str) -> Self {
         self.server = Some(id.to_owned());

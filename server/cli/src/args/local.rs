@@ -32,7 +32,8 @@ pub struct DemoArgs {
     /// Number of servers to start on the loopback interface
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=7), value_name = "N")]
     pub servers: u32,
-    /// Fault to inject halfway through [default: leader-killed, if failover is possible]
+    /// Fault to inject once half of the machines have started to join [default: leader-killed, if
+    /// failover is possible]
     #[arg(long)]
     pub fault: Option<Fault>,
     /// Also upgrade Kubernetes on all machines
@@ -41,7 +42,7 @@ pub struct DemoArgs {
     /// PodDisruptionBudget delays one machine.
     #[arg(long)]
     pub upgrade: bool,
-    /// Run on the context's fleet instead of starting servers
+    /// Run the demo on the current context's fleet instead of starting local servers
     ///
     /// The demo creates a separate cluster and deletes it at the end.
     #[arg(long, conflicts_with_all = ["servers", "keep"])]
@@ -166,7 +167,7 @@ pub struct SnippetArgs {
     /// Without a token, machines wait for approval.
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// Always rejected, because other local users can read command-line arguments
+    /// Not supported: other local users could read the token in the arguments; use --token-file
     #[arg(long, hide = true, value_name = "TOKEN")]
     pub token: Option<String>,
     /// Role that the machine requests; requesting a role does not grant it
@@ -194,10 +195,11 @@ pub struct DashboardArgs {
 /// Arguments of `muster completion`.
 #[derive(Debug, Args)]
 pub struct CompletionArgs {
-    /// bash, zsh or fish
+    /// Shell to print the completion script for: bash, zsh or fish
     #[arg(value_parser = shell)]
     pub shell: Shell,
-    /// Print the names that complete this command line (used by the script)
+    /// Print the node and cluster names that complete this command line (used by the completion
+    /// script)
     #[arg(long, hide = true, value_name = "LINE")]
     pub names: Option<String>,
 }

@@ -15,7 +15,8 @@ use super::{
 #[cfg(test)]
 mod tests;
 
-/// Global options of commands that print through the console.
+/// The global options accepted by commands that print through `Console`, but neither read a
+/// configuration file nor call a server.
 const LOCAL: &[&str] = &["timeout", "quiet", "no_color"];
 /// Global options of commands that print through the console and read a configuration file.
 const CONFIGURED: &[&str] = &["timeout", "quiet", "no_color", "config"];
@@ -27,7 +28,7 @@ const CLIENT: &[&str] = &["timeout", "quiet", "no_color", "config", "context", "
 /// `Console`.
 const HOST: &[&str] = &["timeout", "config"];
 
-/// The `--output` values that a command supports in addition to the default.
+/// The `--output` formats of commands that support only the default format: an empty list.
 const TEXT: &[Format] = &[];
 const DOCUMENT: &[Format] = &[Format::Json, Format::Yaml];
 const NAMED: &[Format] = &[Format::Json, Format::Yaml, Format::Name];
@@ -48,7 +49,7 @@ const fn accepts(globals: &'static [&'static str], formats: &'static [Format]) -
 }
 
 impl AcceptedOptions {
-    /// Accepts `--cluster` if `is_used`.
+    /// Sets whether the command accepts `--cluster`.
     const fn cluster(self, is_used: bool) -> Self {
         Self { cluster: is_used, ..self }
     }
@@ -98,7 +99,8 @@ fn is_given(matches: &ArgMatches, id: &str) -> bool {
     matches.value_source(id) == Some(ValueSource::CommandLine)
 }
 
-/// Checks that `--cluster` (`chosen`) does not contradict the cluster named by an argument.
+/// Checks that the cluster `name` given as an argument is either absent or equal to `chosen`, the
+/// value of `--cluster`.
 fn cluster_option_agrees(name: Option<&str>, chosen: Option<&str>) -> bool {
     name.is_none() || name == chosen
 }
@@ -244,8 +246,9 @@ fn for_get(args: &GetArgs, chosen: Option<&str>) -> AcceptedOptions {
     }
 }
 
-/// Checks whether `muster describe` accepts `--cluster` (`chosen`) with these arguments. It does
-/// not when describing a server, or a cluster other than `chosen`.
+/// Checks whether `muster describe` accepts `--cluster` with these arguments. `chosen` is that
+/// option's value. Returns `false` if the arguments name a server, or a cluster other than
+/// `chosen`.
 fn describes_in_cluster(args: &DescribeArgs, chosen: Option<&str>) -> bool {
     match args.id.as_deref().map(|id| (args.kind.as_str(), id)).or_else(|| args.kind.split_once('/')) {
         Some(("server" | "servers", _)) => false,

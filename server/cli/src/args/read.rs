@@ -19,13 +19,13 @@ pub enum Kind {
     /// Enrolment and bootstrap tokens, without their secrets.
     #[value(alias = "token")]
     Tokens,
-    /// Locks that serialise cluster operations, with holders and waiters.
+    /// Locks that serialise cluster operations, with the nodes that hold or wait for them.
     #[value(alias = "lock")]
     Locks,
     /// Muster servers.
     #[value(alias = "server")]
     Servers,
-    /// Fleet changes and failures.
+    /// Events that record changes and failures in the fleet.
     #[value(alias = "event", alias = "ev")]
     Events,
 }
@@ -73,7 +73,8 @@ pub struct DescribeArgs {
     /// write `KIND ID` or `KIND/ID`.
     #[arg(value_name = "NAME")]
     pub kind: String,
-    /// Name, ID, or ID prefix of at least 8 characters, if a kind precedes it
+    /// Name, ID, or ID prefix of at least 8 characters; only if the first argument is a resource
+    /// kind
     pub id: Option<String>,
 }
 

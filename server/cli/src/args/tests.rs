@@ -209,7 +209,7 @@ fn node_subcommands_parse() {
 }
 
 #[test]
-fn server_ids_parse_alongside_global_server_option() {
+fn server_subcommands_parse_and_do_not_conflict_with_the_global_server_option() {
     let Command::Server(ServerCommand::Remove(args)) =
         command("server remove server/3 --force --reason burned --yes --server https://a:9445")
     else {
@@ -237,7 +237,7 @@ fn server_ids_parse_alongside_global_server_option() {
 }
 
 #[test]
-fn local_commands_parse() {
+fn pin_status_describe_version_help_completion_manual_and_snippet_commands_parse() {
     assert!(matches!(command("pin ca.crt"), Command::Pin(args) if args.file.to_str() == Some("ca.crt")));
     assert!(matches!(command("status"), Command::Status));
     assert!(matches!(command("describe node 7f"), Command::Describe(args) if args.id.as_deref() == Some("7f")));

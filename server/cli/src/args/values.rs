@@ -50,8 +50,8 @@ impl Since {
     }
 }
 
-/// Validates the pattern from which a pool's node names are generated. The keyword `id` yields an
-/// empty pattern, which means that names are built from the pool name and node ID.
+/// Validates the pattern from which a pool's node names are generated. For the keyword `id`,
+/// returns an empty pattern, which names each node after its pool and node ID.
 pub(crate) fn names(text: &str) -> Result<String, String> {
     if text == "id" { Ok(String::new()) } else { NamePattern::parse(text).map(|_| text.to_owned()) }
 }
@@ -93,15 +93,16 @@ impl Subject {
 /// The condition that `muster wait` waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Condition {
-    /// The node is in this phase.
+    /// Waits until the node is in this phase.
     Phase(String),
-    /// The cluster has finished upgrading to this version.
+    /// Waits until the cluster has finished upgrading to this Kubernetes version.
     Version(String),
-    /// The condition of this type is healthy, for a node or a cluster.
+    /// Waits until the node's or cluster's status condition of this type, such as `DNSReady`, is
+    /// healthy.
     Healthy(String),
-    /// At least the given numbers of nodes are Ready, and the cluster's control plane and DNS are
-    /// healthy. If both numbers are `None`, the desired node counts of the cluster's pools are used
-    /// instead.
+    /// Waits until at least the given numbers of nodes are Ready, and the cluster's control plane
+    /// and DNS are healthy. If both numbers are `None`, the desired node counts of the cluster's
+    /// pools are used instead.
     Ready {
         /// Minimum number of Ready control planes, or `None` for any number.
         control_planes: Option<u32>,

@@ -12,7 +12,7 @@ pub enum AuditCommand {
     /// List audit records of user actions and issued secrets
     #[command(visible_alias = "ls")]
     List(ListAuditArgs),
-    /// Export the whole log as JSON Lines; a server signs the last line
+    /// Export the whole audit log as JSON Lines, ending with a line signed by a server
     Export,
     /// Check an export offline for edited, removed, reordered or truncated lines
     Verify(VerifyAuditArgs),

@@ -61,7 +61,7 @@ pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
     rows
 }
 
-/// Adds a section with a row for each control plane.
+/// Adds a table of each control plane's certificate expiry and renewal status to `fields`.
 pub(crate) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
     let mut table = Table::new(["NODE", "FIRST TO EXPIRE", "EXPIRES", "RENEWAL"]);
     for row in control_plane_rows(cluster) {

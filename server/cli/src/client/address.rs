@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn port_is_optional() {
+    fn server_address_uses_the_default_port_if_it_specifies_none() {
         let cases = [
             ("https://192.0.2.1:1234", "192.0.2.1:1234"),
             ("https://boot.prod/", "boot.prod:9445"),

@@ -50,7 +50,8 @@ pub(super) struct Tls {
 }
 
 impl Tls {
-    /// Returns the pin of the fleet's current root CA, if it differs from the context's pin.
+    /// Returns the pin of the fleet's new root CA, if a server has presented one that replaces the
+    /// root CA pinned in the client context.
     pub(super) fn successor(&self) -> Option<Pin> {
         self.successor.get().copied()
     }
@@ -128,8 +129,8 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
     connector.connect(endpoint).await.map_err(|error| connect_failure(server, &error))
 }
 
-/// Waits for the DNS `lookup` for at most three quarters of `limit`, and returns how much of
-/// `limit` is left.
+/// Waits for the DNS `lookup` for at most three quarters of the timeout `limit`, and returns the
+/// time that remains for connecting.
 async fn after_lookup(lookup: impl Future, limit: Duration) -> Duration {
     let (started_at, least) = (Instant::now(), limit / 4);
     let _reported_later = tokio::time::timeout(limit - least, lookup).await;

@@ -138,7 +138,8 @@ fn name_of(cluster: &Cluster) -> String {
     cluster.spec.as_ref().map(|spec| spec.read().name).unwrap_or_default()
 }
 
-/// Selects the single match. An exact ID or name takes precedence over prefix matches.
+/// Returns the one resource in `found` that the user's input `text` refers to. An exact ID or name
+/// takes precedence over prefix matches.
 fn select_unique<T>(
     kind: &str,
     text: &str,

@@ -96,8 +96,9 @@ pub(super) async fn reopen<T>(
     }
 }
 
-/// Retries `next` indefinitely while no server is reachable. If the outage lasts longer than a
-/// typical server restart, prints one notice about the outage and another after reconnecting.
+/// Calls `next` repeatedly for as long as it fails because no server is reachable. If the outage
+/// lasts longer than a typical server restart, prints one notice about the outage and another after
+/// reconnecting.
 pub(crate) async fn retry_until_reachable<T>(
     console: &mut Console,
     mut next: impl AsyncFnMut(RetryPolicy) -> Result<T, Failure>,

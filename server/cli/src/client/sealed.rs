@@ -1,5 +1,5 @@
-//! Detects a sealed server. A sealed server has no TLS key, so its admin port serves plain HTTP,
-//! with a health page that reports why it is sealed.
+//! Detects a sealed server: one that cannot decrypt its stored secrets yet. Such a server has no
+//! TLS key, so its admin port serves plain HTTP, with a health page that reports why it is sealed.
 
 use std::time::Duration;
 

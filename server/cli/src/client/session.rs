@@ -49,9 +49,10 @@ pub struct Session {
     /// Deadline for all calls, if the command has an overall timeout.
     deadline: Cell<Option<Instant>>,
     response_metadata: RefCell<ResponseMetadata>,
-    /// Where to warn that a response may be stale. With `None`, nothing is printed.
+    /// The standard error handle for warnings that a response may be stale, or `None` to print no
+    /// warnings.
     warning_output: RefCell<Option<StderrHandle>>,
-    /// Whether the stale-response warning was printed. Each warning is printed only once.
+    /// Whether the warning about a stale response has been printed, so that it is not repeated.
     warned_stale: Cell<bool>,
     warned_not_trusted: Cell<bool>,
 }
@@ -65,8 +66,8 @@ struct Server {
 enum AttemptError {
     /// The server returned an error or was unreachable.
     Failed(Failure),
-    /// The server's certificate was rejected, so no request was sent. Its clock may be wrong, or
-    /// its address may now belong to another machine.
+    /// The client rejected the server's certificate and sent no request. The server's clock may be
+    /// wrong, or its address may now belong to another machine.
     NotTrusted(Failure),
     /// The server accepted the request but did not respond in time. Retrying on another server is
     /// safe, because each request ID is applied only once.
@@ -121,7 +122,7 @@ impl Session {
         Self { servers: vec![Server { uri: server, channel }], ..Self::new(Vec::new(), None, None) }
     }
 
-    /// Sets a deadline, `limit` from now, that applies to all later calls together.
+    /// Sets a single deadline, `limit` from now, by which all later calls must finish.
     pub(crate) fn set_deadline(&self, limit: Option<Duration>) {
         self.deadline.set(limit.map(|limit| Instant::now() + limit));
     }
@@ -141,13 +142,14 @@ impl Session {
         self.response_metadata.borrow().clone()
     }
 
-    /// Returns the pin of the root CA that this session trusts. `reported`, the pin from a server's
-    /// response, is used only for an in-process session, which has no pin of its own.
+    /// Returns the pin of the root CA that this session trusts. An in-process session has no pin,
+    /// so it returns `reported`, the pin from a server's response.
     pub(crate) fn pin_or(&self, reported: &str) -> String {
         self.tls.as_ref().map_or_else(|| reported.to_owned(), |tls| tls.pin().to_string())
     }
 
-    /// Returns the pin of the fleet's current root CA, if it differs from the context's pin.
+    /// Returns the pin of the fleet's new root CA, if a server has presented one that replaces the
+    /// root CA pinned in the client context.
     pub(crate) fn next_pin(&self) -> Option<Pin> {
         self.tls.as_ref()?.successor()
     }

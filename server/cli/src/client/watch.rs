@@ -15,8 +15,8 @@ use crate::exit::{Exit, Failure};
 /// 2 s, but may wait for a quorum before the first one.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// An update to a local copy of the fleet's resources. Reconnects and relists are hidden from the
-/// caller.
+/// An update from a watch, to apply to a local copy of the fleet's resources. The watch handles
+/// reconnects and relists internally.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Update {
     /// The current value of the resource with this ID. It may be unchanged.
@@ -66,8 +66,8 @@ impl Watch {
         }
     }
 
-    /// Moves `session` on from the server that was watched most recently, so that the other servers
-    /// are tried first.
+    /// Switches `session` to the next server if it still uses the one that this watch last
+    /// connected to, so that the other servers are tried first.
     pub(crate) fn avoid_last_server(&self, session: &Session) {
         session.avoid(&self.server);
     }

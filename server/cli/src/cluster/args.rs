@@ -21,8 +21,8 @@ pub enum ClusterCommand {
     Import(ImportArgs),
     /// Create or update a cluster from a file
     ///
-    /// Prints an enrolment command for each node that the file lists in a pool with `bound`
-    /// admission.
+    /// For pools with `bound` admission (one single-use token per node), prints an enrolment
+    /// command for each node that the file lists.
     Apply(ApplyArgs),
     /// Replace the kubeconfig of an imported cluster
     Credentials(CredentialsArgs),
@@ -133,10 +133,12 @@ pub struct CreateArgs {
     /// Kubernetes version, e.g. v1.36.2
     #[arg(long, value_name = "VERSION")]
     pub kubernetes: String,
-    /// RSA-2048, RSA-3072, RSA-4096 or ECDSA-P256 [default: the server's, RSA-2048]
+    /// Key algorithm: RSA-2048, RSA-3072, RSA-4096 or ECDSA-P256 [default: the server's setting,
+    /// normally RSA-2048]
     #[arg(long, value_name = "ALGORITHM")]
     pub key_algorithm: Option<String>,
-    /// How workers are admitted: token (a token or manual approval), approve or bound
+    /// How workers are admitted: token (a token or manual approval), approve (manual approval only)
+    /// or bound (one single-use token per node)
     #[arg(long, value_name = "WAY", default_value = "token")]
     pub admission: Admission,
     /// Node naming: hostname, a pattern such as 'r{rack}-{serial}', or id (pool and node ID)
@@ -174,13 +176,19 @@ pub struct ImportArgs {
     /// Kubeconfig with inline credentials, enough to add workers; - for standard input
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Stable control-plane endpoint, as host:port [with --kubeconfig: read from the cluster]
+    /// Stable control-plane endpoint, as host:port [default with --kubeconfig: read from the
+    /// cluster]
     #[arg(long, value_name = "HOST:6443")]
     pub endpoint: Option<String>,
-    /// Kubernetes version, e.g. v1.36.2 [with --kubeconfig: read from the cluster]
+    /// Kubernetes version, e.g. v1.36.2 [default with --kubeconfig: read from the cluster]
     #[arg(long, value_name = "VERSION")]
     pub kubernetes: Option<String>,
-    /// CSR approval mode for joining nodes: muster, strict or auto [with --kubeconfig: muster]
+    /// CSR approval mode for joining nodes: muster, strict or auto [default with --kubeconfig:
+    /// muster]
+    ///
+    /// With `muster`, Muster checks each CSR against the machine's record. `strict` also waits
+    /// until the bootstrap token is no longer usable, and requires that no other CSR used it. With
+    /// `auto`, the cluster approves CSRs itself.
     #[arg(long, value_name = "WHO", requires = "kubeconfig")]
     pub csr_approval: Option<CsrApproval>,
     /// The cluster's existing Pod subnet

@@ -33,14 +33,15 @@ fn expose<S: serde::Serializer>(secret: &str, serializer: S) -> Result<S::Ok, S:
 /// only the tokens of nodes that need one.
 #[derive(Default)]
 pub(super) struct NodeTokens {
-    /// The enrolment endpoint, or `None` if there are no tokens.
+    /// The server URLs and CA pin for the enrolment commands, or `None` if no tokens were
+    /// generated.
     endpoint: Option<EnrolmentEndpoint>,
     tokens: Vec<(String, Role, MusterToken)>,
 }
 
 impl NodeTokens {
     /// Generates an enrolment token for each node that `spec` lists in a pool with `bound`
-    /// admission.
+    /// admission (one single-use token per node).
     pub(super) async fn make(spec: &ClusterSpec, session: &Session) -> Result<Self, Failure> {
         let bound = spec.named_nodes().filter(|(pool, _)| spec.admission(pool) == Admission::Bound);
         let generated = bound.map(|(pool, node)| Ok((node.name.to_string(), pool.role, MusterToken::generate()?)));

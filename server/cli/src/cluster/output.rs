@@ -21,8 +21,8 @@ pub(crate) fn running_version(cluster: &Cluster) -> &str {
     if cluster.running_version.is_empty() { "-" } else { &cluster.running_version }
 }
 
-/// Formats the cluster's running Kubernetes version for a heading. If that is unknown, formats the
-/// desired version and labels it as desired.
+/// Formats the cluster's running Kubernetes version for a heading. Falls back to the desired
+/// version, labelled as such, if the running version is unknown.
 pub(crate) fn heading_version(cluster: &Cluster) -> String {
     match cluster.running_version.as_str() {
         "" => format!("{} (desired)", spec(cluster).kubernetes.version),
@@ -77,8 +77,8 @@ fn ready(ready: u32, wanted: u32) -> String {
     if wanted == 0 { ready.to_string() } else { format!("{ready}/{wanted}") }
 }
 
-/// Formats the number of disconnected nodes as a suffix, or returns an empty string if there are
-/// none.
+/// Formats the number of disconnected nodes for appending to a node count. Returns an empty string
+/// if none are disconnected.
 fn disconnected(disconnected: u32) -> String {
     if disconnected == 0 { String::new() } else { format!(" ({disconnected} disconnected)") }
 }

@@ -22,7 +22,9 @@ use crate::show;
 
 /// Timeout for fetching names.
 const NAMES_TIMEOUT: Duration = Duration::from_secs(1);
-/// Placeholder for the word at the cursor. Every argument that takes a name accepts this value.
+/// Placeholder that replaces the word at the cursor, so that clap can parse the command line and
+/// reveal which argument is being completed. It is a valid value for every argument that takes a
+/// node or cluster name.
 const CURSOR: &str = "node/\u{1}";
 
 /// The first line of the completion function in the generated bash and zsh scripts.
@@ -68,13 +70,16 @@ fn script(shell: Shell) -> String {
 /// The kinds of names that can complete the word at the cursor.
 #[derive(Debug)]
 pub(super) struct NameCompletion {
-    /// The prefix for node names, or `None` if node names do not apply.
+    /// The text to prepend to each suggested node name, such as `node/`, or `None` if the argument
+    /// takes no node name.
     nodes: Option<&'static str>,
-    /// The prefix for cluster names, or `None` if cluster names do not apply.
+    /// The text to prepend to each suggested cluster name, such as `cluster/`, or `None` if the
+    /// argument takes no cluster name.
     clusters: Option<&'static str>,
     /// The part of the word typed so far.
     typed: String,
-    /// The options on the line that select the fleet and the cluster.
+    /// The global options on the command line being completed, which select the fleet and the
+    /// cluster.
     globals: Globals,
 }
 

@@ -8,8 +8,8 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{self, Fields};
 
-/// Words that `muster describe` always treats as a resource kind, never as a resource name, when
-/// one is the only argument.
+/// The resource kinds that `muster describe` recognises. If its only argument is one of these
+/// words, it is never treated as a resource name.
 const KINDS: [&str; 6] = ["node", "nodes", "cluster", "clusters", "server", "servers"];
 /// Maximum number of ambiguous matches to list. Thousands of machines can report the same hostname.
 const CANDIDATES_MAX: usize = 20;

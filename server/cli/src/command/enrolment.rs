@@ -118,8 +118,8 @@ impl BootFiles {
     }
 }
 
-/// Prints a locally generated token and its enrolment command. The token is passed separately from
-/// its stored record, because its secret is never sent to a server.
+/// Prints a locally generated token and its enrolment command. The token is a separate argument
+/// because the record that the servers store does not contain its secret.
 ///
 /// # Errors
 /// Fails if standard output cannot be written.

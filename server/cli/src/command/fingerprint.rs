@@ -13,9 +13,9 @@ pub(crate) struct Applicant<'a> {
     pub(crate) kind: &'static str,
     /// The key fingerprint that the fleet has on record.
     pub(crate) fingerprint: &'a str,
-    /// Further details to show in the prompt.
+    /// Details of the node or server to show in the approval prompt.
     pub(crate) fields: Fields,
-    /// The command that rejects the applicant.
+    /// The command that the user can run to reject the node or server instead of approving it.
     pub(crate) refuse: String,
 }
 
@@ -42,8 +42,8 @@ pub(crate) fn confirm_fingerprint(
     console.confirm(&format!("Does the {kind}'s own console show exactly this key fingerprint?"), yes)
 }
 
-/// Checks that both fingerprints are valid and equal. `whose` names the applicant's kind in the
-/// message, and `next` is the hint for a mismatch.
+/// Checks that the `typed` and `reported` key fingerprints are valid and equal. On a mismatch, the
+/// error uses `whose` (`node` or `server`) in its message and `next` as its hint.
 ///
 /// # Errors
 /// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.

@@ -81,7 +81,8 @@ fn parse_type<T: VariantArray + Copy + Into<&'static str>>(text: &str) -> Result
     })
 }
 
-/// Describes a condition: `Ok` if it is healthy, `Err` if it is not or does not exist yet.
+/// Checks the status condition of type `kind` in `all`. Returns its summary as `Ok` if it is
+/// healthy, or as `Err` if it is unhealthy or not reported yet.
 fn check(all: &[muster_proto::admin::v1::Condition], kind: &'static str) -> Result<String, String> {
     match show::find_condition(all, kind) {
         Some(condition) if show::is_healthy(condition) => Ok(show::condition_summary(condition)),
@@ -97,8 +98,8 @@ enum NodeGoal {
 }
 
 impl NodeGoal {
-    /// Checks whether `node` meets this goal. Returns `Ok` with the end of the success message,
-    /// such as ` is Ready`, or `Err` with a progress message.
+    /// Checks whether `node` is in the state that `muster wait` is waiting for. Returns `Ok` with
+    /// the end of the success message, such as ` is Ready`, or `Err` with a progress message.
     fn check(self, node: &Node) -> Result<String, String> {
         match self {
             // The last reported phase of a disconnected machine may be stale.
@@ -111,8 +112,8 @@ impl NodeGoal {
     }
 }
 
-/// Waits until a node meets the goal. The node need not exist yet, because a node listed in the
-/// cluster file appears only when its machine boots and enrols.
+/// Waits until a node is in the state requested with `--for`. The node need not exist yet, because
+/// a node listed in the cluster file appears only when its machine boots and enrols.
 async fn node(
     id: &str,
     goal: NodeGoal,
@@ -196,8 +197,8 @@ enum Pending {
 }
 
 impl ClusterGoal {
-    /// Checks whether `cluster` meets this goal. Returns `Ok` with a summary, or `Err` with the
-    /// requirement that is not met yet.
+    /// Checks whether `cluster` is in the state that `muster wait` is waiting for. Returns `Ok`
+    /// with a summary, or `Err` with the requirement that is not met yet.
     fn check(self, cluster: &Cluster) -> Result<String, Pending> {
         let healthy = |kind: ClusterCondition| check(&cluster.conditions, kind.into()).map_err(Pending::Condition);
         let (control_planes, workers) = match self {
@@ -219,8 +220,8 @@ impl ClusterGoal {
     }
 }
 
-/// Waits until a cluster meets the goal. Only the cluster's node counts and conditions decide that;
-/// updates of individual nodes are used just to show progress.
+/// Waits until a cluster is in the state requested with `--for`, judging by its node counts and
+/// conditions. Updates of individual nodes are used only to show progress.
 async fn cluster(
     name: &str,
     goal: ClusterGoal,

@@ -12,11 +12,11 @@ const EMPTY: &str = "<none>";
 /// The colour of a cell on a terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CellColour {
-    /// Healthy (green).
+    /// Green, for a healthy state.
     Good,
-    /// In progress or awaiting user action (yellow).
+    /// Yellow, for an operation that is in progress or awaiting user action.
     Pending,
-    /// Failed or in need of attention (red).
+    /// Red, for a state that is failed or needs attention.
     Bad,
 }
 

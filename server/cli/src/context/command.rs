@@ -19,7 +19,8 @@ struct ContextList {
 struct ContextItem {
     name: String,
     current: bool,
-    /// The fleet ID. This field and `user` are empty if the certificate cannot be read.
+    /// The fleet ID from the context's client certificate. Empty, like `user`, if the certificate
+    /// cannot be read.
     fleet: String,
     user: String,
     servers: Vec<String>,

@@ -11,7 +11,8 @@ use toml_edit::{DocumentMut, Item, TableLike};
 
 use super::Config;
 
-/// The comment written above the `learned` list.
+/// The comment written in the configuration file above `learned`, the list of server URLs that the
+/// CLI updates automatically.
 const LEARNED: &str =
     "# Managed by muster: all voters of the fleet. Put your own addresses in `servers`, which are tried first.\n";
 
@@ -36,9 +37,9 @@ pub enum EditError {
     },
 }
 
-/// Applies `change` to the context `name` and to `current_context` in the file at `path`. A missing
-/// file is created with mode 0600, and its directories with 0700. The result is parsed again before
-/// it atomically replaces the file.
+/// Edits the configuration file at `path` by calling `change`, and saves the changes to the context
+/// `name` and to `current_context`. A missing file is created with mode 0600, and its directories
+/// with 0700. The result is parsed again before it atomically replaces the file.
 ///
 /// # Errors
 /// Fails if the file cannot be read, parsed or written.
@@ -67,8 +68,8 @@ pub(super) fn edit<T>(path: &Path, name: &str, change: impl FnOnce(&mut Config) 
     Ok(outcome)
 }
 
-/// Returns `before` with the context `name` and `current_context` updated to their values in
-/// `after`.
+/// Returns the TOML text `before`, with the context `name` and `current_context` updated to their
+/// values in `after`. `config` is the parsed form of `before`.
 fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Option<String> {
     let mut document: DocumentMut = before.parse().ok()?;
     let whole: DocumentMut = toml::to_string(after).ok()?.parse().ok()?;
@@ -102,15 +103,15 @@ fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Opti
     Some(format!("{head}{document}"))
 }
 
-/// Returns an implicit table, which has no header of its own.
+/// Returns an empty implicit TOML table, which is written without a `[header]` line.
 fn implicit_table() -> Item {
     let mut table = toml_edit::Table::new();
     table.set_implicit(true);
     Item::Table(table)
 }
 
-/// Sets `key` in `table` to its value in `new`. If `old` has the same value, the line and its
-/// comment are left untouched.
+/// Copies the value of `key` from `new` into the TOML `table`. If the value is the same in `old`
+/// and `new`, the line and its comment are left untouched.
 fn update(table: &mut dyn TableLike, key: &str, old: &Item, new: &Item) {
     if old.get(key).map(Item::to_string) == new.get(key).map(Item::to_string) {
         return;

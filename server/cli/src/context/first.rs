@@ -14,15 +14,15 @@ pub enum FirstContext {
     UpToDate,
     /// The context already existed, and its server list or root CA pin was updated.
     ServersLearned,
-    /// The name is already used by a context for another fleet or with other credentials. Nothing
-    /// was changed.
+    /// The requested context name is already used for another fleet or with other credentials. The
+    /// file was not changed.
     NameTaken,
 }
 
 /// Adds `context` as `name` to the configuration file at `path`, and makes it the current context
-/// if there is none. If it already exists with the same fleet and credentials, its server list is
-/// updated. `previous_pin`, the pin of the fleet's previous root CA, identifies the same fleet
-/// after a CA rotation.
+/// if none is set. If the context already exists with the same fleet and credentials, updates its
+/// server list. An existing context that pins `previous_pin`, the fleet's root CA before a
+/// rotation, counts as the same fleet.
 ///
 /// # Errors
 /// Fails if the file cannot be read, parsed or written.

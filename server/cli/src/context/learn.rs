@@ -7,9 +7,9 @@ use crate::args::Globals;
 use crate::client::ResponseMetadata;
 use crate::environment::Environment;
 
-/// Saves the voters and removed servers that a response reported in this command's context.
-/// `responder_url` is the server that responded; it is tried first from now on. Returns whether
-/// anything changed.
+/// Updates the selected context with the voters and removed servers listed in a response's
+/// metadata. `responder_url`, the server that responded, is tried first from now on. Returns
+/// whether anything changed.
 ///
 /// # Errors
 /// Fails if the configuration file cannot be edited. The context then keeps its previous lists.
@@ -53,9 +53,9 @@ pub(crate) fn save_root_pin(globals: &Globals, environment: &Environment, pin: &
     })
 }
 
-/// Merges the reported servers into the list, keeping the existing order and moving `responder_url` to
-/// the front. `responder_url` is kept even if it was not reported, since it may be the only reachable
-/// address.
+/// Merges the server URLs from a response (`metadata`) into the saved list (`before`), keeping the
+/// existing order. `responder_url` is placed first, even if the response omits it, because it may
+/// be the only reachable address.
 fn merge_server_list(before: &[String], metadata: &[String], responder_url: &str) -> Vec<String> {
     let stays = |url: &&String| metadata.contains(url) || *url == responder_url;
     let known = before.iter().filter(stays);
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn only_active_context_is_updated() {
+    fn reported_servers_are_saved_only_in_the_selected_context() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("config.toml");
         let context = "ca_hash = \"x\"\ncertificate = \"c\"\nkey = \"k\"\n";

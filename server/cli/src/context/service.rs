@@ -22,7 +22,8 @@ use crate::exit::Failure;
 const CONFIG: &str = "config.toml";
 const CERTIFICATE: &str = "local.crt";
 const KEY: &str = "local.key";
-/// Name of the file that holds the digest of the most recently copied files.
+/// Name of the file that holds the SHA-256 digest of the service's context files as last copied. It
+/// is used to detect that root's copy is out of date.
 const DIGEST: &str = "source.sha256";
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
@@ -32,12 +33,14 @@ const FILE_BYTES_MAX: u64 = 64 << 10;
 pub(crate) struct ServiceContext {
     /// The service's runtime directory. Only root can write to its parent.
     source: PathBuf,
-    /// A directory that only root can read or write.
+    /// The directory for the root user's private copy of the context. Only root can read or write
+    /// it.
     copy: PathBuf,
 }
 
 impl ServiceContext {
-    /// Returns the locations for `muster.service`. Both are in `/run`, so the key is never on disk.
+    /// Returns the context directories used with the packaged `muster.service`. Both are in `/run`,
+    /// so the private key is never on disk.
     pub(crate) fn packaged() -> Self {
         Self { source: "/run/muster-user".into(), copy: "/run/muster-root".into() }
     }
@@ -47,12 +50,13 @@ impl ServiceContext {
         self.source.join(CONFIG).symlink_metadata().is_ok()
     }
 
-    /// Returns the path of the copy's configuration file.
+    /// Returns the path of the configuration file in root's private copy of the service's context.
     pub(super) fn path(&self) -> PathBuf {
         self.copy.join(CONFIG)
     }
 
-    /// Updates root's copy from the service's files.
+    /// Updates the root user's private copy of the admin context from the files that
+    /// `muster.service` wrote.
     ///
     /// # Errors
     /// Fails if the service's files are missing, invalid or unsafe to read, or the copy cannot be
@@ -185,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_modify_only_the_copy_which_is_refreshed_when_the_service_context_changes() {
+    fn commands_modify_only_a_copy_of_the_service_context_that_is_refreshed_if_the_original_changes() {
         let (_top, service, root) = server_host();
         let globals = Globals::default();
         choose(&globals, &root).unwrap();

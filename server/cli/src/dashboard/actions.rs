@@ -1,5 +1,5 @@
 //! The actions that a user can start from the dashboard. Each makes one API call, or one per
-//! machine, based on the data that was displayed.
+//! machine, with a request built from the data that the user saw on the page.
 
 use std::rc::Rc;
 
@@ -69,7 +69,7 @@ impl Action {
 /// A completed action that can be undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Undo {
-    /// The action that was performed. `None` means approval.
+    /// The node action to undo, or `None` if the action was an approval.
     pub(super) done: Option<NodeAction>,
     /// IDs of the affected machines.
     pub(super) nodes: Vec<String>,
@@ -101,8 +101,8 @@ impl Undo {
     }
 }
 
-/// Builds an approval request for the displayed key and facts. The server rejects it if they have
-/// changed since.
+/// Builds a request to approve `node` with the key fingerprint and hardware facts that the user
+/// saw. The server rejects the request if either has changed since.
 pub(super) fn approval(node: &Node) -> ApproveNodeRequest {
     ApproveNodeRequest {
         request_id: request_id(),

@@ -18,7 +18,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 /// The origin and session cookie settings of a web dashboard.
 #[derive(Clone, Debug)]
 pub struct Site {
-    /// `http://` or `https://`.
+    /// The dashboard's URL scheme: `http://` or `https://`.
     pub scheme: &'static str,
     /// The accepted `Host` header values, as `HOST:PORT`. If empty, any host name that the TLS
     /// certificate is trusted for is accepted.
@@ -34,15 +34,15 @@ pub struct Site {
 /// A user's role. Each role includes the permissions of the preceding ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// May read and watch.
+    /// A viewer may read and watch resources.
     Viewer,
-    /// May also approve, deny and otherwise manage machines.
+    /// An approver may read resources, and may approve, deny and otherwise manage machines.
     Approver,
-    /// May do everything.
+    /// An administrator may perform any operation.
     Admin,
 }
 
-/// The signed-in user of a dashboard that a server serves to several users.
+/// The signed-in user of a multi-user dashboard that is hosted by a Muster server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
     /// The user's name in the fleet.

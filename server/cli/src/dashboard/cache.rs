@@ -24,7 +24,8 @@ use crate::client::{Update, Watch};
 use crate::exit::{Exit, Failure};
 use crate::verdict::{Contact, FleetView, Verdict, fleet_time};
 
-/// The watched resource kinds. Servers are included in the status.
+/// The resource kinds that the cache watches. Muster servers are not watched separately, because
+/// the fleet status lists them.
 const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Lock, Kind::Status];
 /// Delay between attempts to reach the fleet.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -32,8 +33,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const FAILOVER_DELAY: Duration = Duration::from_millis(200);
 /// Timeout for the status request made alongside the watch.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
-/// Time without a response after which the fleet is reported as unreachable. It allows for failing
-/// over from one hung server, but not from several in a row.
+/// Time without a response after which the fleet is reported as unreachable. It is long enough to
+/// fail over from one hung server, but not from several in a row.
 const SILENT_AFTER: SignedDuration = SignedDuration::from_secs(28);
 /// Number of most recent events that are kept.
 const MAX_EVENTS: usize = 500;
@@ -70,7 +71,8 @@ pub(super) struct Records {
     pub(super) silent: Option<(Timestamp, String)>,
     /// Whether the servers are reachable but reject this user.
     is_refused: bool,
-    /// When the last `Synced` message was received.
+    /// When the watch last delivered a `Synced` message, which indicates that the cache has caught
+    /// up with the server.
     answered: Option<Timestamp>,
     /// When a quorum last confirmed these records.
     pub(super) confirmed: Option<Timestamp>,
@@ -106,8 +108,9 @@ impl FleetCache {
         let _ = timeout(INITIAL_SYNC_TIMEOUT, wait).await;
     }
 
-    /// Waits briefly until at most `refused` of the machines in `ids` are still pending approval.
-    /// This is needed because an approval's response arrives before the watch reflects it.
+    /// Waits briefly for the cache to reflect the approval of the machines in `ids`, because an
+    /// approval's response arrives before its watch event. `refused` is the number of rejected
+    /// approvals; that many machines may remain pending.
     pub(super) async fn wait_for_approvals(&self, ids: &[String], refused: usize) {
         let mut changed = self.watch();
         let is_present = || {
@@ -248,8 +251,8 @@ impl Records {
         live
     }
 
-    /// Returns a summary of the server membership. A change in it means that the context's server
-    /// list may need updating.
+    /// Returns whether the fleet status is stale, and each server's role and URLs. When this value
+    /// changes, the server list in the client's context may need updating.
     fn membership_summary(&self) -> (bool, Vec<(String, Vec<String>)>) {
         let servers = self.status.servers.iter().map(|server| (server.role.clone(), server.user_urls.clone()));
         (self.status.stale, servers.collect())
@@ -295,8 +298,8 @@ impl Records {
         }
     }
 
-    /// Returns the user's role. Until a server has reported it, all actions are offered, and the
-    /// server rejects forbidden ones.
+    /// Returns the user's role. Defaults to `Admin` until a server reports the role, so the pages
+    /// offer every action; the server still rejects forbidden ones.
     pub(super) fn role(&self) -> Role {
         match self.status.role() {
             UserRole::Viewer => Role::Viewer,

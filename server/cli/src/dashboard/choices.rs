@@ -19,7 +19,8 @@ const UNRECOGNIZED_MAX: usize = 200;
 /// A select option, as label and value. An empty value means that nothing is selected yet.
 pub(super) type Choice = (String, String);
 
-/// Prepends an empty option if there are several, so that the user must choose explicitly.
+/// Prepends an empty placeholder if `options` has more than one entry, so that the user must choose
+/// explicitly.
 fn require_selection(mut options: Vec<Choice>) -> Vec<Choice> {
     if options.len() > 1 {
         options.insert(0, ("…".to_owned(), String::new()));

@@ -7,8 +7,8 @@ use muster_proto::admin::v1::Node;
 
 /// Machines that became Ready longer ago than this are ignored.
 const MAX_AGE_MS: u64 = 15 * 60 * 1000;
-/// Window for measuring the join rate, in milliseconds. Of the machines that became Ready within
-/// it, the most recent half is used.
+/// How far back to look when measuring the join rate, in milliseconds. The rate is computed from
+/// the most recent half of the machines that became Ready in this period.
 const RECENT_MS: u64 = 20 * 1000;
 /// Minimum number of Ready machines needed for an estimate.
 const SAMPLE_MIN: usize = 3;

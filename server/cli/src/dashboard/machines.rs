@@ -1,4 +1,5 @@
-//! Counts, groups and estimates for machines, shared by the web and terminal dashboards.
+//! Helpers that count, group, filter and describe machines for both the web and terminal
+//! dashboards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +41,7 @@ pub(super) enum StatusCategory {
     Bad,
     /// Progressing towards Ready without intervention.
     InProgress,
-    /// Ready.
+    /// The machine is Ready.
     Good,
 }
 
@@ -264,7 +265,8 @@ pub(super) struct Search {
 }
 
 impl Search {
-    /// Creates a filter that matches exactly the machines that share a row with `node`.
+    /// Creates a filter that matches the machines collapsed into the same table row as `node`:
+    /// those with the same cluster, pool, phase and status reason.
     pub(super) fn for_row_of(node: &Node) -> Self {
         let Node { cluster, pool, .. } = node;
         Self {

@@ -64,8 +64,8 @@ struct PageRequest {
     notice: Option<Notice>,
     /// Whether this is a refresh of a page that is already open.
     is_refresh: bool,
-    /// The name of the set of machine tiles that the browser already has, so that a refresh can
-    /// omit them.
+    /// Identifies the set of machine tiles that the browser is already showing, so that a refresh
+    /// can omit those tiles.
     picture: String,
 }
 
@@ -108,7 +108,8 @@ impl PageRequest {
 }
 
 impl View<'_> {
-    /// Returns the role of the signed-in user, or else of the user who started the command.
+    /// Returns the role of the signed-in user. For `muster dashboard --web`, returns the role of
+    /// the user who ran that command.
     fn role(&self) -> Role {
         self.user.map_or_else(|| self.records.role(), |user| user.role)
     }
@@ -172,8 +173,8 @@ async fn show_sign_in<G: Authenticator>(State(authenticator): State<G>, Query(Co
     sign_in_page(&authenticator, &code, None)
 }
 
-/// Renders the sign-in page. Signing in requires a button press, because some software prefetches
-/// links.
+/// Renders the sign-in page. The user must press a button to sign in, so that software that
+/// prefetches links cannot consume the one-time code.
 fn sign_in_page<G: Authenticator>(authenticator: &G, code: &str, refused: Option<SignInError>) -> Markup {
     parts::bare(
         "Muster",

@@ -13,8 +13,8 @@ use crate::exit::{Exit, Failure};
 
 /// Number of random bytes in a sign-in code or session cookie.
 const SECRET_BYTES: usize = 32;
-/// Number of random hex digits in the host name, enough to be unguessable. A DNS label holds up
-/// to 63.
+/// Number of random hex digits in the dashboard's secret host name, `<random>.localhost`. A DNS
+/// label holds up to 63 characters.
 const NAME_DIGITS: usize = 32;
 
 /// The link's one-time code and the session cookie that it is exchanged for. Cheap to clone.
@@ -26,7 +26,7 @@ pub(super) struct SignIn {
     cookie: Arc<str>,
     fleet_cache: FleetCache,
     actions: Actions,
-    /// Cancelled when the link has been used.
+    /// A token that is cancelled when the sign-in link has been used.
     opened: CancellationToken,
 }
 
@@ -99,6 +99,6 @@ impl Authenticator for SignIn {
         (*cookie == *self.cookie).then(viewer)
     }
 
-    /// Does nothing: the session ends with the command.
+    /// Does nothing, because the session lasts until `muster dashboard --web` exits.
     fn sign_out(&self, _: &str) {}
 }

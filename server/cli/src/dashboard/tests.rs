@@ -267,7 +267,7 @@ async fn approving_a_machine_with_duplicate_hardware_ids_requires_an_explicit_ch
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn forms_without_selected_pool_are_rejected() {
+async fn approval_and_token_forms_are_rejected_if_no_pool_is_selected() {
     let pages = mk_open().await;
     let pools = [("cp", muster_cluster::Role::ControlPlane), ("w", muster_cluster::Role::Worker)];
     let unplaced = Node { cluster: String::new(), pool: String::new(), ..mk_node(1, "PendingApproval") };
@@ -387,7 +387,7 @@ async fn machine_page_loads_when_log_request_times_out() {
 }
 
 #[tokio::test]
-async fn removed_node_leaves_the_cache_until_the_watch_reports_it_again() {
+async fn cache_drops_a_removed_node_and_adds_it_back_if_the_watch_reports_it_again() {
     let fleet_cache = FleetCache::default();
     let put = || Update::Put("000001".into(), Box::new(Item::Node(mk_node(1, "Ready"))));
     fleet_cache.change(|records| records.update(put()));

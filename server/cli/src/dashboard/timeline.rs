@@ -1,6 +1,8 @@
 //! The model of the timeline chart: one row per machine and one bar per phase. The chart shows
-//! which phases ran in parallel and which delayed the rest. During an upgrade, reboot or drain, and
-//! for a day afterwards, it shows that operation instead of the machines' earlier joins.
+//! which phases ran in parallel and which delayed the rest.
+//!
+//! By default, the chart shows how the machines joined their cluster. During an upgrade, reboot or
+//! drain, and for a day afterwards, it shows the steps of that operation instead.
 
 use std::collections::BTreeMap;
 
@@ -40,8 +42,8 @@ pub(crate) struct Timeline {
 pub(crate) enum Part {
     /// A phase of a join.
     Phase(Phase),
-    /// An upgrade stage or a maintenance step. Contains its name, and the join phase whose colour
-    /// its bar borrows.
+    /// An upgrade stage or a maintenance step. Contains the step's name and a `Phase` that only
+    /// selects the bar's colour.
     Work(&'static str, Phase),
 }
 
@@ -70,7 +72,8 @@ pub(crate) struct Bar {
 /// A machine and its bars.
 type MachineBars<'a> = (&'a Node, Vec<Bar>);
 
-/// The alignment of rows: to the first machine's start time, or each to its own.
+/// Whether the rows of the timeline chart share a wall-clock axis, or each row begins at its
+/// machine's own start time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RowAlignment {
     Clock,
@@ -175,7 +178,8 @@ pub(crate) fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
     phases.map(bar).collect()
 }
 
-/// Returns the bars for a machine's phases from `since` on, and for its maintenance.
+/// Returns the bars for a machine's drain, reboot or upgrade, and for its phases after the time
+/// `since`, in Unix milliseconds.
 fn bars_since(node: &Node, since: u64) -> Vec<Bar> {
     let phases = bars(&node.timeline).into_iter().filter(|bar| bar.to >= since);
     let mut all: Vec<Bar> = phases.map(|bar| Bar { from: bar.from.max(since), ..bar }).collect();

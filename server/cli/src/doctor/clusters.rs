@@ -29,8 +29,9 @@ impl Fleet {
         findings
     }
 
-    /// Checks whether the cluster's `EndpointReady` condition is true for a non-loopback
-    /// `endpoint`. If so, the endpoint works even if this host cannot reach it.
+    /// Checks whether the cluster reports `endpoint` as working (its `EndpointReady` condition is
+    /// true), even if this host cannot reach it. Returns false if the endpoint resolves to a
+    /// loopback address.
     fn is_ready_elsewhere(&self, endpoint: &Endpoint) -> bool {
         let cluster = self.clusters.iter().find(|cluster| cluster_name(cluster) == endpoint.cluster);
         let condition = cluster.and_then(|it| find_condition(&it.conditions, ClusterCondition::EndpointReady));

@@ -38,7 +38,8 @@ pub(crate) struct Fleet {
     pub(crate) nodes: Vec<Node>,
     pub(crate) events: Vec<Event>,
     pub(crate) endpoints: Vec<Endpoint>,
-    /// The lists that could not be fetched.
+    /// The resource lists, such as clusters or events, that could not be fetched, each with the
+    /// reason.
     pub(crate) skipped: Vec<SkippedCheck>,
 }
 
@@ -88,8 +89,8 @@ impl Fleet {
         diagnosis.skipped_checks.extend(self.skipped.iter().cloned());
     }
 
-    /// Adds the health summary and the problems from the verdict, which `status` and the dashboards
-    /// also show.
+    /// Evaluates the fleet's health as `muster status` and the dashboards do, and adds the
+    /// resulting summary and problems to `diagnosis`.
     fn add_verdict(&self, diagnosis: &mut Diagnosis) {
         let status = self.status.as_ref();
         let refusal =
@@ -275,7 +276,7 @@ impl Fleet {
         findings
     }
 
-    /// Warns about a missing backup, but only if the fleet has clusters.
+    /// Adds a warning if the fleet has clusters and no backup was made in the last 30 days.
     fn backup(&self, diagnosis: &mut Diagnosis) {
         let age = |event: &Event| event.at.as_ref().map_or(0, |at| self.now.as_second() - at.seconds);
         let is_recent = |event: &Event| event.reason() == Reason::BackupExported && age(event) < BACKUP_S;

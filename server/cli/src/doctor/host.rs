@@ -92,7 +92,8 @@ pub struct Host {
     pub refusal: Checked,
     /// The reason, if any, why the seal key cannot decrypt the stored data.
     pub sealed: Checked,
-    /// The path of the seal key credential that the systemd unit requires, if it is missing.
+    /// The path of the seal key file that the systemd unit loads as a credential. Set only if that
+    /// file is missing.
     pub missing_credential: Option<PathBuf>,
     /// The name or address that this server advertises to others.
     pub advertised: String,
@@ -238,7 +239,8 @@ fn health(line: &str) -> Option<Finding> {
     Some(Finding::problem(about, format!("the server on this host reports: {why}"), matters, fix))
 }
 
-/// Checks why the local server is not running, or would fail to start.
+/// Diagnoses a local server that is not running, and reports anything that would prevent it from
+/// starting.
 fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
     if host.has_data {
         let fix = "systemctl start muster; journalctl -u muster -n 50 shows why it exited";

@@ -29,7 +29,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of cluster endpoints to probe.
 const ENDPOINTS_MAX: usize = 32;
 
-/// The responses from this host and its fleet.
+/// The data that `muster doctor` collects by querying the local server and the fleet.
 pub(crate) struct Measurements {
     pub(crate) host: HostProbes,
     /// The data from the context's fleet, or the reason why it cannot be queried.

@@ -79,7 +79,7 @@ fn healthy_fleet_has_no_findings() {
 }
 
 #[test]
-fn check_is_reported_as_skipped_if_its_list_request_fails() {
+fn check_is_reported_as_skipped_if_the_resources_it_needs_cannot_be_listed() {
     let mut fleet = mk_fleet();
     let mut of_all = Diagnosis::default();
     fleet.diagnose(&mut of_all);
@@ -131,7 +131,7 @@ fn unreachable_server_is_reported_with_fix() {
 }
 
 #[test]
-fn servers_that_are_sealed_have_clock_skew_or_await_approval_are_reported() {
+fn server_is_reported_if_it_is_sealed_or_has_clock_skew_or_has_not_finished_joining() {
     let sealed =
         |fleet: &mut Fleet| fleet.probed[2].answer = Err(Failure::sealed("the server is sealed: no key".into()));
     check(
@@ -332,7 +332,7 @@ fn report_shows_cause_and_fix_and_escapes_control_characters() {
 }
 
 #[test]
-fn missing_context_is_tolerated_only_on_server_host() {
+fn missing_client_context_is_reported_as_a_problem_except_on_a_server_host() {
     let diagnose = |this_host, is_expected| {
         let failure = Failure::new(Exit::Invalid, "cannot read the contexts").with_next("copy it");
         let mut diagnosis = Diagnosis { this_host, ..Diagnosis::default() };

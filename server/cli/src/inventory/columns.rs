@@ -15,11 +15,12 @@ pub(super) enum ColumnKind {
     Address,
     ProviderId,
     Mac,
-    /// A hardware identifier that firmware and inventories spell the same way. Contains its key in
-    /// a machine selector.
+    /// A hardware identifier that inventories spell exactly as the firmware does. Contains the key
+    /// under which a machine selector matches this identifier.
     Identifier(&'static str),
     /// A hardware attribute that inventories may spell differently from the firmware, such as
-    /// `Dell` for `Dell Inc.`. Contains its key in a machine selector.
+    /// `Dell` for `Dell Inc.`. Contains the key under which a machine selector matches this
+    /// attribute.
     Detail(&'static str),
     /// A `label.NAME` column.
     Label,
@@ -61,7 +62,8 @@ const NAMES: [(ColumnKind, &str); 11] = [
 /// Suffixes of MAC address column names, ignoring a trailing number.
 const MAC_COLUMN_SUFFIXES: &str =
     "mac macs macaddress macaddresses macaddr macadresse hwaddr hwaddress hardwareaddress ethernetaddress";
-/// Word prefixes that mark an address as belonging to another device, usually a BMC.
+/// Prefixes of words in a column or interface name that indicate a device other than the machine
+/// itself, usually its BMC.
 const OTHER_DEVICE_PREFIXES: &str = "bmc ipmi idrac drac ilo imm xcc cimc irmc oob redfish mgmt management power switch gateway peer \
                          lldp connected sp_ pm_";
 
@@ -77,8 +79,8 @@ pub(super) fn refers_to_other_device(name: &str) -> bool {
     words.any(|word| OTHER_DEVICE_PREFIXES.split_whitespace().any(|other| word.starts_with(other)))
 }
 
-/// Returns a column's meaning and its rank among columns with the same meaning. The lowest rank
-/// wins.
+/// Returns the machine attribute that the column named `key` holds, and the column's rank. If
+/// several columns hold the same attribute, the one with the lowest rank is used.
 pub(super) fn column_kind(key: &str) -> Option<(ColumnKind, usize)> {
     if key.get(.."label.".len()).is_some_and(|head| head.eq_ignore_ascii_case("label.")) {
         return Some((ColumnKind::Label, 0));

@@ -165,7 +165,8 @@ impl<'a> Reader<'a> {
         self.keys.iter().map(top).filter(|key| !used.contains(key)).collect()
     }
 
-    /// Returns a suffix for a missing-value error that lists the unrecognised columns.
+    /// Returns a hint to append to a missing-value error. The hint lists the unrecognised columns
+    /// and suggests renaming one of them; `called` completes the phrase "rename it".
     fn hint(&self, called: &str) -> String {
         let unknown: Vec<&str> = self.unread().into_iter().filter(|key| self.column_kind(key).is_none()).collect();
         if unknown.is_empty() {
@@ -190,7 +191,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A record's non-empty cells as (rank, key, value), grouped by meaning.
+/// A record's non-empty cells, grouped by column kind. Each cell is (rank, column name, value),
+/// where a lower rank takes precedence.
 type Cells<'a> = BTreeMap<ColumnKind, Vec<(usize, &'a str, &'a str)>>;
 
 /// Checks whether a NetBox interface belongs to the BMC.

@@ -46,7 +46,8 @@ fn job_kind_parser() -> PossibleValuesParser {
 pub enum LockCommand {
     /// List the holder and waiters of each lock (same as `muster get locks`)
     List,
-    /// Force-release a lock held by a lost node, after reviewing the etcd members
+    /// Force-release a lock held by a permanently unreachable node, after reviewing the etcd
+    /// members
     Release(ReleaseLockArgs),
 }
 

@@ -181,7 +181,8 @@ fn now_s() -> i64 {
     Timestamp::now().as_second()
 }
 
-/// Prefixes the error with its origin, because kubectl prints it among its own messages.
+/// Prefixes the error message to say that it comes from Muster, because kubectl prints it among its
+/// own messages. Also replaces the hint with one that applies to kubectl users.
 fn without_certificate(mut failure: Failure) -> Failure {
     failure.message = format!("muster could not get a certificate for kubectl: {}", failure.message);
     let next = match failure.exit {

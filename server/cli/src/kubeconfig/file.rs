@@ -13,7 +13,8 @@ use zeroize::Zeroizing;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
-/// Merges `own` into the file that kubectl reads first, and returns that file's path.
+/// Merges the generated kubeconfig `own` into the first file in `KUBECONFIG`, or else into
+/// `~/.kube/config`. Returns the path of that file.
 pub(super) fn add(environment: &Environment, own: &Value) -> Result<PathBuf, Failure> {
     let instead = "muster kubeconfig --print > FILE, then: export KUBECONFIG=FILE";
     let path = environment.kubeconfig.clone().or_else(|| Some(environment.home.as_ref()?.join(".kube/config")));
@@ -59,8 +60,8 @@ fn rewrite(path: &Path, own: &Value) -> Result<(), String> {
     files::replace(&path, 0o600, text.as_bytes()).map_err(|error| error.to_string())
 }
 
-/// Merges `own` into the kubeconfig in `text`. Returns `None` if `text` is not a kubeconfig. Parse
-/// errors are discarded, because they may quote a private key.
+/// Merges the generated kubeconfig `own` into the existing kubeconfig `text`. Returns `None` if
+/// `text` is not a kubeconfig. Parse errors are discarded, because they may quote a private key.
 fn merged(text: &str, own: &Value) -> Option<Value> {
     let mut documents: Vec<Value> = serde_saphyr::from_multiple(text).ok()?;
     let Some(mut config) = documents.pop().filter(|config| !config.is_null()) else { return Some(own.clone()) };

@@ -15,7 +15,8 @@ pub struct UpgradeArgs {
     /// Target Kubernetes version, e.g. v1.34.3
     #[arg(long, value_name = "VERSION", required_unless_present = "cancel")]
     pub to: Option<String>,
-    /// Intermediate version; repeat for each minor version in between [default: from --files]
+    /// Version to upgrade through; repeat for each intermediate minor version [default: from
+    /// --files]
     #[arg(long, value_name = "VERSION")]
     pub via: Vec<String>,
     /// YAML file that lists each version's binaries and images by URL and digest
@@ -69,7 +70,8 @@ pub struct DrainArgs {
     /// Also evict Pods that are not managed by a controller
     #[arg(long)]
     pub force: bool,
-    /// Ignore the pool's maxUnavailable, a cluster pause and failures of other nodes
+    /// Start even if the pool's maxUnavailable is reached, the cluster is paused or other nodes
+    /// have failed
     #[arg(long)]
     pub now: bool,
 }

@@ -94,7 +94,8 @@ async fn question(action: Action, nodes: &[Node], session: &Session) -> Result<S
     Ok(question)
 }
 
-/// Prints each change until all nodes are done or one has failed.
+/// Prints the progress of `action` on `nodes` until it has finished on all of them or failed on
+/// one.
 async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut Console) -> Result<(), Failure> {
     let only = nodes.iter().all(|node| node.cluster == nodes[0].cluster).then(|| nodes[0].cluster.clone());
     let request = WatchRequest { cluster: only.unwrap_or_default(), ..WatchRequest::default() };

@@ -9,8 +9,7 @@ use crate::dashboard::machines::now_ms;
 use crate::dashboard::timeline::{Bar, Part, Timeline};
 use crate::show;
 
-/// How long the timeline keeps showing a finished maintenance operation instead of earlier joins,
-/// in milliseconds.
+/// How long a finished upgrade, reboot or drain remains in the timeline chart, in milliseconds.
 const MAX_AGE_MS: u64 = 24 * 3600 * 1000;
 
 const STAGES: [Part; 7] = [

@@ -186,8 +186,8 @@ pub(crate) async fn wait(
     }
 }
 
-/// Returns the outcome of the wait (a suffix for the success message, or the failure), or `None` to
-/// keep waiting.
+/// Checks whether the cluster's upgrade to `version` has finished or failed. Returns `None` to keep
+/// waiting, `Some(Ok(suffix))` with text to append to the success message, or `Some(Err(failure))`.
 fn wait_outcome(cluster: &Cluster, version: &str) -> Option<Result<String, Failure>> {
     let maintenance = cluster.maintenance.clone().unwrap_or_default();
     let has_it = cluster.running_version == version;
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn intermediate_versions_default_to_those_in_the_files_list_which_must_include_the_target() {
+    fn upgrade_path_is_derived_from_the_files_option_and_fails_if_it_lacks_the_target_version() {
         let files = ["v1.32.9", "v1.33.4", "v1.33.10", "v1.34.3", "v1.35.0"];
         let files: Files = files.into_iter().map(|it| (it.to_owned(), vec![NamedFile::default()])).collect();
         let versions = |via: &[String], to: &str| {

@@ -20,7 +20,7 @@ struct Candidate {
     machine: Node,
     to: TargetPool,
     name: String,
-    /// A note for the user about the name.
+    /// A note for the user about the machine's proposed node name.
     note: String,
     /// The reason for excluding the machine from the batch, if any.
     excluded: Option<&'static str>,
@@ -101,9 +101,9 @@ async fn candidates(args: &ApproveArgs, session: &Session, cluster: Option<&str>
 }
 
 impl Candidate {
-    /// Creates an approval candidate and chooses its node name. If `yes` skips the prompt, nobody
-    /// reviews the name, so a name that the machine reported is used only if the pool's naming
-    /// pattern requires it.
+    /// Creates an approval candidate and chooses its node name. With `--yes` (`yes`), nobody
+    /// reviews the name, so a generated name replaces the one that the machine reported, unless the
+    /// pool's naming pattern requires the reported name.
     fn new(machine: Node, to: TargetPool, yes: bool) -> Self {
         let offer = machine.offer.clone().unwrap_or_default();
         let (name, mut note) = (offer.name, offer.note);

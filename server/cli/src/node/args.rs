@@ -80,7 +80,7 @@ pub struct ApproveArgs {
     /// node.
     #[arg(long, conflicts_with_all = ["matching", "nodes", "fingerprint", "role", "pool", "name", "replace", "alongside"])]
     pub returned: bool,
-    /// Full key fingerprint from the machine's console; replaces the prompt
+    /// Full key fingerprint from the machine's console; skips the confirmation prompt
     #[arg(long, value_name = "sha256:HEX")]
     pub fingerprint: Option<String>,
     /// File of `NAME sha256:HEX` lines, read from the machines' consoles
@@ -90,7 +90,7 @@ pub struct ApproveArgs {
     /// or -l, the same applies to workers.
     #[arg(long, value_name = "FILE")]
     pub fingerprints: Option<PathBuf>,
-    /// Assign the cluster's only pool with this role
+    /// Role to assign; the cluster must have exactly one pool with this role
     #[arg(long, value_parser = ["worker", "control-plane"], conflicts_with = "pool")]
     pub role: Option<String>,
     /// Pool to assign
@@ -111,7 +111,7 @@ pub struct ApproveArgs {
     /// kept.
     #[arg(long, conflicts_with = "replace")]
     pub alongside: bool,
-    /// Restore an unchanged machine that was removed by mistake, without rejoining
+    /// Undo an accidental removal; the machine must be unchanged and does not join again
     #[arg(long, conflicts_with_all = ["matching", "returned", "replace", "alongside"])]
     pub undo: bool,
     /// Replace a node even if its current machine still responds

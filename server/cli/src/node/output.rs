@@ -112,7 +112,8 @@ pub(crate) fn shown_phase(node: &Node) -> String {
     format!("{}{mark}", node.phase().as_str_name())
 }
 
-/// Formats the phase for a table, with a suffix for a missing agent or a refused token.
+/// Formats a node's phase for a table. Appends "(no agent)" if the agent exited after joining, or
+/// "(token refused)" if a pending machine's enrolment token was rejected.
 fn phase_in_table(node: &Node) -> String {
     let mark = match &node.facts {
         // The agent was started with `--once`.

@@ -17,7 +17,8 @@ pub(crate) type Fingerprints = BTreeMap<String, Pin>;
 pub(crate) struct RecognisedMachine<'a> {
     pub(crate) machine: &'a Node,
     pub(crate) name: &'a str,
-    /// Whether the machine replaces its former node.
+    /// Whether the machine is a re-enrolling worker that takes over the node it was previously
+    /// registered as.
     pub(crate) replaces: bool,
     /// How the machine differs from its expected facts; empty if it matches.
     pub(crate) differs: String,
@@ -114,7 +115,8 @@ impl RecognisedMachine<'_> {
         Some(why.to_owned())
     }
 
-    /// Returns the exclusion reason and the differences that the user should read before approving.
+    /// Returns the remarks to show before approval: why the machine is excluded from the batch, and
+    /// how it differs from its expected facts.
     pub(crate) fn remarks(&self) -> String {
         let excluded = self.excluded.as_ref().map(|why| format!("SKIPPED: {why}"));
         let differs = Some(self.differs.clone()).filter(|differs| !differs.is_empty());
@@ -139,8 +141,8 @@ impl RecognisedMachine<'_> {
     }
 }
 
-/// Describes how the machine differs from its entry in the cluster file, beyond the selector that
-/// matched it.
+/// Describes unexpected facts about a machine that is listed in a cluster file: listed addresses
+/// that it does not have, and a wrong clock. Returns `None` if there are none.
 fn diff_from_cluster_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
     let name = NodeName::parse(&node.suggested_name).ok()?;
     let (_, named) = specs.iter().find(|spec| spec.name == node.cluster)?.named_node(&name)?;

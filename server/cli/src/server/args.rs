@@ -48,7 +48,7 @@ pub enum ServerCommand {
 /// Subcommands of `muster ca`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum CaCommand {
-    /// Show the root CA, and the servers and machines that still use the old one
+    /// Show the root CA, and the servers and machines that still use the previous root CA
     Status,
     /// Create new root and intermediate CAs; the old ones stay trusted until `finish`
     Rotate,
@@ -81,7 +81,7 @@ pub struct JoinServerArgs {
     /// Enrolment URLs of the fleet's servers, e.g. https://192.0.2.1:9443
     #[arg(required = true, value_name = "URL")]
     pub urls: Vec<String>,
-    /// Pin of the fleet's root CA, as shown by `muster status`
+    /// SHA-256 fingerprint (pin) of the fleet's root CA, as shown by `muster status`
     #[arg(long, value_name = "sha256:…")]
     pub ca: String,
     /// File with a token from `muster server token create`; - for standard input
@@ -89,13 +89,13 @@ pub struct JoinServerArgs {
     /// Not required when resuming an interrupted join.
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// Discard this host's own fleet, created at its first start, if never used
+    /// Discard the fleet that this host created when it first started; that fleet must be unused
     #[arg(long)]
     pub discard_fleet: bool,
     /// Do nothing if this host is already a server; for use in pre-start hooks
     #[arg(long)]
     pub if_new: bool,
-    /// Always rejected, because other local users can read command-line arguments
+    /// Not supported, because other local users can read command-line arguments; use --token-file
     #[arg(long, hide = true, value_name = "TOKEN")]
     pub token: Option<String>,
     /// Server configuration file [default: /etc/muster/server.toml, if it exists]
@@ -145,7 +145,7 @@ pub struct ApproveServerArgs {
     /// Server ID, as shown by `muster server list`
     #[arg(value_parser = values::server, value_name = "ID")]
     pub id: u64,
-    /// Full key fingerprint printed by `muster server join`; replaces the prompt
+    /// Full key fingerprint printed by `muster server join`; skips the confirmation prompt
     #[arg(long, value_name = "sha256:HEX")]
     pub fingerprint: Option<String>,
     /// Approve without comparing the fingerprint
@@ -249,7 +249,7 @@ pub struct RevokeUserArgs {
 pub enum UserRole {
     /// Read and watch resources
     Viewer,
-    /// Also approve, deny, retry and lock machines
+    /// Read resources, and approve, deny, retry and lock machines
     Approver,
     /// Perform any operation
     Admin,

@@ -83,7 +83,7 @@ fn conditions_and_reported_versions_are_shown() {
 }
 
 #[test]
-fn cluster_description_includes_pins_warnings_and_pools() {
+fn cluster_description_includes_ca_certificate_hashes_warnings_and_pools() {
     assert_eq!(
         cluster_fields(&mk_cluster(), jiff::Timestamp::UNIX_EPOCH).render(),
         "Name:             prod\n\
@@ -107,7 +107,7 @@ fn cluster_description_includes_pins_warnings_and_pools() {
 }
 
 #[test]
-fn pool_table_inherits_cluster_admission_and_highlights_unsafe_discovery_in_red() {
+fn pool_table_highlights_pools_with_unsafe_token_discovery_in_red() {
     let items = PoolItem::of_clusters(&[mk_cluster()]);
     assert_eq!(items[1].name(), "pool/prod/w");
     assert!(pool_table(&items, false).render(true).contains("\u{1b}[31mw\u{1b}[0m"));

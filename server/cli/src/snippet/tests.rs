@@ -35,7 +35,7 @@ fn check_install<'a>(words: impl Iterator<Item = &'a str>) {
 }
 
 #[test]
-fn kernel_args_include_servers_and_pin() {
+fn kernel_args_include_server_addresses_and_the_pinned_ca_hash() {
     let token = mk_token();
     assert_eq!(text(SnippetKind::KernelArgs, None), arguments());
     assert_eq!(text(SnippetKind::KernelArgs, Some(&token)), format!("{} muster.token={}", arguments(), token.expose()));
@@ -173,7 +173,7 @@ fn dracut_snippet_verifies_download() {
 }
 
 #[test]
-fn only_snippets_that_just_pass_agent_settings_work_without_boot_files() {
+fn kernel_args_and_credentials_snippets_work_without_boot_files_but_ipxe_does_not() {
     let endpoint = mk_endpoint(&["https://192.0.2.1:9443"]);
     let inputs = SnippetInputs { endpoint: &endpoint, token: None, role: None };
     assert!(inputs.text(SnippetKind::KernelArgs).is_ok() && inputs.text(SnippetKind::Credentials).is_ok());

@@ -31,7 +31,8 @@ pub(super) struct Anonymizer {
 }
 
 impl Anonymizer {
-    /// Registers the names used in a fleet.
+    /// Registers the private names in `fleet` and `users`, such as cluster and node names, for
+    /// replacement with pseudonyms.
     pub(super) fn learn(&mut self, fleet: &Fleet, users: &[User]) {
         for cluster in &fleet.clusters {
             let spec = show::spec(cluster);
@@ -316,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn identifying_facts_are_hidden_in_text_and_json() {
+    fn hardware_identifiers_are_anonymized_in_text_and_json() {
         let facts = Facts {
             uuid: "secret7".into(),
             asset: "secret\u{7}\"8".into(),

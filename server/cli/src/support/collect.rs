@@ -26,7 +26,7 @@ use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
 use crate::show::{Fields, add_reported_facts, label};
 
-/// Limits on the collected log: lines from the journal, or bytes from a file.
+/// The `journalctl` option that limits how many log lines are collected.
 const LOG_LINES: &str = "--lines=10000";
 const LOG_BYTES: u64 = 4 << 20;
 /// Maximum number of failed machines whose kubeadm output is collected.
@@ -115,8 +115,9 @@ fn journal() -> Result<String, String> {
     Ok(text)
 }
 
-/// Adds the fleet's data to the bundle. Returns the resource lists that could not be fetched; the
-/// names in those lists are not registered in `names`, so they cannot be anonymized.
+/// Adds the fleet's data to the bundle, and returns the kinds of resource that could not be
+/// fetched. The anonymizer `names` does not learn the names of those resources, so it cannot
+/// replace them.
 pub(super) async fn fleet(
     measured: &Measurements,
     bundle: &mut Bundle,
@@ -155,7 +156,7 @@ fn document<T: Serialize>(kind: &'static str, message: &T) -> Result<String, Fai
     json_pretty(&Document::new(kind, message))
 }
 
-/// Returns the ID of the server on `host`, or `host` itself if there is none.
+/// Returns the ID of the Muster server that runs on `host`, or `host` itself if no server does.
 fn server_on(fleet: &Fleet, host: &str) -> String {
     let is_on_host = |url: &String| address::parse(url).is_ok_and(|uri| host_and_port(&uri).0 == host);
     let mut servers = fleet.status.iter().flat_map(|status| &status.servers);
@@ -163,7 +164,8 @@ fn server_on(fleet: &Fleet, host: &str) -> String {
     servers.find(urls).map_or_else(|| host.to_owned(), |server| server.id.to_string())
 }
 
-/// Returns the HTTP URLs of all servers: the voters' boot URLs, and the same port on each learner.
+/// Returns the plain HTTP URLs of all servers. Voters advertise theirs for serving boot files;
+/// learners are assumed to use the same port.
 fn http_urls(status: &Status) -> Vec<String> {
     let port = status.boot_urls.first().and_then(|url| url.rsplit(':').next());
     let learners = status.servers.iter().filter(|server| server.role == "learner");

@@ -61,8 +61,9 @@ pub(super) fn redact(text: &str) -> String {
     text
 }
 
-/// Splits `from` after its first character if `before` ends with an unescaped backslash. This keeps
-/// the `n` of `\n` from being treated as part of the next word.
+/// Splits off the first character of `from` if it completes an escape sequence, that is, if the
+/// preceding text `before` ends with an unescaped backslash. This keeps the `n` of `\n` from being
+/// treated as part of the next word.
 pub(super) fn escape<'a>(before: &str, from: &'a str) -> Option<(&'a str, &'a str)> {
     let backslashes = before.bytes().rev().take_while(|byte| *byte == b'\\').count();
     let letter = from.chars().next().map_or(0, char::len_utf8);

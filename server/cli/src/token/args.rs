@@ -33,14 +33,14 @@ pub struct CreateTokenArgs {
     pub ttl: Duration,
     /// Number of machines that may use the token [default: 1]
     ///
-    /// With --node, this limits how often that machine may enrol without its keys. A diskless
-    /// machine does so at every reboot.
+    /// With --node, this is the number of times that machine may enrol after losing its private
+    /// keys. A diskless machine loses them at every reboot.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..), value_name = "N")]
     pub uses: Option<u32>,
     /// Require a self-reported fact, e.g. mac=52:54:00:12:34:56 or label.rack=r1; repeatable
     #[arg(long, value_parser = values::selector_term, value_name = "KEY=VALUE")]
     pub selector: Vec<String>,
-    /// Always rejected; refers kubeadm users to `muster join-command`
+    /// Unsupported kubeadm flag; fails with a hint to use `muster join-command`
     #[arg(long, hide = true)]
     pub print_join_command: bool,
 }

@@ -1,5 +1,5 @@
-//! Detects cluster problems that no unhealthy condition reports, in the areas of manifests, PKI
-//! keys and maintenance.
+//! Detects problems with a cluster's manifests, PKI keys and maintenance that are not reported
+//! through a cluster condition.
 
 use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as Manifests};

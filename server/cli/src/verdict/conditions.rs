@@ -36,9 +36,10 @@ struct Subject<'a> {
     planes: Vec<&'a Node>,
 }
 
-/// Returns the problems for the unhealthy conditions of all clusters. If a machine's problem in
-/// `of_machines` causes a condition, the condition is added to that problem instead, and the
-/// problem's severity is raised to the condition's.
+/// Returns the problems for the unhealthy conditions of all clusters.
+///
+/// A condition that is caused by one of the machine problems in `of_machines` is not returned. It
+/// is merged into that problem, whose severity is raised to match the condition's.
 pub(super) fn problems(known: &FleetView<'_>, of_machines: &mut [Problem]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for cluster in &known.clusters {
@@ -93,7 +94,8 @@ impl Subject<'_> {
         cause.map_or(effect, |cause| self.root_cause(all, *cause))
     }
 
-    /// Returns whether the first condition is enough to make the second one unhealthy.
+    /// Returns whether the unhealthy condition `cause` accounts for the condition `effect` being
+    /// unhealthy too.
     fn explains(&self, (cause, of_cause): Unhealthy<'_>, (effect, of_effect): Unhealthy<'_>) -> bool {
         if matches!(effect, Type::CertificatesValid | Type::SnapshotRecent) || cause == Type::CertificatesValid {
             return false;
@@ -182,7 +184,8 @@ impl Subject<'_> {
         if is_expected { Severity::Notice } else { Severity::Broken }
     }
 
-    /// Returns whether Muster's own maintenance on control planes explains the condition.
+    /// Returns whether the condition is unhealthy because Muster itself is starting or restarting a
+    /// control plane.
     fn is_caused_by_muster(&self, condition: &Condition) -> bool {
         let busy: Vec<&String> = self.planes.iter().filter(|it| self.is_restarting(it)).map(|it| &it.name).collect();
         let planes = self.planes.len().max(self.cluster.api_server_versions.len());

@@ -10,8 +10,7 @@ use crate::show::label;
 
 /// Seconds after which a disconnected machine needs attention. A reboot takes less time.
 const DISCONNECT_GRACE_S: i64 = 5 * 60;
-/// A pool needs attention immediately if at least `1 / POOL_SHARE` of its machines are
-/// disconnected.
+/// A pool needs attention immediately if at least one in this many of its machines is disconnected.
 const POOL_SHARE: usize = 10;
 /// Seconds that an agent needs to reconnect, as it does after each certificate renewal.
 const RECONNECTS_WITHIN_S: i64 = 2;

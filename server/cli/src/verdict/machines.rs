@@ -103,8 +103,9 @@ fn is_node_deleted(node: &Node) -> bool {
     show::find_condition(&node.conditions, NodeCondition::NodeReady).is_some_and(|it| it.reason == "NodeMissing")
 }
 
-/// Returns the clusters in which a network plugin is expected to start soon on new nodes: those
-/// that have manifests that have not failed to apply, and those that already have a Ready node.
+/// Returns the clusters in which a network plugin is expected to start soon on new nodes. A cluster
+/// qualifies if it already has a Ready node, or if it has manifests and applying them has not
+/// failed.
 fn clusters_expecting_plugin(known: &FleetView<'_>) -> BTreeSet<String> {
     let clusters = known.clusters.iter().filter(|cluster| {
         let are_coming = cluster.manifests.as_ref().is_some_and(|manifests| manifests.state() != Manifests::Failed);

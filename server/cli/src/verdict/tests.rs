@@ -122,7 +122,7 @@ fn automatically_rejoining_machines_are_reported_separately_from_those_awaiting_
 }
 
 #[test]
-fn disconnects_after_server_restart_get_grace_period() {
+fn agents_get_a_grace_period_to_reconnect_after_a_server_restart() {
     assert_eq!(
         summary(40, &[(DisconnectCause::Unseen, 45); 40]),
         "No action needed yet, but 40 machines of prod/r7 are disconnected."

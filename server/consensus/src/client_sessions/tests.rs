@@ -59,7 +59,7 @@ fn proposal_abandoned_by_its_sender_is_not_applied_when_it_arrives_late() {
 }
 
 #[test]
-fn restart_resets_sequence_numbers_and_proposals_from_before_it_are_rejected() {
+fn server_restart_resets_sequence_numbers_and_invalidates_its_earlier_proposals() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 1, 1), Ok(vec![1]));
     assert_eq!(table.take(2, 1, 1), Ok(vec![2]));
@@ -69,7 +69,7 @@ fn restart_resets_sequence_numbers_and_proposals_from_before_it_are_rejected() {
 }
 
 #[test]
-fn proposal_fenced_to_a_term_is_applied_only_in_that_term() {
+fn proposal_restricted_to_a_raft_term_is_applied_only_in_that_term() {
     let mut table = Table::default();
     let header = |sequence| ProposalHeader {
         id: ProposalId { server: 2, generation: 1, sequence, first_pending: 1 },

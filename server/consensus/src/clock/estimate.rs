@@ -12,7 +12,8 @@ use crate::types::ServerId;
 /// not a jump.
 const CORRECTION_MAX_MS: u64 = 1_000;
 
-/// How long a clock must be stable after a jump before fleet time follows it.
+/// How long a wall clock must be stable after a jump, in milliseconds, before its new time is used
+/// for log entry timestamps.
 const JUMP_SETTLE_MS: u64 = 10_000;
 
 /// Maximum plausible downtime of a fleet. If at startup the clock is further than this ahead of the
@@ -72,9 +73,10 @@ pub(super) struct ClockEstimate {
     id: ServerId,
     /// The clocks of all servers that have answered, and this server's own.
     clocks: BTreeMap<ServerId, FilteredClock>,
-    /// The fleet's clock, used for timestamps in the state.
+    /// The clock that timestamps log entries, represented by its reading at monotonic time 0.
     fleet: Origin,
-    /// This machine's clock, corrected by the voters' clocks.
+    /// The local wall clock after correction by the voters' clocks, represented by its reading at
+    /// monotonic time 0.
     right: Origin,
     /// Whether the clocks of a quorum of voters are known.
     is_known: bool,
@@ -100,10 +102,11 @@ impl ClockEstimate {
         self.clocks.entry(from).or_insert_with(|| FilteredClock::new(seen)).look(at, seen);
     }
 
-    /// Records the local clock, the latest timestamp in the state, and the set of voters.
+    /// Updates the estimate at monotonic time `at` from the local clock's reading (`shown_ms`), the
+    /// latest timestamp in the replicated state (`latest_ms`) and the current voters.
     ///
-    /// The fleet's clock runs freely. It is adjusted only if a quorum of the voters' clocks are all
-    /// ahead of it, or all behind it.
+    /// The clock that timestamps log entries advances with monotonic time. It is adjusted only if a
+    /// quorum of the voters' clocks are all ahead of it, or all behind it.
     pub(super) fn look(&mut self, at: u64, shown_ms: u64, latest_ms: u64, voters: &BTreeSet<ServerId>) {
         self.record_reading(at, self.id, shown_ms);
         if self.latest.0 == 0 && latest_ms > 0 {
@@ -119,8 +122,9 @@ impl ClockEstimate {
         self.right = self.corrected(shown, |clock| clock.shown, voters).unwrap_or(shown);
     }
 
-    /// Adjusts `clock` just enough that no quorum of the voters' clocks is entirely ahead of it or
-    /// entirely behind it. Returns `None` if too few clocks are known.
+    /// Returns `clock`, clamped so that fewer than a quorum of the voters' clocks are ahead of it
+    /// and fewer than a quorum are behind it. `of` selects which reading of each voter's clock to
+    /// use. Returns `None` if fewer than a quorum of clocks are known.
     fn corrected(
         &self,
         clock: Origin,

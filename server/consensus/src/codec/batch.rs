@@ -10,8 +10,8 @@ use crate::machine::Machine;
 use crate::proposal::{Proposal, ProposalHeader, ProposalId};
 use crate::types::{Batch, Part};
 
-/// A command whose JSON was rendered when it was proposed, so that its size is known and nothing is
-/// rendered twice.
+/// A command together with its JSON encoding. It is serialized once, when it is proposed, so that
+/// its size is known early.
 pub struct Rendered<M: Machine> {
     command: M::Command,
     json: String,
@@ -55,8 +55,8 @@ pub fn pack<M: Machine>(id: ProposalId, rendered: Vec<Rendered<M>>) -> Proposal<
     Proposal { id, commands: rendered.into_iter().map(|one| one.command).collect(), json: json.into() }
 }
 
-/// Combines proposals into one batch. Each comes with the only Raft term in which it may be
-/// applied, if it has such a restriction.
+/// Combines proposals into the payload of one log entry. A proposal paired with `Some(term)` may be
+/// applied only in that Raft term.
 #[must_use]
 pub fn batch<M: Machine>(stamp: Stamp, proposals: &[(Option<u64>, Proposal<M>)]) -> Batch<M> {
     let bytes: usize = proposals.iter().map(|(_, proposal)| proposal.bytes() + 1).sum();

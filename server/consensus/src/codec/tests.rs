@@ -148,7 +148,7 @@ fn debug_output_omits_command_contents() {
 }
 
 #[test]
-fn batch_overhead_stays_within_limit() {
+fn log_entry_metadata_does_not_exceed_the_bytes_reserved_for_it() {
     let most = ProposalId { server: u64::MAX, generation: u64::MAX, sequence: u64::MAX, first_pending: u64::MAX };
     let proposal = mk_proposal(most, &["a"]);
     let full = batch(Stamp { now_ms: u64::MAX }, &[(Some(u64::MAX), proposal.clone())]);

@@ -44,7 +44,7 @@ async fn pre_vote_is_granted_only_to_voters_and_does_not_change_the_stored_vote(
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn candidate_is_elected_with_the_votes_of_a_leader_that_lost_quorum_and_its_follower() {
+async fn leader_that_lost_quorum_and_its_follower_both_vote_for_a_new_candidate() {
     let group = Group::with_voters(&[1, 2, 3, 4, 5], 1_000_000).await;
     write(&group.server(1), "before").await.unwrap();
     group.wait_converged(&[1, 2, 3, 4, 5]).await;

@@ -214,7 +214,7 @@ async fn corrupt_snapshot_falls_back_to_older_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn generation_increases_with_every_start() {
+async fn server_start_counter_increases_with_every_start() {
     let home = tempfile::tempdir().unwrap();
     for start in 1..=3 {
         let consensus = open(&home).await;
@@ -230,7 +230,7 @@ async fn generation_increases_with_every_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn proposal_fenced_to_an_earlier_term_is_rejected() {
+async fn proposal_restricted_to_an_earlier_raft_term_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let term = consensus.leadership().wait_for(Option::is_some).await.unwrap().unwrap();

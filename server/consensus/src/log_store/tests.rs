@@ -161,7 +161,7 @@ async fn old_entries_come_from_disk_and_new_from_cache() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replication_message_size_is_bounded() {
+async fn replication_message_does_not_exceed_the_byte_limit() {
     let home = tempfile::tempdir().unwrap();
     let large = |index| {
         let batch = mk_batch(0, &[&"x".repeat(MESSAGE_BYTES_MAX / 3)]);

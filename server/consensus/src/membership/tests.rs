@@ -246,7 +246,7 @@ async fn removed_server_is_rejected_and_server_with_empty_log_grants_no_vote() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unknown_server_with_a_voter_certificate_is_accepted_unless_it_was_removed() {
+async fn sender_with_a_voter_certificate_is_accepted_unless_it_is_known_to_have_been_removed() {
     let mut group = Group::with_voters(&[1, 2, 9], MANY).await;
     let second = group.server(2).peer();
     let ballot = || VoteRequest::new(openraft::Vote::new(0, 8), None);
@@ -282,7 +282,7 @@ async fn uncommitted_membership_change_is_reported_as_busy() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn deposed_leader_does_not_report_a_membership_change_as_already_done() {
+async fn deposed_leader_does_not_confirm_a_membership_change_from_its_stale_membership() {
     let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let former = group.server(1);
     group.start(4).await;

@@ -97,7 +97,7 @@ fn proposal_with_unknown_outcome_is_resent_while_caller_waits() {
 }
 
 #[test]
-fn range_of_pending_sequence_numbers_is_bounded() {
+fn oldest_unanswered_proposal_limits_how_many_later_proposals_can_be_created() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let mut answers = Vec::new();
     while pending.has_room() {

@@ -12,19 +12,18 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// During a burst of delayable commands, each command in a batch adds this much to the pause before
-/// the next batch. There is no pause after a batch of 1 command.
+/// The pause between batches, per command in the previous batch, while all queued commands tolerate
+/// a delay. There is no pause after a batch with a single command.
 const BURST_FOR_EACH: Duration = Duration::from_millis(2);
 
-/// The bounds of the pause between batches during a burst of delayable commands.
+/// The minimum pause between batches while many non-urgent commands are arriving.
 const BURST_MIN: Duration = Duration::from_millis(25);
 const BURST_MAX: Duration = Duration::from_millis(60);
 
-/// Each command in the previous batch adds this much to the time that the next batch waits to fill
-/// up.
+/// How long a batch waits for more commands, per command in the previous batch.
 const WAIT_FOR_EACH: Duration = Duration::from_micros(250);
 
-/// The bounds of the time that a batch waits for more commands.
+/// The minimum timeout for a batch that is waiting for more commands.
 const WAIT_MIN: Duration = Duration::from_millis(2);
 const WAIT_MAX: Duration = Duration::from_millis(8);
 
@@ -33,8 +32,8 @@ const WAIT_MAX: Duration = Duration::from_millis(8);
 pub(super) struct Delay {
     /// When the commands are sent, even if no more arrive.
     pub(super) until: Instant,
-    /// Whether this is the longer pause used during a burst of delayable commands. The arrival of
-    /// more such commands does not end it early.
+    /// Whether this delay is the longer pause used while many non-urgent commands are arriving.
+    /// Further non-urgent commands do not end it early.
     pub(super) is_burst: bool,
 }
 
@@ -95,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn batch_delay_is_bounded() {
+    fn batch_delay_stays_between_its_minimum_and_maximum_duration() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         for (last, wait) in [(2, WAIT_MIN), (ENTRY_COMMANDS_MAX, WAIT_MAX)] {
             batch_delay.record_sent(last, now);

@@ -27,7 +27,8 @@ pub(super) enum ForwardOutcome {
     CarriedOut,
     /// The leader rejected the proposal; it can be retried.
     Refused,
-    /// The proposal may be in some server's log.
+    /// The outcome is unknown: the proposal may have been appended to a Raft log, and may still be
+    /// applied.
     Unknown,
     /// The proposal is invalid; no leader will accept it.
     Malformed,

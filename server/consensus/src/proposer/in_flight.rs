@@ -28,7 +28,7 @@ pub(super) struct InFlightEntry<M: Machine> {
 
 /// The recipient of the outcome of one proposal in an entry.
 pub(super) enum Waiter {
-    /// Local callers, identified by the proposal's sequence number.
+    /// The callers on this server that are waiting for the proposal with this sequence number.
     Own(u64),
     /// The server that forwarded the proposal.
     Peer(oneshot::Sender<Result<Forwarded, ForwardError>>),
@@ -41,7 +41,8 @@ pub(super) enum EntryEnd {
     /// The entry was never appended: this server is not the leader, is transferring leadership, or
     /// has no lease. Holds the leader's id, if known.
     Refused(Option<ServerId>),
-    /// The entry may be in a log.
+    /// The outcome is unknown: the entry may have been appended to a Raft log, and may still be
+    /// applied.
     Unknown,
 }
 

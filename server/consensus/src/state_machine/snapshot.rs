@@ -60,8 +60,8 @@ pub(super) fn save(
     blocking(saved)
 }
 
-/// Publishes that a snapshot up to `last` is durable, unless a newer one from the leader already
-/// is.
+/// Sets `saved`, the log index of the newest durable snapshot, to the index of `last`. The index
+/// never decreases, because a newer snapshot from the leader may already be saved.
 pub(super) fn publish_saved_index(saved: &watch::Sender<Option<u64>>, last: Option<LogId>) {
     let index = last.map(|id| id.index);
     saved.send_if_modified(|saved| {

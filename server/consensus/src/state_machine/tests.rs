@@ -48,14 +48,14 @@ fn texts(machine: &StateMachine<TestMachine>) -> Vec<String> {
 #[cfg(debug_assertions)]
 #[test]
 #[should_panic(expected = "a nested read of the state can deadlock")]
-fn nested_read_panics_in_debug_builds() {
+fn state_read_inside_another_state_read_panics_in_debug_builds() {
     let home = tempfile::tempdir().unwrap();
     let shared = mk_machine(&home).shared();
     shared.read_machine(|_| shared.known_generation(1));
 }
 
 #[tokio::test]
-async fn batch_that_belongs_to_no_client_session_is_applied_in_full() {
+async fn all_commands_are_applied_if_their_batch_has_no_proposal_headers() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply_entries([mk_entry(1, &["a", "b"]), mk_entry(2, &["c"])]).await;
@@ -65,7 +65,7 @@ async fn batch_that_belongs_to_no_client_session_is_applied_in_full() {
 }
 
 #[tokio::test]
-async fn duplicate_proposal_is_applied_once_across_snapshots() {
+async fn duplicate_proposal_is_ignored_even_after_the_state_is_restored_from_a_snapshot() {
     let (home, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut machine = mk_machine(&home);
     machine.apply_entries([mk_members(1, &[1, 2]), mk_sent(2, 1, None, &["a"]), mk_sent(3, 1, None, &["a"])]).await;
@@ -81,7 +81,7 @@ async fn duplicate_proposal_is_applied_once_across_snapshots() {
 }
 
 #[tokio::test]
-async fn proposals_from_non_members_or_fenced_to_another_term_are_not_applied() {
+async fn proposal_is_not_applied_if_its_sender_is_not_a_member_or_it_requires_another_term() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply_entries([mk_members(1, &[1]), mk_sent(2, 1, None, &["stranger"])]).await;

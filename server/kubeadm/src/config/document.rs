@@ -20,8 +20,8 @@ pub(super) struct Document {
 }
 
 impl Document {
-    /// Creates a document with `apiVersion` and `kind` set. `section` is the document's name in the
-    /// cluster file.
+    /// Creates a document with `apiVersion` and `kind` set. `section` is the document's key under
+    /// `kubeadm:` in the cluster file, such as `init`, and `fields` is its schema.
     pub(super) fn new(section: &'static str, api_version: &str, kind: &str, fields: &'static [Field]) -> Self {
         let mut tree = Map::new();
         tree.insert("apiVersion".to_owned(), api_version.into());
@@ -42,15 +42,15 @@ impl Document {
     }
 }
 
-/// Sets a field of a tree, unless the value is `None`.
+/// Sets the field `name` of a JSON object, unless the value is `None`.
 pub(super) fn set(tree: &mut Map<String, Value>, name: &str, value: impl Into<Option<Value>>) {
     if let Some(value) = value.into() {
         tree.insert(name.to_owned(), value);
     }
 }
 
-/// Returns the merged `skipPhases`. The field stays in the document only if it is not empty and the
-/// API supports it.
+/// Returns the document's `skipPhases` list. Removes that field from the document if the list is
+/// empty or `api` does not support it.
 pub(super) fn finalize_skip_phases(tree: &mut Map<String, Value>, api: ConfigApi) -> Vec<String> {
     let phases = tree.remove("skipPhases").unwrap_or(Value::Null);
     let names = phases.as_array().into_iter().flatten().filter_map(Value::as_str);

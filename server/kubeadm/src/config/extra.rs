@@ -11,7 +11,7 @@ use crate::certs_secret::EtcdTopology;
 use crate::endpoint::DEFAULT_PORT;
 use crate::version::{ConfigApi, KubernetesVersion};
 
-/// The kubelet flag that sets the addresses its Node registers with.
+/// The kubelet flag that sets the node's IP addresses.
 pub(super) const NODE_IP: &str = "node-ip";
 
 /// Returns the port that the API servers bind to. It differs from the endpoint's port if a load

@@ -46,7 +46,7 @@ pub struct InitInputs {
     pub tokens: Vec<InitToken>,
     /// The key for `--upload-certs` to use, if any.
     pub certificate_key: Option<CertificateKey>,
-    /// Phases that Muster skips.
+    /// The `kubeadm init` phases to skip, in addition to those listed in the cluster file.
     pub skip_phases: Vec<String>,
     /// kubeadm's timeouts.
     pub timeouts: Timeouts,
@@ -71,7 +71,7 @@ pub struct JoinInputs {
     /// The absolute path of the certificates directory. The CA certificate is written to `ca.crt`
     /// in it.
     pub certificates_dir: String,
-    /// Phases that Muster skips.
+    /// The `kubeadm join` phases to skip, in addition to those listed in the cluster file.
     pub skip_phases: Vec<String>,
     /// kubeadm's timeouts.
     pub timeouts: Timeouts,
@@ -84,7 +84,8 @@ pub struct JoinInputs {
 pub struct JoinControlPlane {
     /// The address and port of this node's API server.
     pub local_api: LocalApi,
-    /// The key that decrypts `kubeadm-certs`, or `None` if the shared files are already installed.
+    /// The key that decrypts `kubeadm-certs`, or `None` if the cluster's CA certificates and keys
+    /// are already on the node.
     pub certificate_key: Option<CertificateKey>,
 }
 
@@ -94,7 +95,7 @@ pub enum Discovery {
     /// Discovery from a kubeconfig, given as an absolute path on the node or as an `https://` URL
     /// verified against the host's trusted CAs.
     File {
-        /// The path or URL.
+        /// The absolute path or `https://` URL of the discovery kubeconfig.
         path: String,
     },
     /// Discovery from the `cluster-info` ConfigMap, signed with a bootstrap token.

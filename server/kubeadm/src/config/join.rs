@@ -170,7 +170,7 @@ pub(super) fn timeouts(timeouts: &Timeouts) -> Option<Value> {
     (!tree.is_empty()).then(|| tree.into())
 }
 
-/// Requires an absolute path, because kubeadm's working directory is not known.
+/// Returns an error if `path` is relative, because kubeadm's working directory is not known.
 pub(super) fn require_absolute(field: &'static str, path: &str) -> Result<(), ConfigError> {
     match path.starts_with('/') {
         true => Ok(()),

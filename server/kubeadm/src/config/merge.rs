@@ -12,8 +12,8 @@ use super::extra::{Arg, NODE_IP, read_args};
 use super::schema::{self, Field, Shape};
 use crate::version::ConfigApi;
 
-/// Arguments whose value is a comma-separated list of `key=value`. Muster's entries and the cluster
-/// file's are combined.
+/// The flags whose value is a comma-separated list of `key=value` pairs. If both Muster and the
+/// cluster file set such a flag, their pairs are merged.
 const LIST_ARGS: [&str; 1] = ["node-labels"];
 
 /// Merges `overrides` (from the cluster file) into `base` (from Muster). Values in `overrides` take
@@ -111,8 +111,8 @@ pub(super) fn write_args(args: impl IntoIterator<Item = Arg>) -> Value {
     Value::Array(list.collect())
 }
 
-/// Converts argument lists to maps for APIs before `v1beta4`. `path` is the tree's location, for
-/// error messages.
+/// Converts the argument lists in a document to maps if `api` is older than `v1beta4`. `path` is
+/// the field path of `tree`, used in error messages.
 pub(super) fn convert_to_api_version(
     tree: &mut Map<String, Value>,
     fields: &'static [Field],
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn node_address_overrides_cluster_wide_node_ip() {
+    fn node_ip_set_for_one_node_overrides_the_cluster_wide_value() {
         let args = |address: &str| json!({ "nodeRegistration": { "kubeletExtraArgs": [{ "name": "node-ip", "value": address }] } });
         assert_eq!(merged(args("2001:db8::11"), args("::"), schema::JOIN), args("2001:db8::11"));
         assert_eq!(merged(json!({ "nodeRegistration": {} }), args("::"), schema::JOIN), args("::"));
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn older_apis_get_argument_maps_and_reject_duplicates() {
+    fn arguments_become_maps_and_repeated_flags_are_rejected_before_v1beta4() {
         let tree = json!({ "etcd": { "local": { "extraArgs": [{ "name": "a", "value": "1" }, { "name": "b", "value": "2" }] } } });
         let mut map = tree.as_object().unwrap().clone();
         convert_to_api_version(&mut map, schema::CLUSTER, ConfigApi::V1Beta4, "cluster").unwrap();

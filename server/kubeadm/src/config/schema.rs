@@ -34,10 +34,11 @@ pub(super) struct Field {
 pub(super) enum Shape {
     /// A string.
     Text,
-    /// A string with a validation function that mirrors kubeadm's, and a description of the
-    /// expected format.
+    /// A string that must have a specific format. Holds the validation function, which matches
+    /// kubeadm's check, and a description of the format.
     Checked(fn(&str) -> bool, &'static str),
-    /// A list of certificate SANs, combined with Muster's list.
+    /// A list of certificate SANs. The cluster file's entries are added to those that Muster
+    /// generates.
     Names,
     /// `true` or `false`.
     Flag,
@@ -49,9 +50,9 @@ pub(super) enum Shape {
     TextMap,
     /// A Go duration string such as `1h30m0s`.
     Duration,
-    /// A list of strings that replaces Muster's list.
+    /// A list of strings. A list in the cluster file replaces the one that Muster generates.
     Texts,
-    /// A list of strings that is combined with Muster's list.
+    /// A list of strings. The cluster file's entries are added to those that Muster generates.
     Union,
     /// A map of feature gate names to booleans.
     Gates,
@@ -60,9 +61,10 @@ pub(super) enum Shape {
     Args(&'static [(&'static str, &'static str)]),
     /// An object.
     Tree(&'static [Field]),
-    /// A list of objects that replaces Muster's list.
+    /// A list of objects with the given fields. A list in the cluster file replaces the one that
+    /// Muster generates.
     Trees(&'static [Field]),
-    /// Any value. The component that reads it validates it.
+    /// A value of any type. Muster leaves its validation to the Kubernetes component that uses it.
     Open,
     /// A field that only Muster may set. Holds the reason.
     Owned(&'static str),

@@ -21,7 +21,8 @@ const DEFAULT_MAX_PODS: u64 = 110;
 const DNS_ADDRESS_INDEX: usize = 10;
 /// Where kubeadm writes the control plane's static Pods.
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
-/// The first minor version without `UnlimitedSwap`.
+/// The first Kubernetes minor version whose kubelet does not support the swap behavior
+/// `UnlimitedSwap`.
 const NO_UNLIMITED_SWAP: u32 = 30;
 
 /// The kubelet's configuration fields, and the flags that override them.
@@ -47,8 +48,8 @@ impl<'a> Settings<'a> {
         self.flag(flag).and_then(|value| value.parse().ok()).or(self.fields[field].as_u64()).unwrap_or(default_value)
     }
 
-    /// Returns a duration field in seconds, or `default_value` if it is unset. Zero also means the default,
-    /// as in the files that kubeadm prints.
+    /// Returns a duration field of the kubelet configuration in seconds, or `default_value` if the
+    /// field is unset or zero. kubeadm prints unset durations as zero.
     fn seconds(&self, field: &str, default_value: f64) -> f64 {
         let written = self.fields[field].as_str().and_then(go_duration);
         written.filter(|time| !time.is_zero()).map_or(default_value, |time| time.as_secs_f64())

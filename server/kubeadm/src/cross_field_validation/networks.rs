@@ -1,5 +1,5 @@
-//! Checks the Pod and Service subnets against each other, the control-plane endpoint, and the flags
-//! that repeat a subnet or set the node CIDR size.
+//! Checks that the Pod and Service subnets are consistent with each other, with the control-plane
+//! endpoint, and with component flags that specify a subnet or the node CIDR size.
 
 use std::net::IpAddr;
 
@@ -78,8 +78,8 @@ pub fn unusable_address(spec: &ClusterSpec, address: IpAddr) -> Option<String> {
     matches!(severity, Severity::ErrorBeforeInit).then_some(problem)
 }
 
-/// Markers for the Pod subnet in Flannel, Calico and Cilium manifests. The subnet is on the same
-/// line or the next.
+/// The strings that precede the Pod subnet in Flannel, Calico and Cilium manifests, on the same
+/// line or the line before.
 const POD_SUBNET_MARKERS: [&str; 3] = ["\"Network\":", "CALICO_IPV4POOL_CIDR", "cluster-pool-ipv4-cidr:"];
 
 /// Returns a warning if a network plugin's manifest uses a different IPv4 Pod subnet than the

@@ -170,7 +170,7 @@ fn settings_that_break_networking_or_joins_are_rejected() {
 }
 
 #[test]
-fn possibly_intentional_conflicts_only_warn() {
+fn conflicting_settings_cause_only_a_warning_if_they_may_be_intentional() {
     let two = control_planes("{ name: a, address: 192.0.2.11 }, { name: b }");
     for (yaml, expected) in [
         (networks("fd00::/56,10.244.0.0/16", "10.96.0.0/12,fd01::/112"), "same order"),
@@ -253,7 +253,7 @@ fn spec_change_for_a_running_cluster_is_rejected_only_if_it_adds_errors() {
 }
 
 #[test]
-fn error_for_control_plane_in_the_wrong_ip_family_mentions_its_address_and_the_subnet() {
+fn ip_family_mismatch_error_names_the_control_plane_address_and_the_service_subnet() {
     let yaml = networks("", "fd00::/112") + ", " + &control_planes("{ name: a, address: 192.0.2.11 }");
     let expected = format!("{:?}", refusals(&spec(&yaml), None));
     assert!(expected.contains("a has 192.0.2.11") && expected.contains("service subnet, fd00::/112"), "{expected}");

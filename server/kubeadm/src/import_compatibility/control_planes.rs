@@ -47,10 +47,11 @@ const KUBEADM_FLAG_DEFAULTS: [(&str, &str); 3] = [
     ("service-account-issuer", "https://kubernetes.default.svc."),
 ];
 
-/// The hint for flags that name a file. kubeadm copies only PKI files to a new control-plane node.
+/// The advice shown for a component flag that refers to a file. The user must copy that file,
+/// because kubeadm copies only PKI files to a new control-plane node.
 const COPY_FILE_HINT: &str = "copy its file to each new control plane";
-/// The encryption flag, without which an API server can't read the Secrets that the others have
-/// written.
+/// The API server flag that configures encryption at rest. An API server without it can't read the
+/// Secrets that other API servers have encrypted.
 const ENCRYPTION: &str = "encryption-provider-config";
 /// The maximum number of flag names listed in one message.
 const NAMES_SHOWN: usize = 10;

@@ -6,8 +6,9 @@ use serde_json::Value;
 
 use super::{CompatibilityReport, Survey};
 
-/// Distributions that do not use kubeadm, each as its marker, its name and a hint on how to add
-/// nodes.
+/// Kubernetes distributions that do not use kubeadm. Each entry holds a string that identifies the
+/// distribution in the cluster's version or on its Nodes, the distribution's name, and a hint on
+/// how to add nodes.
 const NON_KUBEADM_DISTRIBUTIONS: [(&str, &str, &str); 12] = [
     ("+k3s", "k3s", "use `k3s agent`"),
     ("+rke2", "RKE2", "use `rke2 agent`"),

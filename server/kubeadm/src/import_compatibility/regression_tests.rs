@@ -143,7 +143,7 @@ fn missing_node_prerequisites_are_reported() {
 }
 
 #[test]
-fn import_copies_join_settings_and_keeps_explicit_values() {
+fn import_copies_settings_needed_for_joins_without_overwriting_the_cluster_file() {
     let mut survey = with_flag("--secure-port=8443");
     let more = "controllerManager: { extraArgs: { allocate-node-cidrs: 'false', profiling: 'false' } }
 etcd: { external: { endpoints: ['http://192.0.2.31:2379'], caFile: '', certFile: '', keyFile: '' } }

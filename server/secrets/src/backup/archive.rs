@@ -42,7 +42,8 @@ pub struct SnapshotInput {
     pub bytes: u64,
     /// The SHA-256 of the stored file.
     pub sha256: Digest,
-    /// The snapshot's key, from which its age identity is derived.
+    /// The secret from which the etcd snapshot's decryption key (an identity for the `age`
+    /// encryption format) is derived.
     pub key: SecretBytes,
 }
 
@@ -101,8 +102,8 @@ impl Archive {
         })
     }
 
-    /// Encrypts the next 64 KiB of the files that precede the etcd snapshots. Returns `None` after
-    /// the last of them.
+    /// Encrypts and returns the next 64 KiB of the backup's in-memory files, which precede the etcd
+    /// snapshots. Returns `None` once all of these files are encrypted.
     ///
     /// # Errors
     /// Returns an error if encryption fails.

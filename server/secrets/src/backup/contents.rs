@@ -28,7 +28,7 @@ pub struct Contents {
     pub head: Head,
     /// The fleet's data keys.
     pub keys: Vec<DataKey>,
-    /// The fleet's state. Its secrets are still sealed with the data keys.
+    /// The fleet's replicated state. The secrets in it are still encrypted with the data keys.
     pub state: State,
     /// The audit log, from the first record to the last one that the server had at backup time.
     pub audit: Vec<AuditRecord>,

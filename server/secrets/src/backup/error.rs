@@ -8,7 +8,7 @@ pub enum BackupError {
     /// An I/O error.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The file is not an age file, or does not contain a backup's archive.
+    /// The file is not age-encrypted, or the decrypted data is not a Muster backup archive.
     #[error("the file is not a Muster backup")]
     NotABackup,
     /// The backup was created by a Muster version with an unsupported format.
@@ -48,10 +48,10 @@ pub enum BackupError {
     /// The signature is invalid, or the files differ from the signed manifest.
     #[error("the backup does not match its signature: it was modified or forged; do not restore it")]
     Forged,
-    /// An etcd snapshot has a different size than its record in the state.
+    /// The size of an etcd snapshot differs from the size recorded for it in the replicated state.
     #[error("an etcd snapshot does not have its recorded size")]
     SnapshotSize,
-    /// The contents are inconsistent or from a newer version.
+    /// The backup's contents are inconsistent, or were written by a newer Muster version.
     #[error("the backup's contents can't be used: {0}")]
     Contents(String),
     /// The text is not a usable age recipient.

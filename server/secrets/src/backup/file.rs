@@ -16,13 +16,15 @@ use super::stream::{CHUNK_BYTES, HEADER_BYTES_MAX};
 use super::{BackupError, BackupKey, Contents, Head};
 
 const AGE_MAGIC: &[u8] = b"age-encryption.org/v1\n";
-/// The maximum size of a file that is read before the signature is verified, in bytes.
+/// The maximum size in bytes of each of the manifest, signature and signer key files in a backup.
+/// They are read into memory before the signature can be verified.
 const MANIFEST_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// Specifies who must have signed a backup for it to be accepted.
 #[derive(Clone, Copy, Debug)]
 pub enum ExpectedSigner {
-    /// The root CA with this pin. The pin must not come from the backup or its storage location.
+    /// The backup must be signed by the root CA with this pin (public key hash). The pin must not
+    /// come from the backup or its storage location.
     Pin(Pin),
     /// Any signer. This detects corruption but not forgery, so use it only for a backup that was
     /// just received from an authenticated server.
@@ -44,9 +46,9 @@ pub struct EmbeddedEtcdSnapshot {
 }
 
 impl EmbeddedEtcdSnapshot {
-    /// Calls `read` with a reader for the snapshot, in the form in which servers store it. The
-    /// bytes are read from the backup file again and are not verified, so the caller must compare
-    /// them with [`Self::sha256`].
+    /// Calls `read` with a reader for the encrypted etcd snapshot. The bytes are read from the
+    /// backup file again and are not verified, so the caller must compare their digest with
+    /// [`Self::sha256`].
     ///
     /// # Errors
     /// Returns the error of `read`, or any error from seeking in the backup file.

@@ -100,7 +100,7 @@ impl BackupKey {
         Self::from_identity(x25519::Identity::generate())
     }
 
-    /// Derives the identity of a stored etcd snapshot from the snapshot's 32-byte key.
+    /// Derives the age key that encrypts a stored etcd snapshot from the snapshot's 32-byte key.
     pub fn for_snapshot(key: &[u8]) -> Self {
         Self::from_identity(snapshot_identity(key))
     }
@@ -204,8 +204,8 @@ impl BackupKey {
     }
 }
 
-/// Derives an etcd snapshot's age identity from the snapshot's key. The derivation avoids using the
-/// same key for age and for the HPKE encryption of the snapshot's upload.
+/// Derives the age identity (private key) for an etcd snapshot from the snapshot's `key`. `key` is
+/// not used directly, because it is also used for the HPKE encryption of the snapshot's upload.
 pub(super) fn snapshot_identity(key: &[u8]) -> x25519::Identity {
     let secret = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), b"muster/etcd-snapshot-identity/v1");
     let text = bech32::encode_upper::<bech32::Bech32>(bech32::Hrp::parse_unchecked("AGE-SECRET-KEY-"), secret.as_ref());

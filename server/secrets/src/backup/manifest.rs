@@ -44,7 +44,7 @@ pub(super) struct Manifest {
     pub(super) format: u32,
     #[serde(flatten)]
     pub(super) head: Head,
-    /// The remaining files of the archive, in order.
+    /// The files that follow the [`SIGNED_MANIFEST`] files in the archive, in order.
     pub(super) files: Vec<ManifestEntry>,
 }
 

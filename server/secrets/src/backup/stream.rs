@@ -16,8 +16,8 @@ pub(super) const CHUNK_BYTES: usize = 64 * 1024;
 /// The maximum size of an age header, in bytes. The age crate has no limit of its own.
 pub(super) const HEADER_BYTES_MAX: usize = 16 * 1024;
 
-/// A shared ciphertext buffer. It lets the caller add or take bytes although age's reader or writer
-/// owns the stream.
+/// A ciphertext buffer shared with age's reader or writer. age takes ownership of one clone, and
+/// the caller adds or removes bytes through another.
 #[derive(Clone, Default)]
 struct Pipe(Arc<Mutex<PipeState>>);
 
@@ -74,10 +74,11 @@ impl Encryptor {
         Ok(Self { writer: Some(recipient.encrypt(output.clone())?), output })
     }
 
-    /// Appends plaintext and returns the ciphertext that is ready, which may be empty.
+    /// Encrypts `plain` and returns the ciphertext produced so far, which may be empty. Set
+    /// `is_last` to finish the file.
     ///
     /// # Errors
-    /// Fails if an earlier call passed `is_last`.
+    /// Fails if an earlier call has already finished the file.
     pub fn push(&mut self, plain: &[u8], is_last: bool) -> io::Result<Vec<u8>> {
         self.writer.as_mut().ok_or_else(|| io::Error::other("the age file is already complete"))?.write_all(plain)?;
         self.writer.take_if(|_| is_last).map(StreamWriter::finish).transpose()?;
@@ -95,7 +96,7 @@ impl fmt::Debug for Encryptor {
 pub struct Decryptor {
     key: BackupKey,
     input: Pipe,
-    /// `None` until the header has arrived.
+    /// The decrypting reader, or `None` until the whole age header has been received.
     reader: Option<StreamReader<Pipe>>,
 }
 
@@ -105,8 +106,9 @@ impl Decryptor {
         Self { key, input: Pipe::default(), reader: None }
     }
 
-    /// Appends ciphertext and returns the plaintext that has been authenticated: whole chunks of 64
-    /// KiB, except at the end. The file is complete only if the call with `is_last` succeeds.
+    /// Decrypts the next part of the file and returns the authenticated plaintext, in whole 64 KiB
+    /// chunks except at the end. Set `is_last` for the final part. The file is known to be complete
+    /// only if that call succeeds.
     ///
     /// # Errors
     /// Returns an error if the file is modified or truncated, or the key is wrong.

@@ -77,7 +77,7 @@ fn wrong_key_and_wrong_key_kind_give_distinct_errors() {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn backup_reencrypted_with_passphrase_opens_only_with_it() {
+fn reencrypted_backup_opens_only_with_the_new_passphrase() {
     let (key, correct, mut bytes) = (BackupKey::generate(), passphrase("correct horse battery"), Vec::new());
     reencrypt(Cursor::new(backup(&key, 2)), &key, &mut bytes, &correct).unwrap();
     assert_eq!(open(&bytes, &correct).unwrap().contents().unwrap().state.to_snapshot().unwrap(), mk_snapshot(2));
@@ -222,7 +222,7 @@ fn snapshot_of_wrong_size_fails_the_backup() {
 }
 
 #[test]
-fn stream_round_trips_in_pieces_and_detects_truncation() {
+fn incremental_encryption_round_trips_and_truncation_is_detected() {
     let key = || BackupKey::for_snapshot(&[1; 32]);
     let decrypt = |key, file: &[u8]| {
         let (mut decryptor, mut plain) = (Decryptor::new(key), Vec::new());
@@ -275,7 +275,7 @@ fn malformed_recipients_are_rejected() {
 
 #[test]
 #[ignore = "e2e: needs age, openssl and script"]
-fn stock_tools_open_and_verify_a_backup() {
+fn backup_can_be_extracted_and_verified_with_age_tar_and_openssl() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
     let shell = |script: &str| {

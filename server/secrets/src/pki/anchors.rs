@@ -20,7 +20,8 @@ pub struct FleetAnchors {
     server: CertificateDer<'static>,
     node: CertificateDer<'static>,
     user: CertificateDer<'static>,
-    /// The previous CAs, while certificates issued by them are still accepted.
+    /// The CA certificates from before a CA rotation. Set only while certificates issued by those
+    /// CAs are still accepted.
     former: Option<Arc<FleetAnchors>>,
 }
 
@@ -32,18 +33,19 @@ pub struct CurrentAnchors {
 }
 
 impl CurrentAnchors {
-    /// Creates a handle with the given initial anchors.
+    /// Creates a handle that initially holds the CA certificates `anchors`.
     pub fn new(anchors: FleetAnchors) -> Self {
         Self { current: Arc::new(RwLock::new(Arc::new(anchors))), updating: Arc::default() }
     }
 
-    /// Returns the current anchors.
+    /// Returns the fleet's current CA certificates.
     pub fn get(&self) -> Arc<FleetAnchors> {
         Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Replaces the anchors with those that `read` returns, if any. Updates are serialized, so an
-    /// older result never overwrites a newer one. [`Self::get`] does not wait for `read`.
+    /// Replaces the current CA certificates with those that `read` returns, if any. Updates are
+    /// serialized, so an older result never overwrites a newer one. [`Self::get`] does not wait for
+    /// `read`.
     pub fn update(&self, read: impl FnOnce() -> Option<FleetAnchors>) {
         let _updating = self.updating.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(anchors) = read() {
@@ -51,15 +53,15 @@ impl CurrentAnchors {
         }
     }
 
-    /// Returns the client certificate verifier for the listener of `role`. It uses the anchors that
-    /// are current at each handshake.
+    /// Returns a TLS verifier that accepts client certificates issued for `role`. Each handshake
+    /// uses the latest CA certificates.
     pub fn caller_verifier(&self, role: Role) -> CallerVerifier {
         let current = self.clone();
         CallerVerifier::new(move |leaf, _, now| current.get().role_verifier(role)?.check(leaf, now))
     }
 
-    /// Returns the client certificate verifier for calls from other servers, which present their
-    /// full chain. It uses the anchors that are current at each handshake.
+    /// Returns a TLS verifier for the client certificates of other servers, which present their
+    /// full chain. Each handshake uses the latest CA certificates.
     pub fn server_caller_verifier(&self) -> CallerVerifier {
         let current = self.clone();
         CallerVerifier::new(move |leaf, rest, now| current.get().server_verifier().check(leaf, rest, now))
@@ -131,7 +133,8 @@ impl FleetAnchors {
         }
     }
 
-    /// Returns the pin of the root CA, which machines receive as `muster.ca`.
+    /// Returns the pin (public key hash) of the root CA. Machines receive it in the `muster.ca`
+    /// kernel parameter or credential.
     pub const fn pin(&self) -> Pin {
         self.pin
     }

@@ -159,8 +159,9 @@ impl ClusterPki {
         Ok(Self { files })
     }
 
-    /// Renews the certificate of a CA that Muster generated, with the same key and lifetime.
-    /// `present`, `key` and the result are PEM. Returns `None` if no renewal is due at `now_ms`.
+    /// Renews the certificate `present` of a CA that Muster generated, keeping its key and
+    /// lifetime. Returns `None` if no renewal is due at `now_ms`. The certificates and `key` are
+    /// PEM-encoded.
     ///
     /// # Errors
     /// Returns an error if the certificate or the key can't be parsed.

@@ -1,5 +1,6 @@
-//! Client certificates with which the leader or a user authenticates to a cluster's API server.
-//! They name one group, last at most 1 hour, and are never stored.
+//! Client certificates with which the Raft leader or a user authenticates to a cluster's API
+//! server. Each certificate grants membership of one Kubernetes group, is valid for at most 1 hour,
+//! and is never stored.
 
 mod issuer_name;
 
@@ -24,8 +25,9 @@ pub struct ClientTerms<'a> {
     pub group: &'a str,
 }
 
-/// Generates a P-256 key and issues a client certificate for it from a cluster's CA. `ca` is
-/// `ca.crt`, whose first certificate is the signer, and `key` is `ca.key`.
+/// Generates a P-256 key and issues a client certificate for it, for connecting to a cluster's API
+/// server. `ca` and `key` are the contents of the cluster's `ca.crt` and `ca.key`. The first
+/// certificate in `ca` is the issuer.
 ///
 /// # Errors
 /// Returns an error if the CA certificate and key can't be parsed or do not match, or if the CA is
@@ -34,7 +36,8 @@ pub fn issue_for_link(ca: &str, key: &[u8], terms: ClientTerms<'_>, now_ms: u64)
     issue_until(ca, key, terms, now_ms, now_ms.saturating_add(LINK_LIFETIME_MS))
 }
 
-/// Issues a certificate like [`issue_for_link`] that expires at `until_ms`.
+/// Generates a key and issues an API server client certificate that expires at `until_ms`. See
+/// [`issue_for_link`] for the other parameters.
 ///
 /// # Errors
 /// Returns the same errors as [`issue_for_link`].

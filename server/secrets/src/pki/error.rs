@@ -7,7 +7,8 @@ use super::request::RequestError;
 /// An error issuing a certificate or loading a CA.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
-    /// The fleet ID or the holder's ID is not valid in a SPIFFE ID.
+    /// The fleet ID, or the ID of the server, node or user to be certified, is not valid in a
+    /// SPIFFE ID.
     #[error(transparent)]
     Identity(#[from] SpiffeError),
     /// The certificate request was rejected.
@@ -25,7 +26,7 @@ pub enum PkiError {
         /// The requested role.
         role: Role,
     },
-    /// The lifetime is less than a second.
+    /// The requested certificate lifetime is less than a second.
     #[error("a certificate's lifetime must be at least 1 second")]
     Lifetime,
     /// A time is out of range for a certificate.

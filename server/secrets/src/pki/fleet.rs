@@ -75,7 +75,7 @@ impl fmt::Debug for CertificateAuthority {
 }
 
 /// The newly generated CAs of a fleet. The root key is separate because it is only needed to rotate
-/// intermediates. Seal it, then drop it.
+/// intermediates. The caller should encrypt the root key for storage and then drop it.
 #[derive(Debug)]
 pub struct NewFleet {
     /// The CAs that a running server holds, without the root key.
@@ -110,9 +110,9 @@ pub struct FleetPki {
 pub struct Successor {
     /// The new root and intermediates, with new keys.
     pub fleet: NewFleet,
-    /// The new server intermediate and the new root's public key, both cross-signed by the old
-    /// root. Servers present these certificates, followed by the old root. A client that trusts
-    /// only the old root can then verify the server and learn the new root.
+    /// The cross-signed certificates: the old root signs one for the new server intermediate and
+    /// one for the new root's public key. Servers present them, followed by the old root, so that a
+    /// client that trusts only the old root can verify the server and learn the new root.
     pub crossing: Vec<CertificateDer<'static>>,
 }
 
@@ -161,7 +161,7 @@ impl FleetPki {
         Ok(renewed.with_cross_signed(self.crossing.clone()))
     }
 
-    /// Generates new CAs to replace these in a rotation, cross-signed by the current root.
+    /// Generates the new CAs for a CA rotation, cross-signed by the current root.
     ///
     /// # Errors
     /// Returns an error if `root_key` does not match the root certificate, or if the random number
@@ -177,7 +177,8 @@ impl FleetPki {
         Ok(Successor { fleet, crossing })
     }
 
-    /// Sets the extra certificates that servers present: [`Successor::crossing`] and the old root.
+    /// Sets the extra certificates that servers present after a CA rotation: the cross-signed
+    /// certificates ([`Successor::crossing`]) and the old root.
     #[must_use]
     pub fn with_cross_signed(self, crossing: Vec<CertificateDer<'static>>) -> Self {
         Self { crossing, ..self }

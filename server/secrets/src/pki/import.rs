@@ -230,7 +230,8 @@ fn check_length(bytes: &[u8]) -> Result<(), Problem> {
     if bytes.len() > FILE_BYTES_MAX { Err(Problem::TooLong { bytes_max: FILE_BYTES_MAX }) } else { Ok(()) }
 }
 
-/// Checks that the first certificate belongs to `key` and is valid. Returns the whole chain as PEM.
+/// Checks that the first certificate in the PEM chain `bytes` matches `key` and is valid at
+/// `now_ms`. Returns the whole chain, re-encoded as PEM.
 fn client_certificate(bytes: &[u8], key: &KeyPair, now_ms: u64) -> Result<String, Problem> {
     check_length(bytes)?;
     let mut text = String::new();

@@ -26,14 +26,15 @@ pub const USER_LIFETIME_MS: u64 = 365 * 24 * HOUR_MS;
 /// The parameters of a leaf certificate to be issued by a fleet CA.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeafParams {
-    /// The holder's role, which determines the issuing CA and the extended key usages.
+    /// The role of the certificate's subject (server, node or user). It determines the issuing CA
+    /// and the extended key usages.
     pub role: Role,
-    /// The holder's ID.
+    /// The ID of the server, node or user that the certificate is issued to.
     pub id: String,
     /// The DNS names and IP addresses to include. Only server certificates may have them.
     pub names: Vec<String>,
-    /// Whether the certificate marks its server as a voter. This lets other servers accept it as a
-    /// voter before its promotion reaches their Raft logs.
+    /// Whether the certificate identifies the server as a Raft voter. Other servers can then accept
+    /// it as a voter before their Raft logs contain its promotion.
     pub votes: bool,
     /// The lifetime from the time of issue, in milliseconds. It is capped at the expiry of the
     /// issuing CA.

@@ -29,7 +29,7 @@ const HTTPS: u16 = 443;
 const IN_BASE64: &str = "YXBpVmVyc2lv";
 /// Advice for a kubeconfig that refers to files.
 const FLATTEN_HINT: &str = "use the output of `kubectl config view --raw --minify --flatten`, which inlines the data";
-/// Advice for credentials that work only on the user's machine.
+/// The hint in the error for a kubeconfig whose credentials work only on the user's machine.
 const INLINE_CREDENTIALS_HINT: &str =
     "use an inline client certificate or token, as in /etc/kubernetes/admin.conf on a control plane";
 /// The placeholders that `kubectl config view` prints instead of keys, certificates and tokens.

@@ -53,7 +53,8 @@ impl CertificateRequest {
         &self.spki_der
     }
 
-    /// Returns the fingerprint of the request's public key, as shown to the approver.
+    /// Returns the fingerprint of the CSR's public key, which is shown to the user who approves the
+    /// request.
     pub fn pin(&self) -> Pin {
         Pin::from_spki(&self.spki_der)
     }
@@ -155,7 +156,8 @@ pub enum RequestError {
         /// The expected ID.
         id: String,
     },
-    /// The request names an identity, but the machine has none yet.
+    /// The CSR contains a common name or URI SAN, but the enrolling machine has not been assigned
+    /// an ID yet.
     #[error("an enrolling machine has no id yet, so its certificate request must not contain a name")]
     UnexpectedName,
     /// The request has an attribute other than a single extension request.

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 pub(super) const KEY_BYTES: usize = 32;
 const TAG_BYTES: usize = 16;
-/// The bytes that sealing adds: the nonce and the tag.
+/// The number of bytes that encryption adds to a plaintext: the nonce and the authentication tag.
 pub(super) const OVERHEAD_BYTES: usize = NONCE_LEN + TAG_BYTES;
 
 pub(super) type Key = Zeroizing<[u8; KEY_BYTES]>;
@@ -51,8 +51,8 @@ pub(super) fn random<const N: usize>() -> Result<[u8; N], Failed> {
     Ok(bytes)
 }
 
-/// A builder for associated data: a domain followed by length-prefixed fields, so that different
-/// field lists never encode to the same bytes.
+/// A builder for AEAD associated data. It encodes a domain separation string followed by
+/// length-prefixed fields, so that different field lists never encode to the same bytes.
 pub(crate) struct AssociatedData(Vec<u8>);
 
 impl AssociatedData {

@@ -89,7 +89,8 @@ impl fmt::Debug for DataKey {
     }
 }
 
-/// The fleet and server that a wrapped key is bound to. It cannot be unwrapped for any other.
+/// The fleet and server that an encrypted data key is bound to. Decryption fails if a different
+/// fleet or server is given.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WrapContext<'a> {
     /// The fleet ID.
@@ -117,7 +118,7 @@ fn associated_data(context: &WrapContext<'_>, epoch: u32, header: &[u8]) -> Vec<
 /// An error unwrapping a data key. The stored key is never modified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UnwrapError {
-    /// The seal key is not the one that wrapped the data key.
+    /// The data key was encrypted with a different seal key.
     #[error(
         "this is not the seal key that this server's data keys are wrapped with; provide the correct key (nothing \
          was changed)"

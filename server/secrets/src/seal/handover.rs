@@ -47,7 +47,7 @@ mod tests {
     const TO: WrapContext<'_> = WrapContext { fleet: "f", server: "2" };
 
     #[test]
-    fn transferred_data_key_decrypts_senders_secrets() {
+    fn transferred_data_key_decrypts_secrets_that_the_sending_server_encrypted() {
         let key = DataKey::generate(3).unwrap();
         let private = SealingPrivateKey::generate().unwrap();
         let sealed = seal_for_voter(&key, &TO, &private.public()).unwrap();

@@ -86,7 +86,7 @@ impl KeySource {
 }
 
 impl PassphraseSource {
-    /// Reads the passphrase and passes it to `to_key`.
+    /// Reads the passphrase from this source and converts it to a key with `to_key`.
     pub(crate) fn load<K>(
         &self,
         process_env: &mut ProcessEnvironment<'_>,

@@ -19,7 +19,8 @@ pub const PASSPHRASE_CHARACTERS_MIN: usize = 16;
 /// The PBKDF2-HMAC-SHA256 iteration count that OWASP recommends (Password Storage Cheat Sheet,
 /// 2023). It takes about 0.3 s.
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(600_000).expect("600,000 is not zero");
-/// The maximum iteration count accepted from a stored record. It takes about 30 s.
+/// The maximum PBKDF2 iteration count accepted from the header of an encrypted key. This many
+/// iterations take about 30 s.
 const ITERATIONS_MAX: u32 = 60_000_000;
 const SALT_BYTES: usize = 16;
 pub(super) const KEY_ID_BYTES: usize = 8;
@@ -31,8 +32,9 @@ enum Kind {
     Bytes(Key),
     Passphrase {
         passphrase: SecretText,
-        /// The most recently derived key. It is cached because a derivation takes about 0.3 s and
-        /// all records of one server share a salt.
+        /// The key most recently derived from the passphrase, with its PBKDF2 parameters. It is
+        /// cached because a derivation takes about 0.3 s and a server uses one salt for all secrets
+        /// that it wraps.
         last: Mutex<Option<(Derivation, Key)>>,
     },
 }
@@ -51,8 +53,8 @@ impl SealKey {
         Ok(Self(Kind::Bytes(key)))
     }
 
-    /// Creates a seal key that is derived from a passphrase. The salt and iteration count are
-    /// stored with each wrapped record.
+    /// Creates a seal key that is derived from a passphrase. The PBKDF2 salt and iteration count
+    /// are stored with each secret that the key encrypts.
     ///
     /// # Errors
     /// Returns [`SealKeyError::ShortPassphrase`] if the passphrase has fewer than 16 characters.
@@ -73,8 +75,8 @@ impl SealKey {
         }
     }
 
-    /// Derives the wrapping key. Returns `None` if the record was wrapped with the other kind of
-    /// key (passphrase or raw bytes).
+    /// Derives the encryption key from this seal key. Returns `None` if `derivation` is for a
+    /// passphrase and this seal key is raw bytes, or vice versa.
     pub(super) fn derive(&self, derivation: Derivation) -> Option<Key> {
         match (&self.0, derivation) {
             (Kind::Bytes(key), Derivation::None) => Some(key.clone()),
@@ -107,9 +109,9 @@ pub(crate) fn check_passphrase(passphrase: &SecretText) -> Result<(), SealKeyErr
     if characters < PASSPHRASE_CHARACTERS_MIN { Err(SealKeyError::ShortPassphrase { characters }) } else { Ok(()) }
 }
 
-/// Returns a short key ID, used to distinguish a wrong key from a corrupt record. The ID reveals
-/// nothing about a random key, and does not make a passphrase easier to guess than the ciphertext
-/// already does.
+/// Returns a short ID for `key`, used to distinguish a wrong key from corrupt ciphertext. The ID
+/// reveals nothing about a random key, and does not make a passphrase easier to guess than the
+/// ciphertext already does.
 pub(super) fn key_id(key: &Key) -> [u8; KEY_ID_BYTES] {
     let key = hmac::Key::new(hmac::HMAC_SHA256, key.as_slice());
     let tag = hmac::sign(&key, b"muster/seal-key-id/v1");
@@ -118,7 +120,8 @@ pub(super) fn key_id(key: &Key) -> [u8; KEY_ID_BYTES] {
     id
 }
 
-/// The parameters for deriving the wrapping key from a seal key. They are stored with each record.
+/// The parameters for deriving an encryption key from a seal key. They are stored in the header of
+/// each encrypted secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Derivation {
     None,

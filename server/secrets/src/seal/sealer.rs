@@ -1,4 +1,4 @@
-//! Seals secrets for storage in the Raft log, and opens them.
+//! Encrypts (seals) secrets for storage in the Raft log, and decrypts (opens) them.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,8 @@ pub struct SecretContext<'a> {
     pub revision: u64,
 }
 
-/// A keyring of the fleet's data keys that seals and opens secrets. Only voters have one.
+/// A keyring of the fleet's data keys, which encrypts and decrypts secrets. Only Raft voters have
+/// one.
 #[derive(Debug)]
 pub struct Sealer {
     fleet: String,
@@ -188,7 +189,7 @@ pub enum SealError {
     Randomness,
 }
 
-/// An error opening a sealed secret.
+/// An error decrypting a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// This server does not have the data key that the secret was sealed with.
@@ -203,7 +204,7 @@ pub enum OpenError {
         /// The secret's format number.
         format: u8,
     },
-    /// The secret was altered, or was sealed with another context.
+    /// The ciphertext was modified, or the secret was encrypted with a different [`SecretContext`].
     #[error("the sealed secret is damaged, or was sealed for a different object or revision")]
     Altered,
 }

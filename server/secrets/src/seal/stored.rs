@@ -7,9 +7,11 @@ use super::data_key::{DataKey, UnwrapError, WrapContext, WrappedDataKey};
 use super::handover::receive;
 use super::seal_key::SealKey;
 
-/// The first byte of a wrapped key, which is the format number of [`WrappedDataKey`] itself.
+/// The first byte of a serialized [`StoredDataKey::Wrapped`]. It is also the format number with
+/// which every [`WrappedDataKey`] starts.
 const WRAPPED: u8 = 1;
-/// The first byte of a key that another voter transferred.
+/// The first byte of a serialized [`StoredDataKey::HandedOver`], which is a data key received from
+/// another voter.
 const HANDED_OVER: u8 = 2;
 /// The size of HPKE's encapsulated key (X25519) in bytes.
 const ENCAPSULATED_BYTES: usize = 32;
@@ -29,9 +31,10 @@ pub struct OwnKeys {
 /// A data key encrypted for one server. It contains no plaintext secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StoredDataKey {
-    /// Wrapped with the server's own seal key.
+    /// A data key that the server encrypted with its own seal key.
     Wrapped(WrappedDataKey),
-    /// Encrypted to the server's public sealing key by [`super::seal_for_voter`].
+    /// A data key that another voter encrypted to this server's public key, using
+    /// [`super::seal_for_voter`].
     HandedOver(SealedToNode),
 }
 
@@ -75,8 +78,8 @@ impl StoredDataKey {
         }
     }
 
-    /// Checks whether the current seal key fails to unwrap this data key and there is a previous
-    /// seal key to try.
+    /// Checks whether decrypting this data key requires the server's previous seal key: the current
+    /// seal key fails, and a previous one is configured.
     pub fn needs_previous_seal_key(&self, keys: &OwnKeys, own: &WrapContext<'_>, epoch: u32) -> bool {
         match self {
             Self::Wrapped(wrapped) => {
@@ -117,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn previous_seal_key_is_needed_only_for_old_wrapped_keys() {
+    fn previous_seal_key_is_needed_only_for_data_keys_wrapped_before_the_seal_key_changed() {
         let (key, old) = (DataKey::generate(3).unwrap(), mk_keys());
         let wrapped = StoredDataKey::Wrapped(key.wrap(&old.seal, &OWN).unwrap());
         let other = || SealKey::from_bytes(&[8; 32]).unwrap();

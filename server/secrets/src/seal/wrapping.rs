@@ -8,8 +8,8 @@ use super::data_key::UnwrapError;
 use super::seal_key::{Derivation, KEY_ID_BYTES, SealKey, key_id};
 use super::sealer::SealError;
 
-/// The format number of a wrapped record, which consists of this number, the derivation parameters,
-/// the key ID, the nonce, the ciphertext and the tag.
+/// The format version of a secret encrypted with a seal key. The layout is: this version, key
+/// derivation parameters, key ID, nonce, ciphertext and tag.
 const FORMAT: u8 = 1;
 const DOMAIN: &str = "muster/kept/v1";
 

@@ -81,8 +81,8 @@ pub(crate) fn role<T>(server: &Server, request: &Request<T>) -> UserRole {
     role.unwrap_or(UserRole::Viewer)
 }
 
-/// Checks whether the caller is restricted to worker nodes. Only an administrator may approve or
-/// unlock a control-plane node.
+/// Returns `true` if the caller is not an administrator, and so may act only on worker nodes. Only
+/// an administrator may approve or unlock a control-plane node.
 pub(crate) fn workers_only<T>(server: &Server, request: &Request<T>) -> bool {
     role(server, request) < UserRole::Admin
 }
@@ -127,8 +127,8 @@ fn idempotency_key<T: MutatingRequest>(caller: String, body: &T) -> Result<State
     Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()) })
 }
 
-/// Charges the call to the caller's rate limit. Used for RPCs that any role may call and that write
-/// an audit record. Administrators have no limit.
+/// Counts the call against the caller's rate limit, and fails if the limit is exceeded.
+/// Administrators are exempt. Used for RPCs that any role may call and that write an audit record.
 pub(crate) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Result<(), Status> {
     if !workers_only(server, request) {
         return Ok(());

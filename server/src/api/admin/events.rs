@@ -85,7 +85,7 @@ impl Filter {
     }
 }
 
-/// The events from one read of the state.
+/// One page of events, collected in a single read of the replicated state.
 pub(super) struct Page {
     /// The events that match the filter.
     pub(super) events: Vec<Event>,

@@ -104,7 +104,8 @@ pub(crate) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, 
     }
 }
 
-/// A node selector in a filter, resolved when the filter is parsed.
+/// The nodes that a request's node filter selects. The filter text is resolved to node ids once,
+/// when the request is parsed.
 #[derive(Debug)]
 pub(crate) enum NodeSelector {
     /// The ids of the matching nodes.

@@ -35,10 +35,11 @@ use crate::{
 };
 use scope::{Group, Scope};
 
-/// The minimum interval between rounds, so that a watch wakes at most 10 times per second.
+/// The minimum interval between a watch's checks for changes, so that it wakes at most 10 times per
+/// second.
 const ROUND_INTERVAL_MIN: Duration = Duration::from_millis(100);
-/// The maximum interval between rounds, and between checks of the Raft group. Polling is needed
-/// because no log entry is written when a token expires or a server becomes unreachable.
+/// The maximum interval between a watch's checks for changed objects and Raft status. Polling is
+/// needed because no log entry is written when a token expires or a server becomes unreachable.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long to wait for a quorum to confirm the state before reporting it as stale. A failover
 /// takes about 1 s.
@@ -105,11 +106,11 @@ struct Feed {
     reader: StreamSender<WatchResponse>,
     /// The revision of the state's change journal up to which the client has been sent all changes.
     revision: Option<Revision>,
-    /// A digest of the last version sent of each object. Digests save memory: 10,000 full nodes
-    /// would take 30 MiB.
+    /// For each object, a digest of the version last sent to the client. Storing the objects
+    /// themselves would take 30 MiB for 10,000 nodes.
     sent: BTreeMap<(Kind, String), [u8; 32]>,
-    /// The objects that the client is known not to have. Set only for a resumed watch, whose client
-    /// may hold objects that this watch never sent.
+    /// The objects that the client is known not to have, so their removal need not be sent. Set
+    /// only for a resumed watch, whose client may have received objects from an earlier watch.
     known_absent: Option<BTreeSet<(Kind, String)>>,
     /// The earliest time of the next full scan of each kind.
     next_scan: BTreeMap<Kind, Instant>,

@@ -22,7 +22,8 @@ use crate::web::connection_limits::ConnectionSlot;
 
 /// A connection that has completed its TLS handshake, or an in-process connection that needs none.
 pub struct Accepted<S = TlsStream<TcpStream>> {
-    /// Boxed because a connection's task stores several copies of this struct.
+    /// The underlying I/O stream. It is boxed because a connection's task stores several copies of
+    /// this struct.
     stream: Box<S>,
     connection: Connection,
     idle_timeout: Option<IdleTimeout>,

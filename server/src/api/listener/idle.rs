@@ -1,5 +1,5 @@
-//! Closes connections that have had no active call for a while. Otherwise a client could hold a
-//! slot indefinitely just by answering pings.
+//! Closes connections that have had no active call for a while. Otherwise a client could use up the
+//! listener's connection limit indefinitely just by answering HTTP/2 pings.
 
 use std::{io, pin::Pin, sync::Arc, task::Context, time::Duration};
 

@@ -18,8 +18,8 @@ impl LastActivity {
         Self(Arc::new(Mutex::new(Instant::now())))
     }
 
-    /// Updates the time from the result of a read. A close by the peer counts as activity; a kernel
-    /// timeout does not.
+    /// Sets the time of the peer's last activity to now if `read` succeeded or the peer closed the
+    /// connection. Other errors, such as a TCP timeout, do not count as activity.
     pub(super) fn note(&self, read: &io::Result<()>) {
         let is_closing =
             |error: &io::Error| matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset);

@@ -26,14 +26,15 @@ const SOCKET: usize = 8 * KIB;
 /// The memory of an idle connection with TLS, HTTP and one open call; see
 /// docs/admin/performance.md.
 const AT_REST: usize = 40 * KIB;
-/// The memory of a connection with an agent's stream, once all its buffers are resident; see
-/// docs/admin/performance.md.
+/// The memory used by the connection of a connected agent after all its buffers have been used, in
+/// bytes; see docs/admin/performance.md.
 const ATTACHED: usize = 72 * KIB;
-/// The amount that rustls buffers for an incomplete handshake message or for unread output.
+/// The maximum number of bytes that rustls buffers per connection, for an incomplete handshake
+/// message or for output that the client has not read.
 const TLS_BUFFER: usize = 64 * KIB;
 /// The size of an incomplete TLS record or HTTP/2 frame.
 const FRAME: usize = 16 * KIB;
-/// The assumed number of simultaneously malicious nodes.
+/// The number of nodes that the memory estimate assumes to be malicious at the same time.
 const HOSTILE_NODES: usize = 10;
 
 /// The memory of an enrolment connection whose buffers are all full, in bytes.
@@ -44,7 +45,8 @@ const fn machine_connection_bytes(calls: u32, message: usize) -> usize {
     AT_REST + 4 * FRAME + MACHINES_WINDOW_BYTES as usize + calls as usize * (HEADERS_MAX as usize + message)
 }
 
-/// Returns each memory consumer and its size in bytes when all limits are reached at once.
+/// Returns the name and worst-case size in bytes of each part of the server that uses memory,
+/// assuming that all limits are reached at once.
 #[must_use]
 pub fn shares() -> Vec<(&'static str, u64)> {
     let with_tls = [ENROLMENT, NODES, USERS, PEERS, DISCOVERY, BROWSERS];

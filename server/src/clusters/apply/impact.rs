@@ -1,5 +1,5 @@
-//! Builds notes for the user on how a changed cluster file affects existing tokens and nodes, and
-//! on which changes do not apply to them.
+//! Describes to the user how a changed cluster file affects existing tokens and nodes, including
+//! changes that will not take effect on existing nodes.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,8 @@ fn evictions(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Option<Stri
     (!names.is_empty()).then(|| format!("a new NoExecute taint evicts Pods from {}", format_names(names)))
 }
 
-/// Returns a note on the live tokens of pools that are being removed.
+/// Returns a warning that lists the still usable enrolment tokens of the pools that the `new` spec
+/// removes, if there are any.
 fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
     let is_removed = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
     let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && is_removed(&token.pool));

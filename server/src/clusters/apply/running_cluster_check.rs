@@ -10,8 +10,8 @@ use super::impact::format_names;
 use crate::{context::OperationError, maintenance::cluster_version};
 
 /// Checks that the cluster's spec can be changed to `new`, and returns notes on the settings that
-/// take effect only later. `already_applied` means that the user has reconfigured the cluster by
-/// hand.
+/// take effect only later. If `already_applied` is set, the user has reconfigured the cluster by
+/// hand, so changes that Muster cannot roll out are accepted.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] for a change that cannot be rolled out, and

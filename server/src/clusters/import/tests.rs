@@ -178,7 +178,7 @@ async fn replacement_kubeconfig_is_rejected_if_it_belongs_to_another_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn apply_inherits_settings_found_at_import() {
+async fn applying_a_spec_to_an_imported_cluster_keeps_the_imported_values_of_omitted_fields() {
     let pki = mk_pki();
     let (test_server, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
     let spec = || {

@@ -148,8 +148,8 @@ fn evaluate_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms
         .or_else(|| ca(True, "CAExpiresSoon", CA_NOTICE_MS))
 }
 
-/// Returns the certificate condition when no problem is known, based on whether every control plane
-/// has reported its certificates.
+/// Returns the `CertificatesValid` condition of a cluster with no known certificate problem. The
+/// condition is `Unknown` until every joined control plane has reported its certificates.
 fn reported_condition(state: &State, cluster: &Cluster, since_ms: u64) -> Condition {
     let joined = || state.control_planes(&cluster.id).filter(|node| node.has_joined());
     let has_reported = |node: &Node| node.preflight.as_ref().is_some_and(|report| !report.certificates.is_empty());
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_not_yet_observed_are_unknown_with_the_first_join_as_transition_time() {
+    fn unobserved_conditions_are_unknown_and_their_transition_time_is_that_of_the_first_node_join() {
         assert_eq!(rendered(&testing::mk_state(), NOW_MS), []);
         let all = rendered(&mk_state(), NOW_MS + 5_000);
         assert!(all.iter().map(|it| it.r#type.as_str()).eq(ClusterCondition::VARIANTS.iter().map(<&str>::from)));
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn snapshot_condition_does_not_change_until_it_becomes_false_after_3_hours() {
+    fn snapshot_condition_is_stable_for_3_hours_and_then_becomes_false() {
         let state = mk_state();
         assert_eq!(rendered(&state, NOW_MS), rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS - 1));
         let late = rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS);

@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn member_list_falls_back_to_the_newest_one_reported_by_a_job() {
+    fn etcd_member_list_comes_from_the_latest_agent_job_if_the_leader_has_not_observed_etcd() {
         use muster_state::record::{Job, JobKind};
         let mut state = testing::mk_state();
         let (node, id) =

@@ -89,7 +89,7 @@ fn done(kind: muster_state::record::JobKind) -> muster_state::record::Job {
 }
 
 #[test]
-fn kubeadm_settings_that_must_be_mappings_are_rejected_if_they_are_not() {
+fn kubeadm_cluster_configuration_and_feature_gates_are_rejected_unless_they_are_maps() {
     for fields in [serde_json::json!("text"), serde_json::json!({ "featureGates": [] })] {
         let mut spec = muster_state::testing::mk_spec();
         spec.kubeadm.cluster = fields;

@@ -5,7 +5,7 @@ use muster_state::{command::ReconcileMachine, record::Cluster};
 
 use super::{PlanInput, PlannedAction};
 
-/// The maximum number of drift checks per cluster in one plan.
+/// The maximum number of nodes per cluster for which one planning pass starts drift correction.
 const MACHINES_MAX: usize = 64;
 
 pub(crate) fn plan(PlanInput { state, now_ms, sweeps, .. }: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {

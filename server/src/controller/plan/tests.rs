@@ -357,7 +357,7 @@ impl World {
 }
 
 #[test]
-fn failure_after_init_is_retried_without_second_init() {
+fn failed_step_after_kubeadm_init_is_retried_without_running_init_again() {
     let mut world = World::new("v1.36.2", 1, 1);
     world.fails.insert((NodeId::from("id-cp0"), JobKind::WaitReady.step_id()), true);
     world.run(60);

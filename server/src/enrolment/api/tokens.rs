@@ -160,21 +160,21 @@ mod tests {
     use crate::join::join_command;
 
     #[test]
-    fn join_role_is_optional_and_validated() {
+    fn role_of_a_join_command_is_optional_and_an_unknown_role_is_rejected() {
         assert_eq!(join_role("").unwrap(), None);
         assert_eq!(join_role("control-plane").unwrap(), Some(Role::ControlPlane));
         assert!(join_role("master").unwrap_err().to_string().contains("control-plane, worker"));
     }
 
     #[test]
-    fn join_discovery_defaults_to_token() {
+    fn join_command_uses_token_discovery_by_default() {
         assert_eq!(join_discovery("").unwrap(), join_command::Discovery::Token);
         assert_eq!(join_discovery("https-embedded").unwrap(), join_command::Discovery::HttpsEmbedded);
         assert!(join_discovery("http").unwrap_err().to_string().contains("token, https, https-embedded"));
     }
 
     #[test]
-    fn join_ttl_defaults_to_2_hours_and_is_capped_at_24() {
+    fn join_command_ttl_defaults_to_2_hours_and_is_rejected_above_24_hours() {
         assert_eq!(join_ttl(0).unwrap(), 2 * 3600 * 1000);
         assert_eq!(join_ttl(24 * 3600).unwrap(), 24 * 3600 * 1000);
         for long in [24 * 3600 + 1, u64::MAX] {

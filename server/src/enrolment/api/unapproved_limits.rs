@@ -1,5 +1,5 @@
-//! Limits the resources that unapproved clients can use: Raft log bytes per network, and streams
-//! per key.
+//! Limits the resources that unapproved machines and servers can use: the bytes that each client
+//! network adds to the Raft log, and the open streams per client public key.
 //!
 //! These limits never decide whether a client is approved. They are not replicated, and every
 //! rejection is retryable.
@@ -23,18 +23,19 @@ use crate::{
     web::connection_limits::{ConnectionSlot, ConnectionSlots},
 };
 
-/// The total size of signed enrolment requests that one client network may send in a burst, in KiB.
-/// A typical request is under 1 KiB, so this allows 4 requests for each machine that the network
-/// may have awaiting approval.
+/// The total size of signed enrolment requests that one client network (an IPv4 address or IPv6
+/// /64) may send in a burst, in KiB. At under 1 KiB per typical request, this is 4 requests for
+/// each machine when the network has the maximum number of machines awaiting approval.
 const BURST_KIB: u32 = 2_048;
-/// The time in which a network's rate limit regains 1 KiB. At this rate, a network can refill its
-/// emptied approval queue in 1 minute.
+/// The interval at which a client network's rate limit regains 1 KiB. At this rate, 1 minute is
+/// enough to enrol as many machines as one network may have awaiting approval.
 const REFILL_PER_KIB: Duration = Duration::from_millis(125);
 /// The maximum number of client networks with their own rate-limit bucket. Additional networks
 /// share one bucket.
 const NETWORKS_MAX: usize = 4_096;
-/// The maximum number of streams per key that is awaiting approval: the current stream, and a dead
-/// one that has not been detected yet.
+/// The maximum number of open enrolment streams for one client awaiting approval, identified by its
+/// public key. This allows the current stream, and a broken one that the server has not detected
+/// yet.
 const STREAMS_PER_KEY_MAX: usize = 2;
 
 /// The rate and stream limits for unapproved clients.
@@ -82,7 +83,8 @@ impl UnapprovedLimits {
         Err(retry_later("too many requests from this network without a valid token; retrying later"))
     }
 
-    /// Reserves a stream slot with [`Self::reserve_stream`] if the machine is not yet approved.
+    /// Counts a machine's enrolment stream against its stream limit with [`Self::reserve_stream`].
+    /// Returns `None` if the machine is already approved.
     pub(super) fn reserve_machine_stream(
         &self,
         server: &Server,

@@ -10,8 +10,8 @@ use muster_trust::sealing::SealingPublicKey;
 
 use crate::context::{OperationError, Server};
 
-/// Seals all data keys to server `to` and commits them. The state machine accepts them only for a
-/// server that is being promoted to voter.
+/// Encrypts all data keys with the public key of server `to`, and commits them to the Raft log. The
+/// state machine accepts them only for a server that is being promoted to voter.
 ///
 /// # Errors
 /// Returns [`OperationError::NotAVoter`] if this server has no data keys.
@@ -27,13 +27,13 @@ pub async fn run(server: &Server, to: u64) -> Result<(), OperationError> {
     Ok(())
 }
 
-/// A server to which data keys are sealed.
+/// A server that receives data keys, encrypted with its public key.
 pub(crate) struct Recipient {
     name: String,
     sealing_key: SealingPublicKey,
 }
 
-/// Looks up the sealing key of server `id` in the state.
+/// Looks up the public key with which data keys are encrypted for server `id`.
 pub(crate) fn recipient(server: &Server, id: u64) -> Result<Recipient, OperationError> {
     let known = server.store.read(|state| state.servers.get(&id).map(|record| record.sealing_key.clone()));
     let Some(sealing_key) = known else { return Err(OperationError::Propose(Refusal::not_found("server", id).into())) };
@@ -43,7 +43,8 @@ pub(crate) fn recipient(server: &Server, id: u64) -> Result<Recipient, Operation
 }
 
 impl Recipient {
-    /// Seals `key` to this recipient, in the form stored in the state.
+    /// Encrypts the data key `key` with this recipient's public key, and returns it in the format
+    /// that the replicated state stores.
     pub(crate) fn seal(&self, fleet: &str, key: &DataKey) -> Result<Bytes, OperationError> {
         let context = WrapContext { fleet, server: &self.name };
         let sealed = seal_for_voter(key, &context, &self.sealing_key).map_err(anyhow::Error::from)?;

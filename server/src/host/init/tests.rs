@@ -136,7 +136,7 @@ fn init_creates_no_systemd_credential_if_the_seal_key_is_configured_as_a_file() 
 }
 
 #[test]
-fn packaged_unit_loads_seal_credential() {
+fn packaged_systemd_unit_loads_the_seal_key_as_an_encrypted_credential() {
     let unit = include_str!("../../../../deploy/systemd/muster.service");
     assert!(unit.contains(&format!("\nLoadCredentialEncrypted=seal-key:{CREDENTIAL}\n")));
 }

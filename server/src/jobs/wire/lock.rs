@@ -9,7 +9,7 @@ use muster_state::{
 
 use crate::api::wire::time::timestamp;
 
-/// All lock kinds, in the order in which a cluster needs them.
+/// All kinds of cluster lock, in the order in which they are first used in a cluster's lifecycle.
 pub const KINDS: [LockKind; 3] = [LockKind::Init, LockKind::EtcdJoin, LockKind::ControlPlane];
 
 /// Renders one of a cluster's locks as its API message.
@@ -27,7 +27,8 @@ pub fn render(state: &State, cluster: &Cluster, kind: LockKind) -> Wire {
     }
 }
 
-/// Returns the labels of the nodes that are waiting for the lock, longest-waiting first.
+/// Returns the names of the nodes that are waiting for the cluster's lock of the given `kind`,
+/// longest-waiting first.
 fn waiting(state: &State, cluster: &Cluster, kind: LockKind) -> Vec<String> {
     let waits = |node: &&Node| match kind {
         // Workers wait for init to finish, but never get the lock.

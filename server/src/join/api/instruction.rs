@@ -30,14 +30,15 @@ pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<Curren
     Some(CurrentInstruction { instruction: instruction::for_node(state, id)?, revision, sealing_key })
 }
 
-/// Builds the message that tells an agent which jobs to run, with their sealed payloads.
+/// Builds the message that tells an agent which jobs to run, with each payload encrypted to the
+/// node's key.
 ///
 /// If a job's payload cannot be built, that job fails and is marked as not runnable. The other jobs
 /// are still sent.
 ///
 /// # Errors
-/// Returns [`SignError::Moved`] if the state changed in the meantime, or [`SignError::Unavailable`]
-/// if the request cannot be served now.
+/// Returns [`SignError::Moved`] if the replicated state changed while the message was being built,
+/// or [`SignError::Unavailable`] if the request cannot be served now.
 pub(super) async fn finish(
     server: &Server,
     (node, key): (&NodeId, Digest),

@@ -38,8 +38,8 @@ use crate::{
     telemetry::metrics::{self, AuthenticationFailure},
 };
 
-/// If a stream breaks after this long without traffic, the agent is recorded as having gone silent
-/// instead of having closed the stream. The server's ping timeout is twice as long.
+/// The idle time after which a broken agent stream is recorded as "went silent" rather than "closed
+/// by the agent". The server's ping timeout is twice as long.
 const SILENT_AFTER: Duration = Duration::from_secs(5);
 
 /// The state of one agent's stream.
@@ -50,7 +50,7 @@ pub(super) struct NodeStream {
     /// The queue of messages to the agent. Sending an error ends the stream. Messages are boxed
     /// because a channel preallocates 32 slots.
     pub(super) out: mpsc::Sender<Result<Box<ServerMessage>, Status>>,
-    /// The id of this run of the agent process.
+    /// The ID of the agent process, which changes each time the agent restarts.
     pub(super) instance: u64,
     pub(super) last_activity: LastActivity,
     /// The index of the last Raft log position sent to the agent.
@@ -93,8 +93,8 @@ impl NodeStream {
         at == Some(self.attachment())
     }
 
-    /// Determines how a stream ended when the agent sent neither a `Goodbye` message nor an error
-    /// status.
+    /// Classifies the end of a stream as silent or closed, based on how long the stream was idle.
+    /// Used when the agent sent neither a `Goodbye` message nor an error status.
     fn classify_disconnect(&self) -> StreamEnd {
         if self.last_activity.silence() >= SILENT_AFTER { StreamEnd::Silent } else { StreamEnd::Closed }
     }

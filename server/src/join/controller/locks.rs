@@ -47,10 +47,11 @@ fn is_blocked(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> bool {
     view.state.etcd_join_blocker(&cluster.id, node).is_some()
 }
 
-/// Selects the next lock holder among the nodes that can proceed.
+/// Selects the next node to receive the `etcd-join` lock, among those that are ready to join etcd.
 ///
-/// Prefers a node at the previous holder's address, since that holder may have left a learner in
-/// etcd. Ties are broken by a connected agent, then the longest wait, then the lowest id.
+/// Prefers a node with the same address as the previous lock holder, which may have left a learner
+/// in etcd. Then prefers a node whose agent is connected, then the longest-waiting node, then the
+/// lowest ID.
 fn next_holder<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let is_next = |node: &&Node| {
         node.locked.is_none() && node.has_verified_key() && needs_lock(node) && !is_blocked(view, cluster, node)

@@ -55,7 +55,8 @@ fn node_settings<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option
     Some((NodeSettings { spec, pool, name, machine: None }, role))
 }
 
-/// Checks whether the cluster file has settings for this node beyond its name.
+/// Checks whether a join command must embed a kubeadm configuration, because the cluster file gives
+/// its node kubelet arguments, taints or other join settings.
 pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
     node_settings(cluster, record).is_some_and(|(settings, _)| {
         let node = settings.node_inputs();
@@ -63,8 +64,8 @@ pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
     })
 }
 
-/// Renders the join command. Before the cluster is up, it also sets the discovery timeout, which
-/// has no kubeadm flag.
+/// Renders a join command that embeds a kubeadm configuration. If the cluster is not up yet, the
+/// configuration also sets the discovery timeout, which has no kubeadm flag.
 pub(super) fn render(
     server: &Server,
     cluster: &Cluster,

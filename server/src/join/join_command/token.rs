@@ -20,7 +20,8 @@ use crate::{
 /// including the signature in `cluster-info`, but longer with a busy API server.
 const TOKEN_READY_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// Returns the active or pending tokens of join commands for the same node.
+/// Returns the bootstrap tokens of all join commands for the node that `purpose` names. Includes
+/// tokens whose Secret has not been created yet, but not tokens that are deleted or being deleted.
 pub(super) fn tokens_for_same_node(server: &Server, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
     let Some(name) = purpose.join_command_name() else { return Vec::new() };
     let is_one = |token: &&Record| {
@@ -30,8 +31,9 @@ pub(super) fn tokens_for_same_node(server: &Server, cluster: &ClusterId, purpose
     server.store.read(ids)
 }
 
-/// Reuses a live, unused token with the same purpose, or creates one. Waits until it exists in the
-/// cluster and, for token discovery, is signed. A new token that is not ready in time is revoked.
+/// Returns a valid, unused bootstrap token for `purpose`, creating one if necessary. Waits until
+/// the token exists in the cluster and, for token discovery, has signed `cluster-info`. A new token
+/// that is not ready in time is revoked.
 pub(super) async fn ensure_live_token(
     server: &Server,
     cluster: &Cluster,
@@ -64,7 +66,8 @@ pub(super) async fn ensure_live_token(
     known.map(|()| token)
 }
 
-/// Reuses a pending token of an uninitialised cluster, or creates one.
+/// Returns an unused bootstrap token for a cluster that is not initialised yet, generating one if
+/// necessary. The token's Secret is created later, once the cluster is up.
 pub(super) async fn ensure_pending_token(
     server: &Server,
     cluster: &ClusterId,

@@ -18,7 +18,8 @@ use crate::context::Server;
 
 const CONFIG: &str = "join.yaml";
 const DISCOVERY: &str = "discovery.conf";
-/// A control plane's own kubeconfig, which exists after the first step of its join.
+/// Path of the admin kubeconfig on a control plane. The file exists after the first step of the
+/// node's join.
 const ADMIN: &str = "/etc/kubernetes/admin.conf";
 
 pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyhow::Result<Payload> {

@@ -105,9 +105,9 @@ impl NodeSettings<'_> {
         self.spec.named_node(self.name).map(|(_, node)| node)
     }
 
-    /// Returns the node's `providerID`: the value in the cluster file, or else `muster://<node ID>`
-    /// unless the pool or a cloud provider rules that out. The hardware UUID is not used, because
-    /// vendors sometimes reuse it.
+    /// Returns the node's `providerID`. Uses the value in the cluster file if there is one.
+    /// Otherwise returns `muster://<node ID>`, unless the pool disables that or a cloud provider
+    /// sets the ID. The hardware UUID is not used, because vendors sometimes reuse it.
     fn provider_id(&self) -> Option<String> {
         if let Some(named) = self.named().filter(|named| !named.provider_id.is_empty()) {
             return Some(named.provider_id.clone());

@@ -46,7 +46,7 @@ pub(super) struct Client {
     dialer: Dialer,
     /// The most recent member list.
     members: Vec<Member>,
-    /// The destination that returned the last linearizable member list.
+    /// The etcd member that served the last linearizable member list, with the routes to it.
     quorate: Option<Destination>,
     /// Open connections. Locked only for a map operation, never across an await.
     channels: Mutex<BTreeMap<Destination, Channel>>,
@@ -59,8 +59,9 @@ impl Client {
         Self { dialer, members: Vec::new(), quorate: None, channels: Mutex::default() }
     }
 
-    /// Lists the members, with a linearizable read if there is a quorum, and queries the status of
-    /// each. `seeds` are queried if no known member responds; they also provide the tunnel routes.
+    /// Lists etcd's members, with a linearizable read if there is a quorum, and queries the status
+    /// of each. `seeds` are the candidate addresses to query if no known member responds. They also
+    /// supply the agent tunnels through which members can be reached.
     ///
     /// # Errors
     /// Returns each destination's error, by node name, if none returns a usable list.

@@ -34,14 +34,14 @@ const SEEDS_MAX: usize = 16;
 /// The timeout for an agent's etcd report. The agent's own timeout is 8 seconds.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The result of one observation.
+/// The result of querying a cluster's etcd for its members and their status.
 pub(crate) enum Observed {
     /// At least one member responded.
     Report(EtcdReport),
     /// No member responded. Contains the errors, each with its node name if known.
     Failed(Vec<(String, ConnectError)>),
-    /// Muster has no access: etcd is external, or Muster has neither the etcd CA key nor an agent
-    /// on a control plane.
+    /// Muster cannot query etcd, because etcd is external, or because Muster has neither the etcd
+    /// CA key nor an agent on a control plane.
     NoAccess,
 }
 

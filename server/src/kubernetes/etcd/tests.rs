@@ -172,7 +172,7 @@ fn mk_status(member_id: u64, leader: u64, errors: &[&str]) -> StatusResponse {
 }
 
 #[test]
-fn member_status_is_ignored_for_a_wrong_id_unhealthy_without_a_leader_and_lists_alarms() {
+fn member_report_checks_the_member_id_requires_a_leader_to_be_healthy_and_lists_alarms() {
     let report = |id, status: StatusResponse| Member { id, ..Member::default() }.into_report(Some(&status));
     let healthy = watched(report(26, mk_status(26, 1, &[])));
     assert!(healthy.healthy && healthy.member.id == "1a" && healthy.version == "3.6.5", "{healthy:?}");
@@ -196,7 +196,7 @@ fn oversized_response(path: &str, url: &str) -> http::Response<axum::body::Body>
 }
 
 #[tokio::test]
-async fn oversized_member_list_is_rejected_without_dialling() {
+async fn oversized_member_list_is_rejected_without_connecting_to_the_listed_members() {
     let (pki, members) = (mk_pki(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let target = Target { host: "127.0.0.1".into(), port: listener.local_addr().unwrap().port() };

@@ -40,11 +40,11 @@ pub(super) struct ApiServers {
     access: Option<(Access, Instant)>,
     inputs: (Option<u64>, String, bool),
     clients: BTreeMap<Destination, Client>,
-    /// The round-robin index of the agent that probes the endpoint. It does not advance after a
-    /// failure.
+    /// The round-robin index of the agent through whose tunnel the control plane endpoint is
+    /// probed. The index advances only after a successful probe.
     agent_index: usize,
-    /// Whether the cluster's endpoint has ever been probed with a definite result. If so, being
-    /// unable to reach it counts as a failure.
+    /// Whether a probe has ever found the control plane endpoint to be either ready or failing. If
+    /// so, an unreachable endpoint counts as a failure instead of Unknown.
     had_endpoint: bool,
 }
 
@@ -56,7 +56,8 @@ struct Probe {
 }
 
 impl ApiServers {
-    /// Probes the API servers on Muster's control planes, and any others found in `pods`.
+    /// Probes the API servers on the control planes that Muster manages, and any other API servers
+    /// found among the mirror Pods in `pods`.
     pub(super) async fn probe(&mut self, shared: &Shared, pods: &[StaticPod]) -> ClusterHealth {
         let found = shared.server.store.read(|state| {
             let cluster = state.clusters.get(&shared.id)?;
@@ -192,7 +193,8 @@ fn agent_reports(state: &State, cluster: &Cluster) -> AgentReports {
     with_agent.map(|node| (node.label(), is_unready(node))).collect()
 }
 
-/// Lists the routes to the endpoint: through each connected agent, and last the direct one.
+/// Lists the routes to the control plane endpoint: one through the tunnel of each connected control
+/// plane agent, followed by the direct route.
 fn endpoints(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let through = |node| {
         let destination = Destination::on(cluster, node, 0, TunnelTarget::Endpoint, cluster.spec.endpoint_host());

@@ -103,7 +103,8 @@ pub(super) struct Components {
 struct Renewal {
     time: String,
     first_seen: Instant,
-    /// Whether the renewal was known to be recent when it was first observed.
+    /// Whether the Lease was known to have been renewed recently when this `renewTime` was first
+    /// observed.
     was_fresh: bool,
 }
 

@@ -24,8 +24,9 @@ const DEFAULT_QUOTA_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 /// The percentage of the quota at which a database is reported as nearly full.
 const NEAR_QUOTA_PERCENT: u64 = 80;
 
-/// Returns the four etcd conditions. `quotas` contains each member's `--quota-backend-bytes` by
-/// node name, and `nodes` contains the cluster's Nodes if they are known.
+/// Returns the `EtcdQuorum`, `EtcdWritable`, `EtcdMembersReady` and `EtcdSpaceAvailable`
+/// conditions. `quotas` contains each member's `--quota-backend-bytes` by node name, and `nodes`
+/// contains the cluster's Nodes if they are known.
 pub(super) fn conditions(
     state: &State,
     cluster: &Cluster,

@@ -69,7 +69,7 @@ async fn etcd_outage_marks_the_api_server_unready_without_repeated_reconnects() 
 }
 
 #[tokio::test]
-async fn conditions_become_stale_after_leaderless_period() {
+async fn cluster_conditions_become_stale_after_a_period_without_a_raft_leader() {
     let (fake_api, mut world) = start().await;
     world.until_reason(SchedulerReady, "LeaseRenewed").await;
     fake_api.fault(Fault::Silent);

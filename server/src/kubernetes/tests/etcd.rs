@@ -46,7 +46,7 @@ impl World {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn learner_of_failed_join_is_removed_and_lock_released() {
+async fn failed_control_plane_join_has_its_etcd_learner_removed_and_the_etcd_join_lock_released() {
     let (etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.iter().filter(|one| one.healthy).count() == 3).await;
     let holder = world.advance_to_etcd_join("machine-cp4", "cp4", &etcd.address(4)).await;

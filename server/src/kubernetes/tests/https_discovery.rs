@@ -153,7 +153,7 @@ async fn https_discovery_works_without_public_cluster_info() {
 }
 
 #[tokio::test]
-async fn join_command_embeds_fleet_root_ca_when_needed() {
+async fn join_command_embeds_the_fleet_root_ca_if_the_discovery_endpoint_uses_that_ca() {
     let (_fake_api, world) = start().await;
     let line = print(&with_discovery_url(&world, true), Discovery::Https, None).await.unwrap();
     let root = STANDARD.encode(certificates_to_pem(std::slice::from_ref(world.server.anchors.get().root())));
@@ -257,7 +257,7 @@ async fn discovery_serves_only_get_and_head_over_https_http1() {
 }
 
 #[tokio::test]
-async fn server_without_data_keys_serves_only_the_discovery_file_that_has_no_token() {
+async fn server_without_data_keys_serves_discovery_files_only_without_an_embedded_token() {
     let (_fake_api, world) = start().await;
     let line = print(&with_discovery_url(&world, false), Discovery::HttpsEmbedded, None).await.unwrap();
     let keyring = Keyring::new(2, world.server.keyring.own().clone());

@@ -50,7 +50,7 @@ fn patches(fake_api: &FakeApiServer) -> usize {
 }
 
 #[tokio::test]
-async fn import_installs_rbac_once_and_worker_joins() {
+async fn imported_cluster_gets_its_rbac_installed_only_once_and_accepts_a_new_worker() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, fake_api.port, certified(&pki, ADMINS));
@@ -87,7 +87,7 @@ async fn workers_only_cluster_gets_no_control_plane_rbac() {
 }
 
 #[tokio::test]
-async fn forbidden_rbac_install_suggests_manual_apply() {
+async fn error_suggests_applying_the_rbac_manually_if_muster_is_forbidden_to_install_it() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, fake_api.port, certified(&pki, USERS));
@@ -104,7 +104,7 @@ async fn forbidden_rbac_install_suggests_manual_apply() {
 }
 
 #[tokio::test]
-async fn conflicting_binding_is_reported_and_not_modified() {
+async fn conflicting_role_binding_is_reported_and_not_modified() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let mut other = rbac::rights("prod", false, CsrApproval::Muster).unwrap().remove(0);

@@ -38,7 +38,7 @@ async fn until_gone(fake_api: &FakeApiServer) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
+async fn kubeadm_certs_secret_is_deleted_and_certificate_key_is_rotated_after_a_control_plane_joins() {
     let (fake_api, world) = start().await;
     assert!(fake_api.names(SECRETS).is_empty(), "nobody needs it yet");
     let (id, token) = world.control_plane("machine-cp2", "cp2").await;

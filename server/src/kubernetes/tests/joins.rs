@@ -64,7 +64,7 @@ async fn node_joins_with_own_token_and_one_approved_csr() {
 }
 
 #[tokio::test]
-async fn second_csr_is_denied_and_token_is_deleted() {
+async fn second_csr_from_the_same_bootstrap_token_is_denied_and_the_token_is_deleted() {
     let (fake_api, world) = start().await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
@@ -188,7 +188,7 @@ async fn existing_node_is_updated_when_its_pools_labels_and_taints_change() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn token_is_withheld_while_ready_node_has_same_name() {
+async fn bootstrap_token_is_not_created_while_a_ready_node_already_has_the_joining_nodes_name() {
     let (fake_api, world) = start().await;
     fake_api.put(NODES, node("w1", "True"));
     until_watched(&fake_api).await;

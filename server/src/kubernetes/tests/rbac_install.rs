@@ -36,7 +36,7 @@ async fn rbac_install_deletes_csr_auto_approval_and_adds_admission_policy_on_kub
 }
 
 #[tokio::test]
-async fn deleted_controller_binding_is_restored() {
+async fn musters_cluster_role_binding_is_restored_after_deletion() {
     let (fake_api, world) = start().await;
     fake_api.remove(CLUSTER_BINDINGS, GROUP).unwrap();
     let (_, token) = world.worker("machine-w1", "w1").await;
@@ -46,7 +46,7 @@ async fn deleted_controller_binding_is_restored() {
 }
 
 #[tokio::test]
-async fn deleted_probe_binding_is_restored() {
+async fn musters_role_binding_in_kube_system_is_restored_after_deletion() {
     let (fake_api, world) = start().await;
     fake_api.remove(BINDINGS, GROUP).unwrap();
     until("the binding", async || fake_api.get(BINDINGS, GROUP).map(drop).ok_or_else(|| world.cluster().link)).await;

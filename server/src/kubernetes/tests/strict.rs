@@ -77,7 +77,7 @@ async fn until_stolen(fake_api: &FakeApiServer, world: &World, id: &NodeId, toke
 /// The leader changes and the CSR is modified while the CSR is held.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn only_csr_of_a_token_is_approved_exactly_once_after_the_token_cache_expires() {
+async fn csr_is_approved_once_after_its_deleted_token_expires_from_the_api_server_cache() {
     let (fake_api, mut world, id, token) = start_strict("kubelet-start").await;
     fake_api.put(REQUESTS, own("csr-1", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
@@ -109,7 +109,7 @@ async fn both_csrs_are_denied_if_a_thief_uses_the_token_before_the_machine_does(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn approval_of_an_early_csr_is_delayed_until_the_machine_starts_its_kubelet() {
+async fn csr_is_not_approved_before_the_machine_has_started_its_kubelet() {
     let (fake_api, world, id, token) = start_strict("preflight").await;
     fake_api.put(REQUESTS, own("stolen", &token));
     until_held(&world, &id, Hold::AwaitingKubelet).await;
@@ -140,7 +140,7 @@ async fn both_csrs_of_a_token_are_denied_even_if_the_watch_misses_the_second() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn delayed_csr_is_not_approved_while_the_api_connection_is_down() {
+async fn csr_awaiting_strict_mode_approval_stays_pending_while_the_api_connection_is_down() {
     let (fake_api, world, id, token) = start_strict("kubelet-start").await;
     fake_api.put(REQUESTS, own("csr-1", &token));
     until_held(&world, &id, Hold::GracePeriod).await;

@@ -36,7 +36,7 @@ fn name(id: &TokenId) -> String {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn externally_deleted_token_is_reported_or_replaced() {
+async fn externally_deleted_token_secret_is_reported_and_an_unused_node_token_can_be_replaced() {
     let (fake_api, world) = start().await;
     let (waits, first) = world.worker("machine-w1", "w1").await;
     let (joins, second) = world.worker("machine-w2", "w2").await;
@@ -127,7 +127,7 @@ async fn token_secret_left_by_a_crashed_leader_is_replaced_and_then_deleted_afte
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn token_of_waiting_node_is_renewed_before_expiry() {
+async fn bootstrap_token_is_renewed_before_expiry_while_its_node_waits_to_join() {
     let (fake_api, world) = start().await;
     let node = world.machine("machine-w1", "w1").await;
     world.attaches(&node).await;

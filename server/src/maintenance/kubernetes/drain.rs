@@ -20,7 +20,8 @@ use crate::kubernetes::http_calls::{METADATA, find, full_name, list, list_as, no
 
 /// The number of Nodes processed concurrently, with one request in flight for each.
 const CONCURRENCY: usize = 16;
-/// The soft time limit for a round's evictions, so that its results are recorded regularly.
+/// The soft time limit for the evictions in one pass over the draining Nodes, so that drain
+/// progress is recorded regularly.
 const ROUND_TIME_LIMIT: Duration = Duration::from_secs(10);
 /// The number of attempts to patch a cordon. The patch is conditional on the resourceVersion, so it
 /// can conflict with kubelet status updates.
@@ -32,7 +33,8 @@ const CACHED: &str = "resourceVersion=0";
 const CURRENT: &str = "limit=5000";
 /// The field selector that excludes terminated Pods, of which a Node may have any number.
 const NOT_TERMINATED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";
-/// The maximum number of names in each list that a drain round reports.
+/// The maximum number of Node names in each list of a drain's progress report, such as the list of
+/// NotReady Nodes.
 pub(super) const NAMES_MAX: usize = 1000;
 
 /// The result of patching a Node: the updated Node, `None` if it no longer exists, or the API

@@ -29,7 +29,8 @@ const EXAMPLES_MAX: usize = 5;
 const SERVERS_MAX: usize = 9;
 /// The maximum number of webhook Services to inspect.
 const SERVICES_MAX: usize = 200;
-/// The length limit for a client's name in `managedFields`, which the client chooses freely.
+/// The length limit for a field manager name in `managedFields`. API clients can set the name to
+/// anything.
 const CLIENT_BYTES_MAX: usize = 64;
 
 /// An API group, version and resource name.
@@ -75,8 +76,8 @@ pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String
     server.store.propose(command).await.map_err(|err| err.to_string())
 }
 
-/// Fetches the current etcd members and Nodes. This reduced inspection is all that is needed
-/// between maintenance steps.
+/// Fetches the current etcd members and Nodes. Between maintenance steps, this replaces the full
+/// upgrade preflight checks.
 pub(crate) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Survey, LinkError> {
     let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
     let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);

@@ -153,7 +153,7 @@ fn promotion_that_would_lose_quorum_is_not_planned() {
 }
 
 #[test]
-fn joint_configuration_is_finished_first() {
+fn unfinished_joint_consensus_is_completed_before_any_other_membership_change() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(3, false));
     world.approved(4);

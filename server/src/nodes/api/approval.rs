@@ -1,5 +1,5 @@
-//! Node approval. A request names the key fingerprint and facts revision that the user reviewed, so
-//! only that exact machine is approved.
+//! Node approval. A request names the key fingerprint and the revision of the hardware details that
+//! the user reviewed, so only that exact machine is approved.
 
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 use muster_state::{State, command::ApproveNode};
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn approval_requires_fingerprint_and_facts_revision() {
+    fn approval_requires_the_key_fingerprint_and_the_revision_of_the_reviewed_hardware_details() {
         let message = refusal(ApproveNodeRequest { key_fingerprint: String::new(), ..mk_body() });
         assert!(message.starts_with("key_fingerprint: ") && message.contains("console"), "{message}");
         let message = refusal(ApproveNodeRequest { facts_revision: 0, ..mk_body() });

@@ -67,7 +67,7 @@ fn list_filter_matches_a_hostname_only_if_no_node_has_that_name() {
 }
 
 #[test]
-fn filter_matches_node_that_appears_later() {
+fn node_name_filter_matches_a_node_that_is_added_after_the_filter_was_created() {
     let mut state = mk_state();
     let list_request = ListNodesRequest { node: "cp-1".into(), ..ListNodesRequest::default() };
     let filter = Filter::of(&state, list_request, false).unwrap();

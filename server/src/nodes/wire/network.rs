@@ -24,7 +24,8 @@ pub(super) fn explain(state: &State, node: &Node, rendered: Wire) -> Wire {
     Wire { health_problem: HealthProblem::NoNetworkPlugin.into(), message, next, ..rendered }
 }
 
-/// Returns the advice and the first command to run.
+/// Returns advice for a node that has no network plugin, and the first command that the user should
+/// run.
 fn advice(state: &State, cluster: &Cluster) -> (String, String) {
     let name = &cluster.spec.name;
     let describe = format!("muster describe cluster {name}");

@@ -97,7 +97,7 @@ fn denied_node_has_no_cluster_or_pool() {
 }
 
 #[test]
-fn join_step_is_runnable_only_if_it_is_next_has_its_lock_and_the_node_is_not_quarantined() {
+fn next_join_step_is_runnable_unless_its_cluster_lock_is_missing_or_the_node_is_quarantined() {
     let mut state = mk_state();
     control_plane(&mut state, ID, "cp-1");
     let node = state.nodes.get_mut(&ID.into()).unwrap();

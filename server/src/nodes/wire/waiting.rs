@@ -78,7 +78,8 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
     }
 }
 
-/// Explains why a machine that has an existing node's device key still needs approval.
+/// Explains why a machine still needs approval although it has the same TPM or firmware key as an
+/// existing node.
 fn why_approval_is_needed(node: &Node, claim: DeviceKeyOutcome) -> String {
     let why = match claim {
         DeviceKeyOutcome::Rejoins => "that node is locked",
@@ -206,7 +207,8 @@ fn describe_duplicate(
     (format!("it shows the same {what} as {}, which {verdict}", node.label()), options)
 }
 
-/// Returns the node that already has the suggested name.
+/// Returns the existing node, if any, that already has the name suggested for a machine that awaits
+/// approval.
 fn name_holder<'a>(state: &'a State, to: Option<&Suggestion>) -> Option<&'a Node> {
     to.and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?))
 }
@@ -234,8 +236,8 @@ fn removed_match_note(state: &State, machine: &Node) -> Option<String> {
     ))
 }
 
-/// Returns a note if this machine has presented proof that the servers' data was rolled back to an
-/// earlier state.
+/// Returns a note for the approving user if this machine has proved that the Muster servers lost
+/// data in a rollback, and so no longer know its node or its current key.
 fn rollback_note(state: &State, machine: &Node, duplicate: Option<HardwareMatch<'_>>) -> Option<String> {
     let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
     let lost =

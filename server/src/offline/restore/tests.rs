@@ -28,7 +28,7 @@ impl Host {
 }
 
 #[tokio::test]
-async fn restored_directory_opens_as_first_server_of_new_fleet() {
+async fn restored_data_directory_can_be_opened_by_the_first_server_of_the_restored_fleet() {
     let host = Host::new();
     let restored = restore_data_dir(&host.config, mk_contents()).await.unwrap();
     let consensus = muster_consensus::open(Options::new(host.data_dir(), FOUNDER), Arc::new(NoPeers)).await.unwrap();

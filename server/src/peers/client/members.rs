@@ -19,14 +19,15 @@ use crate::telemetry::metrics::PeerCall;
 /// Timeout for asking whether a given server process is still running. It is short because a
 /// running process responds in milliseconds, and a starting server waits for the result.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
-/// Extra time for a log request, beyond the time that it may wait for lines.
+/// The timeout for reading agent log lines from a peer, in addition to the time that the request
+/// may wait for new lines.
 const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Timeout for reading audit records: a few hundred KiB from disk.
 const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// All these methods fail with [`TransportError`] if there is no response. An inner error comes
-/// from the other server.
+/// Requests to other servers outside Raft. Each method fails with [`TransportError`] if there is no
+/// response. In a nested `Result`, the inner error is the one that the other server returned.
 #[expect(clippy::missing_errors_doc, reason = "documented once on the impl block")]
 impl Client {
     /// Tells a peer that this server has started, so that the peer can check that this server has
@@ -42,15 +43,16 @@ impl Client {
         self.invoke((to, peer, within), &PeerRequest::AnnounceStart(*announcement), Vec::new()).await
     }
 
-    /// Returns whether server `to` presented a voter's certificate on the connection to `at` that
-    /// carried this server's startup announcement.
+    /// Returns whether server `to`, at address `at`, presented a voter's certificate when this
+    /// server announced its startup to it.
     #[must_use]
     pub fn has_announced_to_voter(&self, to: ServerId, at: &Peer) -> bool {
         self.is_connection_to_voter(&(to, lane(PeerCall::AnnounceStart), at.address.clone()))
     }
 
-    /// Asks whether server `to` at `peer` is still the process identified by `start`, with the peer
-    /// address `advertised`.
+    /// Asks server `to` at address `peer` whether it is the process with the start id `start` and
+    /// the advertised address `advertised`. Used to detect two processes that run as the same
+    /// server.
     pub async fn confirm_start(
         &self,
         to: ServerId,

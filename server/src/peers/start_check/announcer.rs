@@ -34,7 +34,8 @@ pub struct Announcer<M: Machine> {
     members: BTreeMap<ServerId, Member>,
     /// The peers for which a task was started.
     contacted: BTreeSet<ServerId>,
-    /// The announcement tasks. Each ends with a peer's response.
+    /// The tasks that announce this server's startup, one per peer. Each ends when its peer
+    /// responds.
     answers: JoinSet<Result<AnnouncementOutcome, StartError>>,
     /// Tasks that identify the servers at the configured addresses. They are aborted on drop.
     searches: JoinSet<()>,
@@ -68,7 +69,7 @@ pub enum StartError {
     /// A peer refused to let this server take part in Raft; this server must stop.
     #[error(transparent)]
     Refused(#[from] StartRejection),
-    /// Consensus stopped during the announcement.
+    /// The local Raft instance stopped while this server was announcing its startup to its peers.
     #[error(transparent)]
     Stopped(#[from] ReadError),
 }
@@ -91,7 +92,8 @@ impl<M: Machine> Announcer<M> {
         Self { context, members, contacted, answers, searches }
     }
 
-    /// Also searches for other servers at these addresses, in case all servers have moved at once.
+    /// Starts looking for other servers at the addresses in `candidates`, in case all servers have
+    /// changed address at once.
     pub fn search(&mut self, candidates: impl IntoIterator<Item = Peer>) {
         for peer_address in candidates {
             self.searches.spawn(self.context.clone().search(peer_address));
@@ -189,7 +191,8 @@ impl<M: Machine> Announcer<M> {
     }
 }
 
-/// Unwraps the result of an announcement task.
+/// Returns the result of a task that announced this server's startup to a peer. Propagates the
+/// panic if the task panicked.
 fn answer(
     joined: Result<Result<AnnouncementOutcome, StartError>, JoinError>,
 ) -> Result<AnnouncementOutcome, StartError> {

@@ -73,7 +73,7 @@ fn entries_truncated_by_a_later_leader_are_not_reported_as_lost() {
 }
 
 #[test]
-fn lost_or_duplicate_vote_is_detected() {
+fn starting_server_is_rejected_if_it_lost_its_raft_vote_or_voted_twice_in_one_term() {
     let memory = PeerHistories::default();
     memory.voted(2, vote(5, 1, false));
     for (now, term) in [(Some(vote(4, 1, true)), 4), (Some(vote(5, 3, false)), 5), (None, 0)] {

@@ -7,7 +7,7 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn leader_reports_progress_and_followers_redirect() {
+async fn leader_reports_replication_progress_and_followers_redirect_to_the_leader() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let [leader, second, third] = &members;

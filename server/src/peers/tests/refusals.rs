@@ -122,7 +122,7 @@ async fn voter_certificate_for_unknown_id_cannot_depose_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn envelope_with_wrong_sender_recipient_or_fleet_is_rejected() {
+async fn message_with_wrong_sender_recipient_or_fleet_is_rejected() {
     let mut fleet = Fleet::new();
     let first_server = alone(&mut fleet).await;
     let other_fleet = envelope(2, 1).map(|envelope| Envelope { fleet: "restored".to_owned(), ..envelope });

@@ -7,7 +7,7 @@ use group::*;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn three_servers_elect_replicate_and_forward() {
+async fn three_servers_elect_a_leader_replicate_entries_and_forward_writes() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     assert!(members[0].leads());

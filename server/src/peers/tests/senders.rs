@@ -56,7 +56,7 @@ async fn learner_cannot_send_votes_entries_or_snapshots() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn voter_cannot_send_vote_of_another_server() {
+async fn raft_message_is_rejected_if_its_vote_names_a_server_other_than_the_sender() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let term = members[0].consensus.status().term;

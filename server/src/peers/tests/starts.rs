@@ -59,7 +59,7 @@ async fn server_starts_no_election_until_a_peer_has_checked_it_for_data_loss() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn raft_messages_to_an_unreachable_peer_are_blocked_until_it_runs_the_startup_check() {
+async fn raft_messages_to_an_unreachable_peer_are_blocked_until_it_checks_the_sender_for_data_loss() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     second.stop().await;
@@ -81,7 +81,7 @@ async fn raft_messages_to_an_unreachable_peer_are_blocked_until_it_runs_the_star
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_server_of_a_fleet_starts_without_waiting_for_peers() {
+async fn single_server_fleet_starts_without_waiting_for_peers() {
     let mut fleet = Fleet::new();
     let alone = fleet.start_unannounced(1).await;
     let mut announcer = alone.announcer();

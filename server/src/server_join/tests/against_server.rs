@@ -173,7 +173,7 @@ async fn join_with_a_missing_or_guessed_token_writes_nothing_to_the_raft_log() {
 }
 
 #[tokio::test]
-async fn join_fails_for_removed_server_and_wrong_pin() {
+async fn join_fails_if_the_server_was_removed_or_the_root_ca_pin_is_wrong() {
     let served = TestFleet::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     host.join(&served, Some(&token)).await.unwrap();

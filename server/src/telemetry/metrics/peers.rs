@@ -31,7 +31,8 @@ pub enum PeerCall {
     ReadClock,
     /// An announcement that a server has started.
     AnnounceStart,
-    /// A check whether a server process is still running before another replaces it.
+    /// A check whether a server's earlier process is still running, to detect two processes that
+    /// run as the same server.
     ConfirmStart,
     /// A user's request for the Raft group's replication progress.
     Progress,

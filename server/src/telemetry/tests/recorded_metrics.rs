@@ -58,7 +58,7 @@ fn mk_state(nodes: Vec<Node>) -> State {
 }
 
 #[test]
-fn node_gauges_track_role_and_phase_and_reset_to_zero() {
+fn node_gauge_counts_by_role_and_phase_and_drops_to_zero_when_a_phase_has_no_nodes() {
     let text = recorded(|| {
         let mut sampler = FleetSampler::default();
         sampler.sample(
@@ -93,7 +93,7 @@ fn node_gauges_track_role_and_phase_and_reset_to_zero() {
 }
 
 #[test]
-fn phase_age_reports_longest_waiting_node() {
+fn phase_age_gauge_reports_the_longest_time_any_node_has_been_in_its_current_phase() {
     let text = recorded(|| {
         let mut state = mk_state(vec![
             mk_node("a", Some(Role::Worker), &[(Phase::Joining, 5_000)]),
@@ -261,7 +261,7 @@ fn peer_requests_are_counted_by_peer_and_call() {
 }
 
 #[test]
-fn condition_gauge_shows_current_status_and_clears_deleted_cluster() {
+fn condition_gauge_marks_the_current_status_and_is_zero_for_a_deleted_cluster() {
     use muster_proto::admin::v1::{Condition, condition::Status};
     let dns =
         |status: Status| vec![Condition { r#type: "DNSReady".into(), status: status.into(), ..Default::default() }];

@@ -75,7 +75,8 @@ impl AuditExport {
     }
 }
 
-/// The head of the audit log and its latest records. The whole log is on the servers' disks.
+/// The part of the audit log that is kept in the replicated state: the latest records and the hash
+/// of the last one. The whole log is on the servers' disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditLog {

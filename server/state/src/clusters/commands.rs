@@ -247,8 +247,8 @@ impl RecordHealth {
     }
 }
 
-/// Truncates an observation to the storage limits. Rejecting it instead would leave stale
-/// conditions in place.
+/// Truncates the strings and lists in a cluster health report to the state's size limits. Rejecting
+/// an oversized report would leave stale conditions in place.
 fn bounded(health: &ClusterHealth) -> ClusterHealth {
     let clip = |text: &str| limits::clip_to(text, limits::CLAIM_MAX);
     let condition = |it: &Condition| Condition::new(it.status, &it.reason, &it.message).on_nodes(&it.nodes);
@@ -297,7 +297,8 @@ impl RenewCaCertificates {
 pub struct SetCredentials {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The new credentials. The revision of their secret must be one higher than the stored one.
+    /// The new API credentials. `credentials.secret` must have the revision of the stored secret
+    /// plus one.
     pub credentials: Credentials,
 }
 
@@ -342,11 +343,13 @@ pub(super) fn check_bounds(credentials: &Credentials) -> Result<(), Refusal> {
 pub struct SetManifests {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The names of the manifest files. If empty, nothing is applied any more.
+    /// The names of the manifest files. An empty list makes Muster stop applying manifests to the
+    /// cluster.
     pub files: Vec<String>,
     /// The number of objects in the files.
     pub objects: u32,
-    /// The encrypted objects. Their revision must be one higher than the stored one.
+    /// The encrypted Kubernetes objects from the manifest files. The secret must have the revision
+    /// of the stored manifests plus one.
     pub secret: SealedSecret,
 }
 

@@ -24,7 +24,8 @@ pub enum PauseReason {
     /// `kubeadm init` may already have run, although Muster has no record of it. The pause ends
     /// when a control plane is adopted or reports a successful init.
     MayExist,
-    /// The servers' data was rolled back.
+    /// Muster's replicated state has reverted to an older copy, so the cluster's records may be
+    /// outdated.
     RolledBack,
     /// The cluster's records were restored from a backup. The pause ends when a user applies the
     /// cluster file.
@@ -38,7 +39,7 @@ pub enum PauseReason {
 }
 
 impl PauseReason {
-    /// Describes the cause in one clause.
+    /// Returns a short message that tells the user why the cluster is paused.
     pub fn cause(self) -> Message {
         match self {
             Self::MayExist => msg::pause_cluster_may_exist(),
@@ -49,7 +50,7 @@ impl PauseReason {
         }
     }
 
-    /// Describes the work that is paused.
+    /// Returns a message that tells the user which operations the pause blocks.
     pub fn effect(self) -> Message {
         match self {
             Self::MayExist => msg::init_paused(),
@@ -105,8 +106,9 @@ impl State {
         }
     }
 
-    /// Pauses all clusters after a restore or a rollback. Also withdraws open jobs and requested
-    /// work, because the records that they come from may be outdated.
+    /// Pauses all clusters after Muster's state was restored from a backup or reverted to an older
+    /// copy. Also cancels unfinished jobs and pending user requests, because they may be based on
+    /// outdated records.
     pub(crate) fn pause_outdated(&mut self, reason: PauseReason) {
         self.hold_maintenance();
         for node in self.nodes.values_mut().filter(|node| node.open_jobs().next().is_some()) {
@@ -167,8 +169,8 @@ impl State {
         (agree.len() + differ.len() > 0).then_some(agree.len() >= differ.len())
     }
 
-    /// Checks that no machine indicates that the cluster already exists, before `kubeadm init` is
-    /// allowed again.
+    /// Rejects the command if any machine shows signs that the cluster already exists, such as a
+    /// kube-apiserver manifest. Called before `kubeadm init` is unblocked.
     pub(crate) fn check_no_member(&self, cluster: &Cluster) -> Result<(), Refusal> {
         let runs_api = |report: &Preflight| report.leftovers.iter().any(|path| path.ends_with("/kube-apiserver.yaml"));
         let is_member = |node: &&Node| {
@@ -193,7 +195,8 @@ impl State {
         Err(Refusal::invalid("cluster", msg::cluster_may_exist(&problem, &fix)))
     }
 
-    /// Records that a cluster exists because one of its control planes was adopted.
+    /// Marks a cluster as initialised because Muster has adopted one of its running control planes,
+    /// which shows that `kubeadm init` has already run.
     pub(crate) fn note_adopted(&mut self, id: &ClusterId) {
         let Some(cluster) = self.clusters.get_mut(id).filter(|cluster| !cluster.initialised) else { return };
         cluster.initialised = true;

@@ -36,11 +36,12 @@ pub struct ClusterLock {
     pub since_ms: u64,
     /// The number of times that the lock has been granted.
     pub grants: u64,
-    /// Whether the holder's join has ended, and a new etcd member list is needed before the lock
-    /// can be released.
+    /// Whether the lock holder's join ended before its etcd member became a voter. If so, the lock
+    /// is released only after a new etcd member list shows no learner.
     pub etcd_check_requested: bool,
-    /// The sequence number of the last event when `etcd_check_requested` was set. Only an etcd
-    /// member list that was requested after that event can release the lock.
+    /// The sequence number of Muster's latest event at the time when `etcd_check_requested` was
+    /// set. An etcd member list that was requested before that event is too old to justify
+    /// releasing the lock.
     pub evidence_after: u64,
     /// Whether the holder's machine was reset or its node was removed. If so, Muster may remove an
     /// etcd member that the holder added but never started.
@@ -50,7 +51,7 @@ pub struct ClusterLock {
     pub addresses: Vec<String>,
 }
 
-/// A named CA certificate of a cluster, with its pins and expiry.
+/// One of a cluster's CA certificate files, with its public key hashes and expiry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CaCertificate {
@@ -82,10 +83,11 @@ pub struct Cluster {
     pub certificates: Vec<CaCertificate>,
     /// The service account public key, as PEM.
     pub service_account_public: String,
-    /// The sealed private keys, by kubeadm file name. If `ca.key` is absent, the CA is external.
+    /// The cluster's encrypted private keys, by kubeadm file name. If `ca.key` is absent, the
+    /// cluster uses an external CA.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// The sealed 32-byte kubeadm certificate key. It encrypts `kubeadm-certs` during the current
-    /// join window, the period in which control planes are joining.
+    /// The 32-byte key with which kubeadm encrypts the `kubeadm-certs` Secret for joining control
+    /// planes (`--certificate-key`). Stored encrypted.
     pub certificate_key: SealedSecret,
     /// When `kubeadm-certs` was last uploaded with the current certificate key, in Unix
     /// milliseconds. 0 if the Secret was not uploaded with that key, or is due to be deleted.
@@ -156,7 +158,8 @@ pub struct CsrEventCounter {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Renewal {
-    /// Whether a user requested the renewal, in which case it also runs during a pause.
+    /// Whether a user requested the certificate renewal, in which case it runs even while the
+    /// cluster is paused.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub requested: bool,
     /// The time until which the renewal may run while other control planes are down, in Unix
@@ -178,8 +181,8 @@ pub struct PastNames {
     /// The names, at most [`PAST_NAMES_MAX`](crate::limits::PAST_NAMES_MAX). Names are never
     /// removed.
     pub names: BTreeSet<NodeName>,
-    /// Whether some names are missing, because there were too many or the state was restored from a
-    /// backup.
+    /// Whether `names` may lack some previously used node names, because it is full or the state
+    /// was restored from a backup.
     pub incomplete: bool,
 }
 

@@ -16,8 +16,9 @@ use crate::{
     nodes::commands::detach,
 };
 
-/// Removes expired records. Also lets a pending machine replace its former node, once that node has
-/// been disconnected long enough. Uses the command's timestamp, so that all replicas agree.
+/// The periodic cleanup command, which removes expired records. It also re-admits a re-enrolled
+/// machine in place of its former node, once that node has been disconnected long enough. Uses the
+/// command's timestamp, so that all replicas agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sweep {}
@@ -26,7 +27,7 @@ pub struct Sweep {}
 const DELETED_TOKEN_KEPT_MS: u64 = 24 * 3600 * 1000;
 
 impl Sweep {
-    /// Checks whether a sweep at `now_ms` would change the state.
+    /// Checks whether running the [`Sweep`] cleanup command at `now_ms` would change the state.
     pub fn is_due(state: &State, now_ms: u64) -> bool {
         state
             .bootstrap_tokens
@@ -156,8 +157,8 @@ fn is_forgotten(token: &EnrolmentToken, now_ms: u64) -> bool {
     now_ms >= token.expires_ms.saturating_add(limits::ENROLMENT_TOKEN_KEPT_MS)
 }
 
-/// Checks whether a pending or denied machine is due for removal. A locked machine is kept for a
-/// user to review.
+/// Checks whether a pending or denied machine is stale and should be removed from the approval
+/// queue. A locked (quarantined) machine is kept for a user to review.
 fn is_stale_queue_entry(node: &Node, now_ms: u64) -> bool {
     let since_ms = |then_ms: u64| now_ms.saturating_sub(then_ms);
     node.locked.is_none()

@@ -26,11 +26,11 @@ use crate::{
     },
 };
 
-/// The kubeadm phases at or after the start of the kubelet, for a join that runs as a single
-/// kubeadm call.
+/// The `kubeadm join` phases which show that kubeadm has begun to start the kubelet. Used when the
+/// whole join runs as one kubeadm invocation.
 const PHASES_AFTER_KUBELET_START: [&str; 3] = ["kubelet-start", "kubelet-wait-bootstrap", "etcd"];
 
-/// A valid CSR and its context.
+/// The inputs that determine whether a valid CSR is approved now or after a delay.
 pub(super) struct Request<'a> {
     /// The bootstrap token that authenticated the CSR.
     pub(super) token: &'a BootstrapToken,
@@ -60,7 +60,8 @@ impl Request<'_> {
         }
     }
 
-    /// Approves the CSR, or delays its approval for as long as strict mode requires.
+    /// Returns the decision `approved`, or a decision to wait if the cluster uses strict CSR
+    /// approval and the approval delay is not over.
     pub(super) fn approve_or_hold(&self, cluster: &Cluster, approved: Judgement) -> Judgement {
         let hold = self.next_state(cluster.spec.csr_approval() == CsrApproval::Strict);
         let why = match hold {
@@ -106,8 +107,8 @@ pub enum NextAction {
     KeepWaiting,
     /// No action: the CSR's token is deleted, but API servers may still have it cached.
     AwaitCaches,
-    /// The CSR's approval delay is over. Decide all other pending CSRs before approving it, in case
-    /// one of them uses the same token.
+    /// Decide all other pending CSRs, then this one. Its approval delay is over, but another CSR
+    /// may have used the same bootstrap token.
     CheckOtherRequests,
     /// Decide the CSR now.
     Decide,
@@ -143,7 +144,8 @@ impl State {
         token.is_some_and(|token| token.forgotten_at_ms().is_some())
     }
 
-    /// Returns the stage of the approval delay that was recorded when the CSR was last evaluated.
+    /// Returns the recorded stage of the approval delay for the CSR `uid`, or [`Hold::NotHeld`] if
+    /// the CSR has no record.
     fn hold_of(&self, judgement: &Judgement, uid: &str) -> Hold {
         let of_node = judgement.node.as_ref().and_then(|id| self.nodes.get(id)).map(|node| &node.requests);
         let of_join_command = || Some(&self.bootstrap_tokens.get(judgement.token.as_ref()?)?.requests);
@@ -161,8 +163,8 @@ impl State {
         seen.any(|seen| seen.token.as_ref() == Some(&token.id) && seen.hold.is_waiting())
     }
 
-    /// Cancels the delayed approval of all CSRs that were made with a token that a user has
-    /// revoked. Returns `true` if there were any.
+    /// Cancels the pending approval of every CSR that was submitted with the bootstrap token
+    /// `token`. Called when a user revokes the token. Returns `true` if any CSR was waiting.
     pub(crate) fn end_holds(&mut self, token: &TokenId) -> bool {
         let of_nodes = self.nodes.values_mut().flat_map(|node| &mut node.requests);
         let of_lines = self.bootstrap_tokens.get_mut(token).into_iter().flat_map(|token| &mut token.requests);

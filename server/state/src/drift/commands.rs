@@ -10,8 +10,8 @@ use crate::{
     state::Context,
 };
 
-/// Creates an agent task that restores the settings that an upgrade or a certificate renewal
-/// reverted on a machine. Replies with the job number. Unlike other agent tasks, this one cannot be
+/// Creates an agent task that reapplies Muster's settings on a machine, after an upgrade or a
+/// certificate renewal may have reverted them. Replies with the job number. The task cannot be
 /// reassigned to another machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DriftCheck {
-    /// When the last change occurred that requires a check.
+    /// When a change that requires a new drift check last occurred, in Unix milliseconds.
     pub changed_ms: u64,
     /// When the last successful check started.
     pub checked_ms: u64,
@@ -24,8 +24,8 @@ impl DriftCheck {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterDrift {
-    /// The check of role bindings and add-ons, which is triggered when a control plane reports a
-    /// new version.
+    /// The timestamps of the drift check for role bindings and add-ons. The check is triggered when
+    /// a control plane reports a new version.
     pub settings: DriftCheck,
     /// When one of the cluster's API servers last reported a new version, in Unix milliseconds. 0
     /// means never.
@@ -39,8 +39,8 @@ pub struct ClusterDrift {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeDrift {
-    /// The check of patches and kubeconfigs, which is triggered when the node reports a new
-    /// version.
+    /// The timestamps of the drift check for the node's patches and kubeconfigs. The check is
+    /// triggered when the node reports a new version.
     pub settings: DriftCheck,
     /// When the last check of the Node's labels and taints started, in Unix milliseconds. 0 means
     /// never.

@@ -27,7 +27,8 @@ pub struct CreateEnrolmentToken {
     pub key_sha256: Digest,
     /// The cluster that the token enrols machines into.
     pub cluster: ClusterId,
-    /// The pool. May be empty if `node_name` determines it or the cluster has only one pool.
+    /// The node pool that the token enrols machines into. May be empty if the cluster spec lists
+    /// `node_name` in a pool, or has only one pool.
     pub pool: String,
     /// The node name that the token is bound to, if any.
     pub node_name: Option<NodeName>,
@@ -251,24 +252,26 @@ impl RenewEnrolmentToken {
     }
 }
 
-/// Registers a node's next identity key, and replies with the new key generation. If a different
-/// key is already registered for that generation, the current key must have been copied: the node
-/// is locked (quarantined) and the reply is 0.
+/// Registers a new identity key for a node, and replies with the key's generation number.
+///
+/// If a different new key is already registered, two machines must hold the current key. The node
+/// is then locked (quarantined), and the reply is 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewIdentity {
     /// The node.
     pub node: NodeId,
-    /// The node's current key.
+    /// The fingerprint of the node's current identity key.
     pub key: Digest,
-    /// The node's current identity generation.
+    /// The generation number of the node's current identity key, which increases with each renewal.
     pub generation: u64,
     /// The new key.
     pub new_key: Digest,
     /// The PKCS#10 request for the new key, as DER.
     pub csr: Bytes,
-    /// The device key that signed the new key. A firmware device key is first registered here
-    /// instead of at enrolment, because the agent creates it only after learning the node's pool.
+    /// The machine's device key (a key in its TPM or firmware), if it signed the new identity key.
+    /// A key in firmware is first registered by this command, because the agent creates it only
+    /// after enrolment, when it knows the node's pool.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub device_key: Option<VerifiedDeviceKey>,
 }

@@ -13,11 +13,14 @@ use crate::{
 /// What happens to a pending machine that has proved possession of an existing node's device key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeviceKeyOutcome {
-    /// The machine is approved automatically once the node is known to be gone.
+    /// The pending machine is approved automatically once the existing node with the same device
+    /// key is known to be offline.
     Rejoins,
-    /// A second machine has the same key.
+    /// The pending machine is not approved automatically, because the device key appears to have
+    /// been copied to a second machine.
     Copied,
-    /// The key is stored in firmware, which the pool no longer allows.
+    /// The pending machine is not approved automatically, because its device key is stored in
+    /// firmware and the pool no longer allows such keys.
     NotAllowed,
     /// Muster cannot tell whether the node is still running: its agent exited after the join, and
     /// the cluster's API is unreachable.
@@ -58,7 +61,7 @@ impl State {
         self.with_device_key(key).find(|node| node.placement().is_some())
     }
 
-    /// Returns the pending machines that have proved this device key.
+    /// Returns the pending machines that have proved possession of the device key `key`.
     pub(crate) fn waiting_with<'a>(&'a self, key: &Digest) -> impl Iterator<Item = &'a Node> + use<'a> {
         self.with_device_key(key).filter(|node| node.pending_from().is_some())
     }
@@ -69,7 +72,8 @@ impl State {
         other_hardware(&node.facts, facts).is_none().then_some(node)
     }
 
-    /// Returns the node whose device key a pending machine has proved, and the resulting outcome.
+    /// Returns the existing node that has the same device key as the pending `machine`, and whether
+    /// the machine can be re-admitted as that node.
     pub fn device_key_outcome(&self, machine: &Node) -> Option<(&Node, DeviceKeyOutcome)> {
         let key = machine.pending_from().and(machine.identity.device_key)?.proved.key;
         let node = self.holder_of(&key)?;
@@ -110,15 +114,16 @@ impl State {
             && (node.api.is_none() || link.is_none_or(|link| link.condition != LinkCondition::Connected))
     }
 
-    /// Checks whether `node` has a trusted device key that the pending `machine` has not proved.
+    /// Checks whether `node` has a trusted device key (a key in a TPM or firmware) that the pending
+    /// `machine` has not shown that it holds.
     pub fn lacks_device_key(&self, machine: &Node, node: &Node) -> bool {
         let proved = machine.identity.device_key.map(|device| device.proved.key);
         self.device_key_of(node).is_some_and(|key| proved != Some(key))
     }
 
-    /// Checks that the node's device key, if it has one, has signed the key to be certified. The
-    /// signature is required even if the device key is marked as copied, because an attacker who
-    /// stole only the identity key can get it marked that way.
+    /// Checks that `proved`, the device key that signed a certificate request, is the node's
+    /// registered device key, if the node has one. The check applies even if that key is marked as
+    /// copied, because an attacker who stole only the node's identity key can cause that mark.
     pub(crate) fn check_device_key(&self, node: &Node, proved: Option<VerifiedDeviceKey>) -> Result<(), Refusal> {
         let bound = node.identity.device_key.map(|it| it.proved).filter(|bound| self.allows(node, *bound));
         if bound.is_none_or(|bound| proved.is_some_and(|proved| proved.key == bound.key)) {
@@ -150,8 +155,8 @@ impl State {
         }
     }
 
-    /// Marks a node's device key as copied if a pending machine also has it. Call this when the
-    /// node's agent has responded.
+    /// Marks a node's device key as copied if a pending machine has the same key. Call this after
+    /// the node's agent has responded, which shows that they are two machines.
     pub(crate) fn detect_pending_clone(&mut self, id: &NodeId) {
         let Some(device) = self.nodes.get(id).and_then(|node| node.identity.device_key) else { return };
         // A pending entry that is being probed may be this same machine before its last boot.

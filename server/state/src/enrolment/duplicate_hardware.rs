@@ -20,7 +20,7 @@ use crate::{
     record::{ApprovalStatus, LinkCondition, Node},
 };
 
-/// An existing node that a pending machine resembles.
+/// An existing node that has a hardware identifier or a name in common with a pending machine.
 #[derive(Clone, Copy, Debug)]
 pub struct HardwareMatch<'a> {
     /// The existing node.
@@ -72,9 +72,11 @@ pub enum Likeness {
     Another,
     /// The node is unreachable, but its Node object is still Ready.
     ReadyInCluster,
-    /// The node is unreachable, and the hardware identifiers show that this is its machine.
+    /// The existing node is unreachable, and the hardware identifiers show that the pending machine
+    /// is the same machine.
     Same,
-    /// The node is unreachable, and the hardware identifiers are inconclusive.
+    /// The existing node is unreachable, and the hardware identifiers do not show whether the
+    /// pending machine is the same machine.
     Unclear,
 }
 
@@ -103,9 +105,9 @@ pub(crate) fn are_alike(one: &Facts, other: &Facts) -> bool {
 }
 
 impl State {
-    /// Returns the nodes that uniquely own one of the hardware identifiers in `facts`, ordered by
-    /// ID, each with the kind of identifier. After a restore, also includes the node that the
-    /// machine reports as its previous identity.
+    /// Returns each node that shares a hardware identifier with `facts`, and the kind of that
+    /// identifier, ordered by node ID. An identifier that several nodes have is ignored, unless one
+    /// of them was restored from a backup and the machine reports that it was that node.
     pub(crate) fn hardware_matches(&self, facts: &Facts) -> Vec<(IdentifierKind, &Node)> {
         let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.has_verified_key());
         let mut found = BTreeMap::new();
@@ -120,7 +122,8 @@ impl State {
         found.into_values().collect()
     }
 
-    /// Returns the pending machines that may be this hardware, ordered by ID.
+    /// Returns the pending machines that share a hardware identifier with `facts` and may be the
+    /// same machine, ordered by ID.
     pub(crate) fn waiting_like(&self, facts: &Facts) -> impl Iterator<Item = &Node> {
         // This runs at every hello, and usually no machine is pending.
         let marks = self.index.has_claims().then(|| HardwareId::of(facts)).into_iter().flatten();
@@ -128,8 +131,9 @@ impl State {
         ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !are_two_machines(&node.facts, facts))
     }
 
-    /// Returns the node that a pending machine resembles. Returns `None` if there is none or the
-    /// machine is not pending.
+    /// Returns the existing node that shares a hardware identifier with the pending `machine`, or
+    /// else a node restored from a backup that has the name suggested for it. Returns `None` if
+    /// there is none or the machine is not pending.
     pub fn hardware_match_of(&self, machine: &Node) -> Option<HardwareMatch<'_>> {
         let ApprovalStatus::Pending { suggested, .. } = &machine.approval_status else { return None };
         let duplicates = self.hardware_matches(&machine.facts);
@@ -165,9 +169,9 @@ impl State {
         is_ready && !node.is_control_plane() && link.is_some_and(|link| link.condition == LinkCondition::Connected)
     }
 
-    /// Checks whether the hardware identifiers show that the machine is the node: all are equal, or
-    /// more kinds match than differ. An identifier that a third machine also has does not count as
-    /// a match.
+    /// Checks whether `machine` and `node` are the same hardware: all their identifiers are equal,
+    /// or more kinds of identifier (UUID, serial number, MAC address) match than differ. An
+    /// identifier that a third machine also has does not count as a match.
     fn identifies(&self, machine: &Node, node: &Node) -> bool {
         let (own, known) = (hardware_ids(&machine.facts), hardware_ids(&node.facts));
         let is_theirs =
@@ -222,8 +226,9 @@ impl State {
     }
 }
 
-/// The maximum number of entries in `Node::other_than`. A real machine shares hardware identifiers
-/// with 1 or 2 nodes, but an unapproved client may report the identifiers of many.
+/// The maximum size of `Node::other_than`, the set of nodes known to be different machines despite
+/// matching hardware identifiers. A real machine needs 1 or 2 entries, but an unapproved client may
+/// report the identifiers of many nodes.
 const OTHER_THAN_MAX: usize = 16;
 
 impl Node {

@@ -20,8 +20,8 @@ use crate::{
 pub enum ClaimedName {
     /// The name is assigned automatically by the pool's `names:` pattern.
     Given(NodeName),
-    /// The name needs a user's approval. The text gives the reason, and may be empty if the pool
-    /// has no `names:`.
+    /// The node name is only suggested, and needs a user's approval. The message gives the reason,
+    /// and may be empty if the pool has no `names:` pattern.
     Offered(NodeName, Message),
     /// The name cannot be used, for the given reason.
     Refused(Message),

@@ -11,8 +11,8 @@ use crate::{
     record::TokenStatus, state::Context,
 };
 
-/// Per-node enrolment tokens for pools with `admission: bound`. Nodes that have already enrolled
-/// get no token.
+/// Enrolment tokens for pools with `admission: bound`, in which each listed node needs its own
+/// token. Nodes that have already enrolled get no token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeTokens {
@@ -20,8 +20,8 @@ pub struct NodeTokens {
     pub tokens: Vec<NodeToken>,
     /// The lifetime of the tokens, in milliseconds.
     pub ttl_ms: u64,
-    /// Whether the tokens replace the live tokens of their nodes. Otherwise the live tokens are
-    /// kept and the new ones are dropped.
+    /// Whether a new token replaces a node's existing valid token. If `false`, the existing token
+    /// is kept and the new one is discarded.
     pub replace: bool,
 }
 

@@ -104,15 +104,14 @@ impl State {
 }
 
 impl Node {
-    /// Checks whether a probe can be started. A locked machine cannot answer one, because its
-    /// messages are rejected.
+    /// Checks whether a liveness probe can be sent to the machine: no probe is outstanding, and the
+    /// machine is not locked (quarantined), which would prevent it from answering.
     fn may_be_probed(&self) -> bool {
         self.probed_ms.is_none() && self.locked.is_none()
     }
 
-    /// Checks whether the machine has failed to answer a liveness probe in time. Normally the
-    /// server that a node is connected to detects this first. The timeout here is long enough for
-    /// the agent to switch servers if that server is down.
+    /// Checks whether the machine has failed to answer a liveness probe in time. An approved node
+    /// gets a timeout that is long enough for its agent to reconnect to another server.
     pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
         let within_ms = if self.placement().is_some() { limits::NODE_DISCONNECTED_MS } else { limits::PROBE_MS };
         self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= within_ms)

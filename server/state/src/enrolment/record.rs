@@ -74,7 +74,8 @@ impl EnrolmentToken {
 /// The purpose of a bootstrap token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
-    /// The join of one managed node. The token has only the authentication usage.
+    /// The token is for the join of this node, which Muster manages. It has only the authentication
+    /// usage.
     Node(NodeId),
     /// A `kubeadm join` command issued to a user. The token has the signing and authentication
     /// usages.
@@ -183,14 +184,14 @@ pub struct BootstrapToken {
     pub differs: Option<TokenDifference>,
     /// When the Secret was recorded as deleted, in Unix milliseconds. 0 if it was not.
     pub deleted_ms: u64,
-    /// The extended expiry that is being written to the Secret, or 0 if there is none. It becomes
-    /// `expires_ms` once the write succeeds.
+    /// The token's new expiry while a renewal is being written to its Secret, in Unix milliseconds,
+    /// or 0 if there is no renewal. It becomes `expires_ms` once the write succeeds.
     pub renewal_ms: u64,
     /// For a join command that is bound to a node name: the CSRs made with the token, oldest first.
     pub requests: Vec<CsrRecord>,
-    /// The number of kubelet certificates that Muster has issued directly during the node's join
-    /// attempt, or `None` if the kubelet submits a CSR instead. If set, every CSR made with the
-    /// token is denied.
+    /// The number of kubelet client certificates that Muster has issued without a CSR, in the join
+    /// attempt that uses this token. `None` if the kubelet submits a CSR instead. If set, every CSR
+    /// made with the token is denied.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub kubelet_certificates: Option<u32>,
 }

@@ -45,8 +45,8 @@ impl State {
         }
     }
 
-    /// Refreshes the pending machines that match a removed machine, because their status messages
-    /// mention the removal.
+    /// Recomputes the status of pending machines that share a key or a hardware identifier with
+    /// `removed`, because their status messages mention the removal.
     fn touch_waiting_like(&mut self, removed: &RemovedNode) {
         let duplicates = self.waiting_like(&removed.hardware).map(|machine| &machine.id);
         let of_key = removed.keys.iter().filter_map(|key| self.index.by_key(key));
@@ -82,9 +82,9 @@ impl State {
         }
     }
 
-    /// Returns the removed node that a pending machine can resume as without joining again. The
-    /// machine must still have that node's keys and agent state, and the node's pool and name must
-    /// still be available.
+    /// Returns the removed node whose removal can be undone for this pending machine, so that the
+    /// machine need not join again. The machine must still have that node's keys and agent state,
+    /// and the node's pool and name must still be available.
     pub fn undoable(&self, machine: &Node) -> Option<&Node> {
         machine.pending_from()?;
         let was = self.removed_nodes.get(&machine.facts.was_node.as_str().into())?.record.as_deref()?;

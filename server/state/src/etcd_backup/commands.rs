@@ -70,7 +70,8 @@ pub struct RecordSnapshot {
     pub content: SnapshotContent,
     /// The ID of the voter that stored the file.
     pub server: u64,
-    /// The maximum total size of all etcd snapshots in bytes, from that voter's settings.
+    /// The maximum total size of all etcd snapshots in bytes, as configured on the voter that
+    /// stored this snapshot.
     pub ceiling_bytes: u64,
 }
 

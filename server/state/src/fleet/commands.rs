@@ -165,9 +165,9 @@ impl FinishCaRotation {
     }
 }
 
-/// The precision with which Muster records how far the state's time is ahead of the servers' clock,
-/// in milliseconds. It is coarse because each update is a log entry. The difference shrinks by this
-/// much every 2 minutes.
+/// The precision, in milliseconds, with which Muster records how far the latest command timestamp
+/// is ahead of the servers' clock. It is coarse because each update is a log entry. The difference
+/// shrinks by this much every 2 minutes.
 const PRECISION_MS: u64 = 60_000;
 
 /// Records how far the state's time (its latest command timestamp) is ahead of the servers' clock.
@@ -176,13 +176,15 @@ const PRECISION_MS: u64 = 60_000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordClock {
-    /// The state's time minus the clock, in milliseconds; 0 if they agree.
+    /// How far the latest command timestamp is ahead of the servers' clock, in milliseconds. 0 if
+    /// they agree.
     pub lead_ms: u64,
 }
 
 impl RecordClock {
-    /// Returns the command if the recorded difference between `now_ms` (the state's time) and
-    /// `clock_ms` (the servers' clock) is out of date. Both are in Unix milliseconds.
+    /// Returns a `RecordClock` command if the state does not yet record how far `now_ms` (the
+    /// latest command timestamp) is ahead of `clock_ms` (the servers' clock), to within
+    /// `PRECISION_MS`. Both are in Unix milliseconds.
     pub fn due(state: &State, now_ms: u64, clock_ms: u64) -> Option<Self> {
         let lead_ms = Some(now_ms.saturating_sub(clock_ms)).filter(|lead| *lead >= PRECISION_MS).unwrap_or(0);
         (lead_ms.abs_diff(state.clock_lead_ms) >= PRECISION_MS).then_some(Self { lead_ms })
@@ -211,15 +213,15 @@ impl RecordClock {
 pub struct RecordLostEntries {
     /// The node that presented the Raft log position.
     pub node: NodeId,
-    /// When the servers sent the log position to the node, in Unix milliseconds of the state's
-    /// time.
+    /// When the servers sent the Raft log position to the node, in Unix milliseconds. It is a
+    /// command timestamp, not a reading of the servers' clock.
     pub issued_ms: u64,
 }
 
 impl RecordLostEntries {
-    /// Checks whether the log position proves a rollback that is not recorded yet. Proof of an
-    /// already recorded rollback is ignored, so that it does not pause clusters that a user has
-    /// resumed.
+    /// Checks whether the lost Raft log entries reveal a rollback of the servers' data that is not
+    /// recorded yet. An already recorded rollback is ignored, so that it does not pause clusters
+    /// that a user has resumed.
     pub fn is_new(&self, state: &State) -> bool {
         state.rollback.as_ref().is_none_or(|rollback| self.issued_ms > rollback.proved_ms)
     }
@@ -255,9 +257,9 @@ pub struct RecordRollback {
 }
 
 impl RecordRollback {
-    /// Checks whether the certificate is new proof of a rollback. To be proof, it must expire later
-    /// than the newest recorded certificate of its node and of every removed node, which shows that
-    /// the record of issuing it was lost.
+    /// Checks whether the certificate is new proof that the servers' data was rolled back. It must
+    /// expire later than all recorded certificates of its node and of removed nodes, which shows
+    /// that the record of issuing it was lost.
     pub fn is_proof(&self, state: &State) -> bool {
         let own_ms = state.nodes.get(&self.node).map_or(0, |node| node.identity.certified_until_ms());
         self.not_after_ms > own_ms.max(state.left_certified_until_ms)

@@ -40,8 +40,8 @@ pub enum RestoreError<E> {
     /// The state contains no fleet.
     #[error("the state contains no fleet")]
     NotInitialised,
-    /// The old fleet already used this data key version, so its key could be mistaken for the new
-    /// one.
+    /// The old fleet already used the version chosen for the new data key, so the two keys could be
+    /// confused.
     #[error("data key epoch {0} belongs to the fleet that was backed up")]
     EpochTaken(u32),
     /// A secret could not be re-encrypted.

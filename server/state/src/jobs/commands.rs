@@ -51,9 +51,9 @@ impl CancelJob {
     }
 }
 
-/// Grants a free cluster lock to a node for one join attempt: the next attempt for the `init` lock,
-/// and the current one for the `etcd-join` lock. The holder can be granted the lock again for a
-/// later attempt.
+/// Grants a free cluster lock to a node for one try at joining the cluster (a join attempt). The
+/// `init` lock is granted for the node's next attempt, and the `etcd-join` lock for its current
+/// one. The holder can be granted the lock again for a later attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GrantLock {

@@ -16,11 +16,12 @@ use crate::{
     record::{Cluster, ClusterLock, Job, JobKind, LockKind, Node},
 };
 
-/// The reason why a control plane cannot start an exclusive job now. Each variant holds the name of
-/// the node concerned.
+/// The reason why a control plane cannot start an exclusive job (one that needs the control plane
+/// lock) now. Each variant holds the name of the node concerned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Blocker {
-    /// A control plane is running an exclusive job. This resolves without intervention.
+    /// A control plane is running a job that needs the control plane lock. This resolves without
+    /// intervention.
     Busy(String, JobKind),
     /// Another control plane is joining.
     Joining(String),
@@ -70,9 +71,9 @@ impl State {
         }
     }
 
-    /// Returns what blocks this control plane from starting an exclusive job of the given kind, if
-    /// anything. With `is_urgent`, other control planes block it only while they have work in
-    /// progress.
+    /// Returns what blocks this control plane from starting a job that needs the control plane
+    /// lock, if anything. If `is_urgent` is set, other control planes block the job only while they
+    /// run such a job, join etcd or reboot, and not merely because they are down.
     pub fn blocker(&self, node: &Node, kind: JobKind, is_urgent: bool) -> Option<Blocker> {
         let unable = |why| Some(Blocker::Unable(node.label(), why));
         let place = node.placement().filter(|_| node.is_control_plane());
@@ -117,8 +118,9 @@ impl State {
         of_nodes.or(joiner.map(Blocker::Joining)).or_else(|| self.unhealthy_etcd_member(cluster, node))
     }
 
-    /// Refreshes the cluster, and its nodes that wait to join etcd, after an exclusive job has
-    /// started or ended.
+    /// Recomputes the status of the node's cluster, and of the nodes waiting to join etcd, if the
+    /// node is a control plane and this kind of job needs a lock. Call this after a job has started
+    /// or ended.
     pub(crate) fn refresh_if_exclusive(&mut self, kind: JobKind, node: &NodeId) {
         let node = self.nodes.get(node).filter(|node| node.is_control_plane());
         let place = node.and_then(Node::placement).filter(|_| kind.lock().is_some());
@@ -127,8 +129,8 @@ impl State {
         }
     }
 
-    /// Returns a blocker for another etcd member that is unhealthy or not a voter. The member need
-    /// not be on one of Muster's nodes.
+    /// Returns [`Blocker::Down`] if an etcd member other than the node's own is unhealthy or not a
+    /// voter. The member need not be on one of Muster's nodes.
     fn unhealthy_etcd_member(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let own = self.member_of(node).map(|own| &own.member.id);
         let members = &cluster.etcd.as_ref().filter(|view| view.is_current())?.members;
@@ -149,8 +151,8 @@ pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<Message> {
     (!node.job_kinds.contains(kind)).then(msg::agent_too_old)
 }
 
-/// Returns why a joined control plane counts as down, if it does. A NotReady Node does not count,
-/// because static Pods need no network plugin.
+/// Returns why a joined control plane counts as down, or `None` if it is up. A NotReady Node alone
+/// does not mean down, because static Pods run without a network plugin.
 pub(crate) fn why_down(node: &Node) -> Option<Message> {
     if node.locked.is_some() || !node.has_verified_key() {
         return Some(msg::locked_or_unverified());

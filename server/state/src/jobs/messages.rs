@@ -47,7 +47,8 @@ messages! {
     done() = "done";
 }
 
-/// Repeats the validation of a job's argument to obtain its error text.
+/// Returns the validation error for a job's argument, or `None` if the argument is valid or the job
+/// kind cannot be requested by a user.
 fn argument_error(kind: &Message, argument: &Message) -> Option<String> {
     kind.to_string().parse::<JobKind>().ok()?.orderable()?.check(&argument.to_string()).err()
 }

@@ -17,7 +17,7 @@ pub enum JobInput {
     /// A step of the node's join.
     #[default]
     Step,
-    /// Host work that the leader has planned.
+    /// A job that Muster's leader planned on its own, such as taking an etcd snapshot.
     Task(Box<Task>),
     /// A user-requested job, with its argument. The argument is empty if the job's kind takes none.
     Order(String),
@@ -46,7 +46,8 @@ pub enum JobState {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Evidence {
-    /// The text that the agent reported, marked as such, or the reason why the job was cancelled.
+    /// The agent's summary or error text, quoted as untrusted, or the reason why the job was
+    /// cancelled.
     pub message: Message,
     /// The etcd member list, if the job joined etcd.
     pub members: Vec<EtcdMember>,
@@ -168,8 +169,8 @@ impl Node {
         self.jobs.iter().filter(|job| job.is_open())
     }
 
-    /// Checks whether the job is not waiting for another job. User-requested jobs run one at a
-    /// time, in order.
+    /// Checks whether the job's dependency, if any, has succeeded. A user-requested job must also
+    /// wait for all earlier user-requested jobs to end.
     pub fn is_unblocked(&self, job: &Job) -> bool {
         // A dependency that is no longer recorded had succeeded; otherwise this job would have been
         // cancelled with it.
@@ -179,8 +180,8 @@ impl Node {
             && !(job.is_order() && earlier.any(|other| other.is_order() && other.is_open()))
     }
 
-    /// Withdraws the matching open jobs. User-requested jobs are cancelled; other jobs are dropped,
-    /// and planned again if needed.
+    /// Withdraws the unfinished jobs for which `is_meant` returns `true`. User-requested jobs are
+    /// cancelled with the reason `why`. Other jobs are dropped, and planned again if needed.
     pub(crate) fn withdraw_jobs(&mut self, is_meant: impl Fn(&Job) -> bool, why: Message, now_ms: u64) {
         let is_meant = |job: &Job| job.is_open() && is_meant(job);
         self.jobs.retain(|job| job.is_order() || !is_meant(job));
@@ -215,6 +216,6 @@ impl Node {
 pub enum Task {
     /// Take an etcd snapshot, encrypted to the key with this ID.
     TakeSnapshot(String),
-    /// Restore the settings that the machine has lost.
+    /// Correct drift in the machine's configuration, such as its kubeadm patches.
     ReconcileMachine(MachineSettings),
 }

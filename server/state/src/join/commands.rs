@@ -226,7 +226,8 @@ impl CompareTokens {
     }
 }
 
-/// Checks whether a difference is possible in the token's current state.
+/// Checks whether the observed difference between a bootstrap token's Secret and its record is
+/// consistent with the token's current state.
 fn is_possible(token: &BootstrapToken, differs: Option<TokenDifference>, now_ms: u64) -> bool {
     match differs {
         None => token.state == BootstrapTokenState::Present,
@@ -301,8 +302,8 @@ impl EvaluatePreflight {
     }
 }
 
-/// Replaces the server's own finding, which is the first in a preflight report. Returns `true` if
-/// no finding is fatal.
+/// Replaces the finding that the server adds to an agent's preflight report with `problem`, or
+/// removes it if `problem` is empty. Returns `true` if no finding is fatal.
 fn apply_server_finding(findings: &mut Vec<Finding>, problem: &str) -> bool {
     findings.retain(|finding| finding.check != SERVER_CHECK);
     let is_fit = !findings.iter().any(|finding| finding.fatal);

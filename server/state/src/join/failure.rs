@@ -16,8 +16,8 @@ pub enum Rule {
     StopAndAsk,
 }
 
-/// Returns the retry policy for a failure cause, based on whether it is fixed by waiting, new
-/// credentials, a reset or a user.
+/// Returns the retry policy for the cause of a failed join step. The policy depends on what fixes
+/// the cause: waiting, new credentials, a reset or user action.
 fn rule_of(cause: Cause) -> Rule {
     match cause {
         Cause::PinMismatch
@@ -74,8 +74,8 @@ pub fn rule_for(cause: &str, clean: bool) -> Rule {
     if clean { rule_of(cause.parse().unwrap_or(Cause::Unknown)) } else { Rule::StopAndAsk }
 }
 
-/// Returns the backoff before attempt `failures + 1`, in milliseconds. It starts at 5 s and doubles
-/// up to 5 min.
+/// Returns the delay before a join is retried after `failures` consecutive failures, in
+/// milliseconds. It starts at 5 s and doubles up to 5 min.
 pub fn backoff_ms(failures: u32) -> u64 {
     let doublings = failures.saturating_sub(1).min(6);
     (5_000_u64 << doublings).min(300_000)

@@ -36,9 +36,10 @@ pub struct ControlMaintenance {
 /// An action that a user can take on a cluster's maintenance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MaintenanceAction {
-    /// Starts no new work. Nodes whose maintenance has begun complete it.
+    /// Pauses maintenance, so that no new work starts. Nodes whose maintenance has already begun
+    /// complete it.
     Pause,
-    /// Ends a user's pause and all safety pauses.
+    /// Resumes maintenance, whether a user paused it or Muster did so automatically for safety.
     Resume,
     /// Stops the upgrade in its current state.
     CancelUpgrade,
@@ -197,7 +198,7 @@ pub struct UpgradeCluster {
     pub from: String,
     /// The releases to upgrade through, in order.
     pub releases: Vec<Release>,
-    /// Whether to also run outside the maintenance hours.
+    /// Whether the upgrade may also run outside the cluster's maintenance windows.
     pub any_hour: bool,
     /// Whether to skip the etcd snapshot before each version.
     pub no_snapshot: bool,

@@ -17,7 +17,8 @@ use crate::{
 /// How long the list of unavailable Nodes, which the leader collects while draining, is considered
 /// current.
 const ROUND_FRESH_MS: u64 = 15_000;
-/// How long a completed drain, or a healthy response from the etcd members, is considered current.
+/// How long Muster assumes that a drained Node is still empty, or that etcd members that responded
+/// are still healthy.
 const TRUSTED_MS: u64 = 60_000;
 /// The minimum time between reboots of a machine that still reports that it needs one.
 const REBOOT_INTERVAL_MIN_MS: u64 = 12 * 3_600_000;
@@ -31,7 +32,8 @@ impl Node {
             && !(self.facts.ephemeral_state && self.is_control_plane())
     }
 
-    /// Returns the jobs that the node still needs for the current upgrade version.
+    /// Returns the jobs that the node still needs to reach `version`, the Kubernetes version being
+    /// rolled out.
     fn needs(&self, upgrade: &ClusterUpgrade, version: Option<VersionNumbers>) -> Needs {
         let is_diskless = self.upgrades_by_reboot();
         // A diskless machine's image has only one version: the upgrade's last.

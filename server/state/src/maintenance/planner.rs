@@ -18,7 +18,8 @@ struct PoolCounts {
     down: u32,
     /// The number of machines in maintenance that will finish without user action.
     turns: u32,
-    /// Whether one machine has been upgraded, so that the others can follow in batches.
+    /// Whether the pool's canary (its first machine) has been upgraded, so that the others can
+    /// follow in batches.
     proved: bool,
     /// Whether one of the pool's machines is already in maintenance for the upgrade, not counting
     /// machines whose drain is slow.
@@ -36,11 +37,12 @@ struct Planner<'a> {
     stopped: Vec<usize>,
     /// Whether a control plane is in maintenance that will finish without user action.
     has_plane_turn: bool,
-    /// Whether this plan has already started a job or a drain on each machine.
+    /// For each machine, by index: whether this plan already starts a job or a drain on it.
     moved: Vec<bool>,
 }
 
-/// Plans the next maintenance moves. It is safe to apply all of them or only a prefix.
+/// Plans the next maintenance actions. It is safe to apply all of them, or to stop after any of
+/// them.
 pub fn plan(view: &View) -> Plan {
     let mut planner = Planner::new(view);
     (0..view.machines.len()).for_each(|at| planner.continue_machine(at));
@@ -83,7 +85,8 @@ impl<'a> Planner<'a> {
         self.view.machines.iter().enumerate()
     }
 
-    /// Checks whether new work may start, and records the wait reason if not.
+    /// Checks whether new maintenance may start, and records the reason for waiting if not. If
+    /// `keeps_hours` is set, it may start only within a maintenance window.
     fn may_begin(&mut self, keeps_hours: bool) -> bool {
         if self.view.paused {
             self.wait(Wait::Paused);
@@ -95,7 +98,8 @@ impl<'a> Planner<'a> {
         false
     }
 
-    /// Opens a job if the machine can take it now, and records the wait reason if not.
+    /// Plans a job of this kind for the machine at index `at` if the machine can run it now.
+    /// Otherwise records the reason for waiting.
     fn open(&mut self, at: usize, kind: JobKind) {
         let machine = &self.view.machines[at];
         let needs_lock = machine.control_plane && kind.lock().is_some();
@@ -187,8 +191,9 @@ impl<'a> Planner<'a> {
         self.plan.moves.extend(next.map(Move::Enter));
     }
 
-    /// Returns the next upgrade stage based on etcd's version: `if_fit` if etcd is compatible, or
-    /// `if_old` if etcd must first be upgraded to an intermediate version.
+    /// Returns the next upgrade stage: `if_fit` if etcd's version is compatible, or `if_old` if
+    /// etcd must first be upgraded to an intermediate version. Returns `None` and requests an
+    /// inspection of etcd if the upgrade must wait.
     fn etcd(&mut self, if_fit: Stage, if_old: Option<Stage>) -> Option<Stage> {
         match self.view.etcd {
             Etcd::Fit => return Some(if_fit),
@@ -200,8 +205,8 @@ impl<'a> Planner<'a> {
         None
     }
 
-    /// Opens a job of this kind on the next control plane. Returns `true` if no control plane still
-    /// needs it.
+    /// Plans an upgrade job of this kind for the next control plane that needs one. Returns `true`
+    /// if no control plane still needs one.
     fn control_planes(&mut self, kind: JobKind) -> bool {
         let needs = |it: &Machine| if kind == JobKind::UpgradeEtcd { it.needs.etcd } else { it.needs.control_plane };
         // The order is stable, so an interrupted control plane is picked again.
@@ -232,8 +237,9 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Starts a machine's maintenance if its pool's budget of unavailable machines allows it, and
-    /// records the wait reason if not.
+    /// Starts maintenance on the machine at index `at` if its pool's budget of unavailable machines
+    /// allows it, and otherwise records the reason for waiting. If `now` is set, the budget and the
+    /// cluster's health are ignored.
     fn begin(&mut self, at: usize, purpose: Purpose, now: bool) {
         let machine = &self.view.machines[at];
         let (pool, budget) = (self.pools[machine.pool], self.view.budgets[machine.pool]);

@@ -26,8 +26,8 @@ pub struct ClusterMaintenance {
     pub survey: String,
     /// When the last inspection of the cluster started.
     pub survey_ms: u64,
-    /// The nodes that were not Ready in the last drain round, and those that were cordoned without
-    /// a [`Turn`].
+    /// The nodes that the leader found unavailable in its last pass of draining Nodes: those that
+    /// were not Ready, and those that were cordoned outside a maintenance operation ([`Turn`]).
     pub unavailable: BTreeSet<NodeName>,
     /// When the leader's last pass of draining Nodes started. Its result is ignored for nodes whose
     /// current maintenance step began later.
@@ -92,13 +92,15 @@ pub struct ClusterUpgrade {
     pub run: u64,
     /// The stages that have begun, oldest first.
     pub stages: Vec<StageEntry>,
-    /// Whether the upgrade also runs outside the maintenance hours.
+    /// Whether the upgrade also runs outside the cluster's maintenance windows.
     pub any_hour: bool,
     /// Whether to skip the etcd snapshot before each version.
     pub no_snapshot: bool,
-    /// The etcd members that need the intermediate etcd upgrade before the current version.
+    /// The names of the etcd members that must be upgraded to an intermediate etcd version before
+    /// the current Kubernetes version is rolled out.
     pub old_members: Vec<String>,
-    /// The time before which cluster inspections are too old to be used for the upgrade.
+    /// The earliest start time of a cluster inspection whose result the upgrade may use, in Unix
+    /// milliseconds.
     pub survey_from_ms: u64,
     /// When the upgrade began.
     pub began_ms: u64,
@@ -163,9 +165,11 @@ pub struct NodeMaintenance {
     /// The error of the last maintenance job, if it failed. No new maintenance starts in the
     /// cluster until a user intervenes.
     pub failure: Option<Message>,
-    /// The [`ClusterUpgrade::run`] that `done` belongs to.
+    /// The rollout of one Kubernetes version ([`ClusterUpgrade::run`]) in which the jobs listed in
+    /// `done` succeeded.
     pub run: u64,
-    /// The jobs that have succeeded on the machine for the upgrade version that `run` identifies.
+    /// The upgrade jobs that have succeeded on the machine during the rollout of one Kubernetes
+    /// version, which the field `run` identifies.
     pub done: Vec<JobKind>,
     /// The [`ClusterUpgrade::number`] of the upgrade from which a user has excluded the machine.
     pub skipped_in: u64,
@@ -227,7 +231,7 @@ pub struct Turn {
     pub round_ms: u64,
     /// A description of the Pod that blocks the drain, and why.
     pub waits_for: Message,
-    /// Whether an event has reported the blocked drain.
+    /// Whether an event has already been emitted to report that the machine's drain is blocked.
     pub wait_told: bool,
     /// The machine's boot ID when it was instructed to reboot.
     pub boot_id: Option<String>,

@@ -17,8 +17,8 @@ use crate::{
 
 /// The maximum number of items kept in each list of a stored cluster inspection result.
 const LISTED_MAX: usize = 64;
-/// The maximum number of unfinished maintenance operations of removed nodes that are kept per
-/// cluster: enough for one batch of a large pool.
+/// The maximum number of unfinished maintenance operations that a cluster keeps for its removed
+/// nodes. This is enough for all nodes of a large pool that can be in maintenance at once.
 const LEFT_TURNS_MAX: usize = 1_000;
 /// The backoff that is added for each consecutive failure to inspect a cluster or drain Nodes, and
 /// the maximum backoff.
@@ -61,8 +61,8 @@ impl State {
         }
     }
 
-    /// Halts the cluster's maintenance because this node failed. After a cancelled upgrade there is
-    /// nothing to halt, and the node only stays cordoned.
+    /// Records that this node's maintenance failed, which halts the cluster's maintenance. If the
+    /// failure belongs to an upgrade that was already cancelled, the node only stays cordoned.
     pub(crate) fn fail_maintenance(&mut self, id: &NodeId, why: Message) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));

@@ -11,16 +11,17 @@ pub struct View {
     pub stage: Option<Stage>,
     /// Whether a user or Muster has paused the cluster's maintenance.
     pub paused: bool,
-    /// Whether the current time is within the maintenance hours.
+    /// Whether the current time is within one of the cluster's maintenance windows.
     pub in_hours: bool,
     /// The compatibility of etcd with the upgrade version.
     pub etcd: Etcd,
-    /// Whether the etcd members that need the intermediate upgrade are known, and the machines have
-    /// pulled its image.
+    /// Whether the upgrade has already recorded all etcd members that must first be upgraded to an
+    /// intermediate etcd version, and the machines have pulled that version's image.
     pub has_etcd_step: bool,
     /// Whether an etcd member has joined or was upgraded since etcd was last inspected.
     pub etcd_has_changed: bool,
-    /// Whether the etcd snapshot for this version has been taken, or none is required.
+    /// Whether the etcd snapshot that precedes the rollout of the current Kubernetes version has
+    /// been taken, or none is required.
     pub has_snapshot: bool,
     /// Whether all API servers report the new version, and the cluster's settings have been
     /// reconciled since the last API server was upgraded.
@@ -71,9 +72,9 @@ pub struct Machine {
     pub unsafe_to_drain: bool,
     /// Whether a user has excluded the machine from the upgrade and from its pool's budget.
     pub skipped: bool,
-    /// The jobs that the machine still needs for the current upgrade version.
+    /// The jobs that the machine still needs to reach the Kubernetes version being rolled out.
     pub needs: Needs,
-    /// Whether the machine's kubelet was upgraded to the current upgrade version.
+    /// Whether the machine's kubelet was upgraded to the Kubernetes version being rolled out.
     pub upgraded: bool,
     /// The drain or reboot that a user has requested, if any.
     pub asked: Option<MaintenanceRequest>,
@@ -100,7 +101,7 @@ pub struct Machine {
     pub failed: bool,
 }
 
-/// The jobs that a machine still needs for one upgrade version.
+/// The jobs that a machine still needs to be upgraded to one Kubernetes version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Needs {
     /// Whether the job `fetch-binaries` is needed.
@@ -139,7 +140,7 @@ pub enum Wait {
     EtcdTooOld,
     /// A user or Muster has paused the cluster's maintenance.
     Paused,
-    /// The current time is outside the maintenance hours.
+    /// The current time is outside the cluster's maintenance windows.
     Hours,
     /// The machine's agent cannot be given its job.
     Unable(usize),

@@ -267,9 +267,9 @@ impl RetryNode {
         Ok(())
     }
 
-    /// Carries the init lock over to the new join attempt, which resumes `kubeadm init`. If a user
-    /// has released the lock, the node restarts its join instead, because another node may have
-    /// initialised the cluster.
+    /// Extends the node's hold on the `init` lock to its new join attempt, so that it can resume
+    /// `kubeadm init`. If a user has released the lock, the node restarts its join instead, because
+    /// another node may have initialised the cluster.
     fn carry_init_lock(&self, state: &mut State) {
         let Some(node) = state.nodes.get_mut(&self.node) else { return };
         if node.current_step().is_none_or(|step| step.kind != JobKind::Init) {

@@ -17,14 +17,14 @@ pub enum NodeProblem {
     PreflightFailing,
     /// The node has joined, but its agent reports that the kubelet is not running.
     KubeletDown,
-    /// The node was Ready and no longer is, for any other reason.
+    /// The node was Ready and no longer is, for a reason other than a stopped kubelet.
     NotReady,
 }
 
 impl Node {
     /// Returns how and when the node's agent disconnected, if the disconnection is unexpected.
-    /// Returns `None` if the agent has never connected, is locked out, or ran only to join its
-    /// machine.
+    /// Returns `None` if the agent has never connected or ran only to join its machine, or if the
+    /// node is denied or locked (quarantined).
     pub fn disconnection(&self) -> Option<Disconnection> {
         let is_expected = !matches!(
             self.phase,

@@ -96,7 +96,7 @@ pub struct Identity {
     pub generation: u64,
     /// The SHA-256 of the identity key's SPKI.
     pub key: Digest,
-    /// The PKCS#10 request, as DER.
+    /// The PKCS#10 certificate request for the node's current identity key, as DER.
     pub csr: Bytes,
     /// The HPKE public key to which the node's secrets are sealed.
     pub sealing_key: Bytes,
@@ -132,7 +132,7 @@ impl Identity {
 pub struct NextIdentity {
     /// The SHA-256 of the new key's SPKI.
     pub key: Digest,
-    /// The PKCS#10 request, as DER.
+    /// The PKCS#10 certificate request for the node's renewed identity key, as DER.
     pub csr: Bytes,
     /// The certificate for the new key, once issued.
     pub certificate: Option<Certificate>,
@@ -150,7 +150,8 @@ pub struct Instances {
     pub last: u64,
     /// The ID of the previous process.
     pub before: u64,
-    /// The number of consecutive times that a replaced process has reconnected.
+    /// The number of consecutive times that an agent process has reconnected after another process
+    /// replaced it.
     pub returns: u32,
 }
 
@@ -274,7 +275,7 @@ pub struct Node {
     /// The labels and taints that Muster has set on the Node object.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub labelling: Labelling,
-    /// The timestamps of the node's drift checks.
+    /// When the node's settings and labels were last checked for configuration drift.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub drift: crate::record::NodeDrift,
     /// The state of the node's drain, reboot or upgrade.
@@ -362,8 +363,9 @@ impl Node {
             && self.steps.iter().all(|step| step.state == JobState::Done || step.kind == JobKind::WaitReady)
     }
 
-    /// Checks whether the agent may tunnel connections from Muster to its cluster: the node is a
-    /// joined, unlocked control plane that has a verified key and is not simulated.
+    /// Checks whether Muster may reach the node's cluster through a tunnel over this node's agent.
+    /// The node must be a joined, unlocked control plane that has a verified key and is not
+    /// simulated.
     pub fn may_tunnel(&self) -> bool {
         self.is_control_plane()
             && self.has_joined()

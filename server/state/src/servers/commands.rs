@@ -54,9 +54,9 @@ impl ApproveServer {
 pub struct CompareState {
     /// The ID of the reporting voter.
     pub server: u64,
-    /// The index of the last log entry in the window.
+    /// The index of the last entry in the range of Raft log entries that was hashed.
     pub index: u64,
-    /// The hash of the state's changes in the window.
+    /// The hash of the state changes made by the range of Raft log entries that ends at `index`.
     pub seen: Digest,
 }
 
@@ -89,7 +89,8 @@ impl CompareState {
     }
 }
 
-/// Emits an event, once, when a server diverges from the quorum or when no hash has a quorum.
+/// Emits an event when a server's state hash is first found to differ from the quorum's, or when
+/// the voters fail to agree on a hash.
 fn emit_divergence_events(state: &mut State, index: u64, before: &Comparison, after: &Comparison) {
     if after.disputed && !before.disputed {
         let text = msg::states_disputed(&index);
@@ -174,7 +175,7 @@ impl FinishServerUpgrade {
 pub struct IssueServerCertificate {
     /// The ID of the server.
     pub server: u64,
-    /// The key that the certificate was issued for.
+    /// The digest of the server identity key that the certificate was issued for.
     pub key: Digest,
     /// The signed certificate.
     pub certificate: Certificate,
@@ -261,7 +262,7 @@ pub struct RemoveServer {
     pub server: u64,
     /// Whether to remove the server even if the remaining voters may not form a quorum.
     pub force: bool,
-    /// The reason, which is recorded in an event.
+    /// The reason for removing the server, which is recorded in an event.
     pub reason: String,
 }
 
@@ -299,7 +300,8 @@ impl RemoveServer {
     }
 }
 
-/// Revokes the user account that was created for the server's host because the server was a voter.
+/// Revokes the user account that represents root on the host of server `id`. If that account is the
+/// last administrator, keeps it and emits a warning.
 fn revoke_host_user(state: &mut State, id: u64, context: Context) {
     let name = host_user(id);
     if state.is_last_administrator(&name) {
@@ -310,8 +312,8 @@ fn revoke_host_user(state: &mut State, id: u64, context: Context) {
     }
 }
 
-/// Checks that another voter can decrypt every secret. Even `force` cannot remove the last such
-/// voter, because the fleet's secrets would be lost.
+/// Checks that a voter other than server `id` holds all data keys. Even a forced removal must pass
+/// this check, because the fleet's secrets would otherwise be lost.
 fn check_key_holder_remains(state: &State, id: u64) -> Result<(), Refusal> {
     let mut others =
         state.servers_with_approval_status(ServerStatus::Voter).filter(|server| server.id != id).peekable();
@@ -325,7 +327,8 @@ fn check_key_holder_remains(state: &State, id: u64) -> Result<(), Refusal> {
     Err(Refusal::ServerStatus { server: id, problem })
 }
 
-/// Prunes the oldest tombstones of removed servers if there are too many. Always keeps `newest`.
+/// Deletes the oldest records of removed servers if there are too many. Always keeps the record of
+/// the server with the ID `newest`.
 fn prune_tombstones(state: &mut State, newest: u64) {
     let mut removed: Vec<(u64, u64)> = state
         .servers

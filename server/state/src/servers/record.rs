@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Bytes, Digest, TokenId, record::Certificate, version::Version};
 
-/// The state hashes that the voters reported for one window of the log.
+/// The state hashes that the voters reported for one range of Raft log entries. They are compared
+/// to detect a diverged replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Comparison {
-    /// The hash of each server's state changes in the window, by server ID. It does not depend on
-    /// the server's binary version.
+    /// Each server's hash of the state changes in the compared range of the Raft log, by server ID.
+    /// The hash does not depend on the server's binary version.
     pub seen: BTreeMap<u64, Digest>,
     /// The hash that a quorum of voters reported, once there is one. It never changes afterwards.
     pub agreed: Option<Digest>,
@@ -26,7 +27,8 @@ impl Comparison {
         self.agreed.as_ref().is_some_and(|agreed| agreed != digest)
     }
 
-    /// Sets `agreed` or `disputed`, if enough voters have reported.
+    /// Sets `agreed` if a majority of `voters` reported the same state hash, or `disputed` if all
+    /// of them have reported and no hash has a majority.
     pub(crate) fn decide(&mut self, voters: &BTreeSet<u64>) {
         if self.agreed.is_some() {
             return;
@@ -54,7 +56,8 @@ pub enum ServerStatus {
     Voter,
     /// The server is leaving or has left permanently. Its ID is never reused.
     Removed {
-        /// Whether a user has accepted that the remaining voters may not form a quorum.
+        /// Whether a user forced the server's removal, accepting that the remaining voters may not
+        /// form a quorum.
         forced: bool,
     },
 }
@@ -104,7 +107,7 @@ pub struct ServerRecord {
     pub sealing_key: Bytes,
     /// The `host:port` of the server's peer listener.
     pub address: String,
-    /// The URLs of the server's other listeners.
+    /// The URLs of the server's listeners for enrolment, node agents and users.
     pub urls: ServerUrls,
     /// The version of the server's binary.
     pub version: String,

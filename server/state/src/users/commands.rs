@@ -26,8 +26,8 @@ pub struct AddUser {
     pub key: Digest,
     /// The user's role.
     pub role: UserRole,
-    /// Set if a voter is registering root on its own host as the user `server-<number>`: the ID of
-    /// that voter. An existing user of that name is replaced.
+    /// The ID of the voter that is registering its host's root account as the user
+    /// `server-<number>`, replacing any existing user of that name. `None` for other users.
     pub server: Option<u64>,
 }
 
@@ -68,8 +68,8 @@ impl AddUser {
     }
 }
 
-/// Authorises and audits issuing a user one client certificate for a cluster's API. A voter unseals
-/// the cluster's CA key only after this command is committed.
+/// Authorises the issuance of one Kubernetes client certificate to a user, and records it in the
+/// audit log. A voter decrypts the cluster's CA key only after this command is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseClusterCertificate {
@@ -88,7 +88,8 @@ pub struct ReleaseClusterCertificate {
     pub key: Digest,
     /// The certificate's expiry, in Unix milliseconds.
     pub not_after_ms: u64,
-    /// Whether the role bindings for the users' groups are also applied to the cluster.
+    /// Whether the caller also creates the RBAC bindings for Muster's user groups in the cluster.
+    /// Recorded in the audit log.
     pub binds: bool,
 }
 
@@ -151,9 +152,9 @@ impl RenewUser {
 pub struct RevokeUser {
     /// The user's name.
     pub name: String,
-    /// If set, also revokes the users, tokens and join commands that the revoked user created (see
-    /// [`State::grants_of`]). They are revoked atomically, so none can be used to create more in
-    /// the meantime. The value is the name of the requesting user, who is exempt.
+    /// The name of the requesting user, if the revocation should cascade. The users, tokens and
+    /// join commands that the revoked user created (see [`State::grants_of`]) are then revoked in
+    /// the same atomic step, except for the requesting user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_all_but: Option<String>,
 }

@@ -11,17 +11,18 @@ use crate::{
 /// A credential or account that a user created and that is still valid.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grant {
-    /// A user who is not revoked.
+    /// The name of a user account that was added by another user and is not revoked.
     User(String),
     /// An enrolment token.
     Token(TokenId),
     /// A token with which a server can request to join.
     ServerToken(TokenId),
-    /// The bootstrap token of a join command that is, or will become, valid.
+    /// The ID of the bootstrap token in a join command that the user created. The token is valid
+    /// now or will become valid.
     JoinLine(TokenId),
     /// A server that is a member of the fleet.
     Server(u64),
-    /// A number of backups, each containing all keys that existed at the time.
+    /// The number of backups that the user took. Each contains all keys that existed at the time.
     Backups(u64),
 }
 
@@ -76,8 +77,9 @@ impl State {
     }
 
     /// Returns the valid credentials and accounts that user `name` created, each with its creator.
-    /// Also follows the users that `name` added, even if they are revoked. The requesting user
-    /// `asker` and everything that `asker` created are excluded, unless `asker` is `name`.
+    /// Includes, recursively, those created by the users that `name` added, even by revoked ones.
+    /// Excludes the requesting user `asker` and everything that `asker` created, unless `asker` is
+    /// `name`.
     pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name, asker]), vec![name], Vec::new());
         while let Some(maker) = open.pop() {

@@ -9,9 +9,9 @@ use crate::{ClusterId, Digest, State, TokenId};
 /// A user's role. Each role includes the permissions of the roles before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum UserRole {
-    /// Can read and watch.
+    /// A viewer can read and watch resources.
     Viewer,
-    /// Can also approve, deny, retry and lock machines.
+    /// An approver has a viewer's permissions, and can also approve, deny, retry and lock machines.
     Approver,
     /// Has full access.
     Admin,

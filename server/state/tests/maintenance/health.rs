@@ -107,7 +107,7 @@ fn node_causing_a_dns_failure_may_be_drained_unless_another_condition_is_unhealt
 }
 
 #[test]
-fn failed_control_plane_upgrade_is_retried_despite_outage() {
+fn failed_control_plane_upgrade_can_be_retried_while_cluster_health_is_unknown() {
     for mut fleet in [Fleet::single(), Fleet::new()] {
         fleet.world.done(upgrade(&[NEW]));
         let job = fleet.run_to(&id(1), JobKind::UpgradeControlPlane);

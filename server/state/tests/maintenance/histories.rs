@@ -344,7 +344,7 @@ impl History {
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "how long the test runs")]
-fn random_histories_respect_disruption_limits_and_terminate() {
+fn maintenance_respects_disruption_limits_and_finishes_under_random_event_sequences() {
     let histories = std::env::var("MAINTENANCE_HISTORIES").map_or(3_000, |count| count.parse().expect("a number"));
     // Regression seed: a turn started in the same plan that ended an upgrade, while a machine was
     // skipped.

@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::{Backend, Batch, Visit};
 use crate::Error;
 
-/// A recorded operation.
+/// An operation that the in-memory backend records, so that tests can check the order of writes,
+/// syncs and acknowledgements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     Write,
@@ -47,7 +48,7 @@ impl Memory {
         locked(&self.events).push(event);
     }
 
-    /// Blocks syncs while `hold` is true.
+    /// Makes calls to `sync` block if `hold` is true, and unblocks them if it is false.
     pub fn hold_syncs(&self, hold: bool) {
         self.slow.store(hold, Ordering::Release);
     }

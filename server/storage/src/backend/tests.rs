@@ -139,7 +139,7 @@ fn random_writes_match_in_memory_model() {
 }
 
 #[test]
-fn second_open_fails_while_locked() {
+fn opening_the_backend_fails_while_it_is_already_open() {
     let temp_dir = tempfile::tempdir().unwrap();
     let _first = open(&temp_dir);
     assert!(Segments::open(temp_dir.path()).is_err());

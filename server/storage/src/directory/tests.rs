@@ -115,7 +115,7 @@ fn directory_written_by_a_pre_release_build_is_rejected_and_left_untouched() {
 }
 
 #[test]
-fn marker_format_is_stable() {
+fn content_of_the_format_marker_file_is_stable() {
     let temp_dir = tempfile::tempdir().unwrap();
     DataDirectory::open(temp_dir.path()).unwrap().log(make).unwrap();
     assert_eq!(fs::read_to_string(temp_dir.path().join(MARKER)).unwrap(), "muster data 6\n");

@@ -21,7 +21,8 @@ use crate::thread::end;
 /// waits for its appends, so batches are usually small.
 const BATCH_OPERATIONS_MAX: usize = 256;
 
-/// The operations of the current iteration that are not yet durable or answered.
+/// The operations in the storage thread's current batch that are still waiting for a sync or a
+/// reply.
 #[derive(Default)]
 struct PendingBatch {
     waiting: Vec<Done>,
@@ -35,7 +36,7 @@ pub(super) struct Writer<B> {
     pub(super) queue: mpsc::Receiver<Operation>,
     pub(super) committed: Committed,
     pub(super) high_water_mark: Option<HighWaterMark>,
-    /// The number of the last batch.
+    /// The sequence number of the last write batch.
     pub(super) batches: u64,
     pub(super) counters: Arc<Counters>,
 }
@@ -179,8 +180,9 @@ impl<B: Backend> Writer<B> {
         Ok(())
     }
 
-    /// Returns the sync `error` unchanged. Retries the sync only if a test has injected that as a
-    /// deliberate bug: a successful second fsync does not mean that the data is durable.
+    /// Returns the sync `error` without retrying, because a successful second fsync does not mean
+    /// that the data is durable. With the `planted-bug-fsync-retried` feature, retries the sync as
+    /// an injected bug.
     fn sync_again(&mut self, error: Error) -> Result<(), Error> {
         if cfg!(feature = "planted-bug-fsync-retried") { self.backend.sync() } else { Err(error) }
     }

@@ -102,7 +102,7 @@ fn missing_record_is_detected_at_any_position() {
 }
 
 #[test]
-fn record_from_divergent_log_is_detected() {
+fn record_copied_from_a_different_log_is_detected_as_corruption() {
     let mut other = Fixture::with_records(0..2);
     other.write(|log, batch| log.append(batch, 2, b"another history")).unwrap();
     other.write(|log, batch| log.append(batch, 3, &payload(3))).unwrap();

@@ -75,7 +75,7 @@ fn value_of_wrong_kind_is_rejected() {
 }
 
 #[test]
-fn newer_format_is_reported() {
+fn record_in_a_newer_format_is_rejected_with_a_format_error() {
     let (mut record, _) = encode_record(5, &[0; 32], b"x").unwrap();
     record.truncate(record.len() - 32);
     record[0] = FORMAT + 1;

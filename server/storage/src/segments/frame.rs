@@ -10,7 +10,7 @@ const MAGIC: &[u8; 8] = b"MUSTSEGM";
 pub(super) const HEADER_BYTES: usize = 8 + 8 + 4;
 /// The size of a frame's length and checksum.
 const HEAD_BYTES: usize = 4 + 4;
-/// The value length that marks a deletion.
+/// The sentinel that is stored in place of a value's length to mark the key as deleted.
 const REMOVED: u32 = u32::MAX;
 
 /// Encodes the header of a segment whose first frame has the sequence number `first`.

@@ -24,7 +24,7 @@ fn damage(temp_dir: &tempfile::TempDir, index: u64) {
 }
 
 #[test]
-fn newest_two_are_kept_and_newest_is_returned() {
+fn two_newest_snapshots_are_kept_and_the_newest_one_is_loaded() {
     let (_temp_dir, snapshots) = mk_saved(&[10, 30, 20]);
     assert_eq!(snapshots.indices().unwrap(), [20, 30]);
     assert_eq!(snapshots.newest(Some(30)).unwrap(), Some(mk_snapshot(30)));
@@ -83,7 +83,7 @@ fn purged_log_without_snapshot_is_error() {
 }
 
 #[test]
-fn file_with_wrong_index_is_rejected() {
+fn snapshot_is_rejected_if_its_file_name_has_the_wrong_log_index() {
     let (temp_dir, snapshots) = mk_saved(&[10]);
     fs::rename(temp_dir.path().join(file_name(10)), temp_dir.path().join(file_name(99))).unwrap();
     assert!(snapshots.newest(Some(10)).is_err());

@@ -177,7 +177,7 @@ fn operation_with_unknown_outcome_is_accepted_whether_or_not_it_took_effect() {
 }
 
 #[test]
-fn objects_are_checked_independently() {
+fn linearizability_is_checked_separately_for_each_object() {
     let mut mixed = history(LOCK, &[(1, Op::Grant { node: 0 }, answered(2, Answer::Done))]);
     mixed.operations.extend(history(COUNTER, &[(3, Op::Add { serial: 1 }, answered(4, Answer::Done))]).operations);
     assert_eq!(mixed.verify(), Ok(()));

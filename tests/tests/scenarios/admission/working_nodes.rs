@@ -7,7 +7,7 @@ use super::{Fixture, prod, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn suggested_command_admits_a_machine_with_duplicate_hardware_ids_and_keeps_the_original() -> Result<()> {
+fn suggested_command_admits_a_machine_with_duplicate_hardware_ids_alongside_the_original() -> Result<()> {
     let fixture = Fixture::new()?;
     let first = fixture.worker("w1")?;
     let duplicate = fixture.boot(fixture.machine("duplicate")?.with_hardware_of(&first), None)?;
@@ -99,7 +99,7 @@ async fn machines_sharing_mac_address_both_enrol_by_token() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn returning_worker_is_not_moved_to_another_cluster() -> Result<()> {
+fn bulk_approval_of_reenrolled_workers_refuses_to_move_one_to_another_cluster() -> Result<()> {
     let fixture = Fixture::new()?;
     let mut worker = fixture.worker("w1")?;
     ClusterFile::new("stage").pool("worker", "worker", "token", &[]).apply(&fixture)?;

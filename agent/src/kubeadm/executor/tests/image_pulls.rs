@@ -32,7 +32,7 @@ async fn images_after(end: Option<bool>, next_boot: &str, resumed: Option<bool>)
 }
 
 #[tokio::test]
-async fn only_newly_pulled_images_are_removed_if_the_machine_rebooted_before_they_were_flushed() {
+async fn reboot_before_images_are_flushed_to_disk_removes_only_the_newly_pulled_images() {
     assert_eq!(images_after(None, "second", None).await, [PRELOADED, WORKLOAD]);
     assert_eq!(images_after(None, "second", Some(false)).await, [PRELOADED, WORKLOAD]);
 }

@@ -15,7 +15,7 @@ async fn inspect_reports_current_kubelet_version() {
 }
 
 #[tokio::test]
-async fn kubectl_is_required_only_for_control_plane_strategic_patches() {
+async fn kubectl_is_required_only_on_a_control_plane_node_that_has_strategic_merge_patches() {
     use muster_cluster::Role::{ControlPlane, Worker};
     for (role, patch, expected) in
         [(ControlPlane, "etcd.yaml", true), (ControlPlane, "etcd+json.yaml", false), (Worker, "etcd.yaml", false)]

@@ -48,7 +48,7 @@ async fn preexisting_static_pod_survives_reset() {
 }
 
 #[tokio::test]
-async fn reset_deletes_copies_of_kubeadm_manifests_and_keeps_others() {
+async fn reset_deletes_manifests_that_duplicate_a_kubeadm_static_pod_and_keeps_other_manifests() {
     let (vip, hidden) = ("/etc/kubernetes/manifests/vip.yaml", "/etc/kubernetes/manifests/.etcd.yaml.swp");
     let list = "kind: PodList\nitems:\n- metadata: {name: kube-apiserver, namespace: kube-system}\n";
     let listed = "/etc/kubernetes/manifests/all.json";
@@ -87,7 +87,7 @@ async fn truncated_kubelet_certificate_is_replaced_with_the_previous_one() {
 }
 
 #[tokio::test]
-async fn empty_serving_certificate_is_deleted_with_its_key() {
+async fn kubelet_serving_certificate_and_key_are_both_deleted_if_either_file_is_empty() {
     let [certificate, key] = crate::kubeadm::kubelet_certificate::SERVING;
     for (contents, is_kept) in [(["", ""], false), (["pem", ""], false), (["", "pem"], false), (["pem", "pem"], true)] {
         let host = with(&[(certificate, contents[0]), (key, contents[1])]);

@@ -73,7 +73,7 @@ async fn reboot_completes_when_node_is_ready_with_new_boot_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn marker_file_that_survives_a_reboot_requests_another_only_if_its_package_list_changes() {
+async fn reboot_required_file_left_after_a_reboot_requests_another_only_if_its_packages_change() {
     let host = with_node("b2", "True");
     host.write_atomic("/run/reboot-required", 0, b"").unwrap();
     reboot("b2", &host, 1).await;
@@ -83,7 +83,7 @@ async fn marker_file_that_survives_a_reboot_requests_another_only_if_its_package
 }
 
 #[tokio::test]
-async fn reboot_required_file_is_detected_as_a_change_and_its_packages_are_reported() {
+async fn creating_the_reboot_required_file_is_detected_and_the_packages_that_need_a_reboot_are_reported() {
     let host = Arc::new(FakeHost { missing: "needs-restarting", ..FakeHost::default() });
     let kubeadm = Kubeadm::new(host.clone());
     let before = kubeadm.stamp();

@@ -150,7 +150,7 @@ fn user_certificate_is_rejected_by_node_listener() {
 }
 
 #[test]
-fn identity_with_mismatched_key_is_rejected() {
+fn tls_identity_is_rejected_if_its_key_does_not_match_its_certificate() {
     let fleet = mk_fleet();
     let mut stolen = fleet.identity(Role::Server, "1");
     stolen.key = fleet.identity(Role::Server, "1").key;
@@ -158,7 +158,7 @@ fn identity_with_mismatched_key_is_rejected() {
 }
 
 #[test]
-fn replaced_identity_is_used_in_next_handshake() {
+fn next_handshake_presents_the_new_certificate_after_the_tls_identity_is_replaced() {
     let fleet = mk_fleet();
     let cell = Arc::new(IdentityCell::new(fleet.identity(Role::Server, "1")).unwrap());
     let before = cell.peer();

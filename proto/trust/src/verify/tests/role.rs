@@ -26,7 +26,7 @@ fn listener_accepts_only_certificates_with_the_role_that_it_serves() {
 }
 
 #[test]
-fn wrong_role_from_trusted_intermediate_is_rejected() {
+fn certificate_with_the_wrong_role_is_rejected_even_if_its_issuer_is_trusted() {
     let fleet = mk_fleet();
     let leaf = mk_leaf(&mk_leaf_params(Role::User, "o"), &fleet.node);
     let error = listener(&fleet, Role::Node).check(&leaf.der, now()).unwrap_err();
@@ -77,7 +77,7 @@ fn missing_client_auth_usage_is_rejected() {
 }
 
 #[test]
-fn certificate_with_two_identities_is_rejected() {
+fn certificate_with_two_spiffe_ids_is_rejected() {
     let fleet = mk_fleet();
     let mut params = mk_leaf_params(Role::Node, "n");
     params.subject_alt_names.push(uri(&format!("spiffe://{FLEET}/node/m")));
@@ -103,7 +103,7 @@ fn leaf_expiry_is_checked_but_intermediate_expiry_is_not() {
 }
 
 #[test]
-fn during_rotation_both_intermediates_are_trusted_and_expiry_is_reported_for_either() {
+fn verifier_with_two_intermediates_accepts_valid_leaves_and_rejects_expired_leaves_of_both() {
     let fleet = mk_fleet();
     let next = mk_intermediate(&fleet.root, Role::Node, 1000);
     let both = vec![fleet.node.der().clone(), next.der().clone()];
@@ -119,7 +119,7 @@ fn during_rotation_both_intermediates_are_trusted_and_expiry_is_reported_for_eit
 }
 
 #[test]
-fn verifier_requires_valid_anchor() {
+fn creating_a_verifier_fails_unless_its_trust_anchor_is_a_valid_ca_certificate() {
     let fleet = mk_fleet();
     let make = |anchors| RoleVerifier::new(Role::Node, FLEET, anchors).unwrap_err();
     assert_eq!(make(vec![]), VerifyError::NoAnchor);

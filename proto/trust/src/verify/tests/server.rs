@@ -54,7 +54,7 @@ fn removed_server_is_rejected_while_other_servers_are_accepted() {
 }
 
 #[test]
-fn chain_order_after_leaf_is_ignored() {
+fn chain_is_accepted_with_its_ca_certificates_in_any_order() {
     let fleet = mk_fleet();
     let mut rest = fleet.rest();
     rest.reverse();
@@ -120,7 +120,7 @@ fn root_reissued_with_same_key_is_accepted() {
 }
 
 #[test]
-fn pin_of_intermediate_is_rejected() {
+fn server_is_rejected_if_the_client_pins_an_intermediate_instead_of_the_root() {
     let fleet = mk_fleet();
     let expected = pin_of(&fleet.server);
     for anchor in [Anchor::Pin(expected), Anchor::Root(fleet.server.der().clone())] {
@@ -292,7 +292,7 @@ fn expired_intermediate_or_root_is_rejected() {
 }
 
 #[test]
-fn missing_or_duplicate_identity_is_rejected() {
+fn server_certificate_is_rejected_unless_it_has_exactly_one_spiffe_id() {
     let fleet = mk_fleet();
     let mut params = mk_leaf_params(Role::Server, "1");
     params.subject_alt_names.push(uri("spiffe://other/server/1"));

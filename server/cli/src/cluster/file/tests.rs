@@ -174,7 +174,7 @@ fn missing_and_mistyped_fields_are_reported() {
 }
 
 #[test]
-fn values_invalid_for_kubernetes_are_rejected_early() {
+fn invalid_versions_addresses_and_names_are_rejected_when_the_file_is_read() {
     check_refused(&FILE.replace("v1.36.2", "v1.36"), "cluster.yaml:5:26: \"v1.36\" is not a Kubernetes version");
     check_refused(&FILE.replace(":6443", ""), "cluster.yaml:5:45: endpoint \"k8s.prod\" has no port");
     check_refused(&FILE.replace("/16", "/33"), "cluster.yaml:5:");
@@ -198,7 +198,7 @@ fn control_plane_pool_rejects_token_admission() {
 }
 
 #[test]
-fn token_unsafe_discovery_and_skipping_ca_verification_must_be_set_together() {
+fn discovery_mode_token_unsafe_and_the_option_to_skip_ca_verification_require_each_other() {
     check_refused(
         &FILE.replace("      unsafeSkipCAVerification: true\n", ""),
         "cluster.yaml:14:18: token-unsafe lets anyone",

@@ -18,8 +18,8 @@ pub(crate) fn find_condition(all: &[Condition], kind: impl Into<&'static str>) -
     all.iter().find(|condition| condition.r#type == kind)
 }
 
-/// Returns the cluster's unhealthy conditions with their types. A condition comes before those that
-/// it can cause to fail.
+/// Returns the cluster's unhealthy conditions with their types, ordered so that causes come before
+/// their effects.
 pub(crate) fn unhealthy(cluster: &Cluster) -> impl Iterator<Item = (ClusterCondition, &Condition)> {
     cluster.conditions.iter().filter(|it| !is_healthy(it)).filter_map(|it| Some((it.r#type.parse().ok()?, it)))
 }
@@ -39,7 +39,7 @@ pub(crate) fn health(cluster: &Cluster) -> String {
     }
 }
 
-/// Adds a section with a row for each condition, if there is any.
+/// Adds a table of the status conditions in `all` to `fields`. Does nothing if `all` is empty.
 pub(crate) fn add_conditions(fields: &mut Fields, all: &[Condition], now: Timestamp) {
     let mut table = Table::new(["TYPE", "STATUS", "REASON", "AGE", "NODES", "MESSAGE"]);
     for it in all {

@@ -1,5 +1,5 @@
-//! Formatting of pools and cluster locks. A node holds a lock while it performs an operation that
-//! only one node at a time may perform.
+//! Formatting of pools and cluster locks. A cluster lock restricts an operation to one node at a
+//! time.
 
 use jiff::Timestamp;
 use muster_cluster::{Admission, Pool};

@@ -29,7 +29,8 @@ pub(crate) trait Item: Serialize + Clone {
     /// own stream.
     const WATCHED: Kind = Kind::Unspecified;
 
-    /// Converts a watch item into the resources that it represents.
+    /// Extracts the resources of this type from an item of the `Watch` stream. One item can yield
+    /// several, such as the pools of a cluster.
     fn of(_: put::Item) -> Vec<Self> {
         Vec::new()
     }
@@ -54,7 +55,8 @@ pub(crate) trait Item: Serialize + Clone {
         false
     }
 
-    /// Returns a note to print with this resource's suggested command, or in place of it.
+    /// Returns a note for the user about this resource, if any. It is printed below the table, next
+    /// to any suggested command.
     fn note(&self) -> Option<String> {
         None
     }
@@ -302,7 +304,8 @@ fn print_next_steps<T: Item>(items: &[T], console: &mut Console) {
     }
 }
 
-/// Prints resources as they change, as rows under a single header or as one document each.
+/// A printer for `muster get --watch`. It prints each changed resource as a table row under a
+/// single header, or as a separate JSON or YAML document.
 #[derive(Debug, Default)]
 pub(crate) struct WatchPrinter {
     /// The text last printed for each resource. Used to avoid printing unchanged resources again

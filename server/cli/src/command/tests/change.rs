@@ -250,7 +250,7 @@ async fn creating_a_token_bound_to_a_node_prints_only_the_enrolment_command() {
 }
 
 #[tokio::test]
-async fn token_create_warns_if_approval_is_still_required() {
+async fn token_create_warns_if_machines_that_use_the_token_will_still_need_approval() {
     let admits_by = |admission: &str| {
         let mut world = mk_world();
         let spec = ClusterSpec { admission: admission.parse().ok(), ..mk_spec("prod") };
@@ -372,7 +372,7 @@ async fn join_command_prints_the_kubeadm_command_and_explains_how_the_csr_is_app
 }
 
 #[tokio::test]
-async fn snippets_use_values_from_server_status() {
+async fn snippet_contains_the_server_address_and_ca_pin() {
     let result = run("snippet kernel-args", mk_world()).await;
     assert_eq!(result.out, format!("muster.server=192.0.2.1:9443 muster.ca={PIN}\n"));
     let (_directory, path) = mk_file(&format!("mst-abcd1234-{}\n", "x".repeat(32)));

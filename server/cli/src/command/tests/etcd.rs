@@ -35,7 +35,7 @@ const TABLE: &str = "ID                 NAME     ROLE      STARTED   HEALTHY   V
      f1                 <none>   learner   no        no        <none>    https://192.0.2.1:2380   being removed\n";
 
 #[tokio::test]
-async fn etcd_list_shows_members_and_warns_when_stale() {
+async fn etcd_list_shows_members_and_warns_if_the_member_list_is_stale() {
     for line in ["etcd list prod", "etcd list", "etcd list --cluster prod"] {
         let result = run(line, mk_observed("")).await;
         assert_eq!((result.out.as_str(), result.err.as_str()), (TABLE, ""), "{line}: {:?}", result.outcome);

@@ -38,7 +38,7 @@ async fn inventory_import_adds_nodes_to_the_cluster_spec_without_approving_them(
 }
 
 #[tokio::test]
-async fn approve_matching_shows_differences_and_approves_machines_listed_in_the_cluster_file() {
+async fn approve_with_matching_flag_approves_machines_in_the_cluster_file_and_shows_mismatches() {
     let result = run("node approve --matching --yes", mk_rack()).await;
     assert!(result.err.contains("it does not have 192.0.2.12"), "{}", result.err);
     let world = result.fake.world();
@@ -50,7 +50,7 @@ async fn approve_matching_shows_differences_and_approves_machines_listed_in_the_
 }
 
 #[tokio::test]
-async fn approve_with_returned_flag_approves_machines_as_the_workers_they_were_before() {
+async fn approve_with_returned_flag_gives_re_enrolled_workers_their_previous_names() {
     let facts = |serial: &str| muster_cluster::Facts { serial: serial.into(), ..Default::default() };
     let of = |id: &str, name: &str, phase: &str, serial: &str| Node {
         cluster: "prod".into(),

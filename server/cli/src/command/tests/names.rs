@@ -60,7 +60,7 @@ async fn batch_approval_skips_machines_that_the_fingerprint_file_omits_or_contra
 }
 
 #[tokio::test]
-async fn control_plane_batch_approval_requires_explicit_names() {
+async fn approving_several_control_planes_requires_listing_them_instead_of_using_the_all_flag() {
     let result = run_with("node approve --all --role control-plane", rack(), Some("y\n")).await;
     assert_eq!((result.failure().exit, names(&result).len()), (Exit::Conflict, 0));
     assert_eq!(names(&run_with("node approve h1 h2 --role control-plane", rack(), Some("y\n")).await), ["h1", "h2"]);

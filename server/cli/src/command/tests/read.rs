@@ -104,7 +104,7 @@ async fn label_selector_filters_nodes_but_is_rejected_when_listing_locks() {
 }
 
 #[tokio::test]
-async fn single_token_is_printed_in_a_json_list_so_that_its_own_kind_field_is_kept() {
+async fn json_output_wraps_a_single_token_in_a_list_to_preserve_its_kind_field() {
     let token = Token { id: "abcd1234".into(), kind: "enrolment".into(), ..Token::default() };
     let world = || World { tokens: vec![token.clone()], ..mk_world() };
     let value: serde_json::Value = serde_json::from_str(&run("get tokens abcd -o json", world()).await.out).unwrap();
@@ -219,7 +219,7 @@ async fn watch_warns_during_an_outage_and_reports_a_removed_node_by_name() {
 }
 
 #[tokio::test]
-async fn get_nodes_prints_the_message_of_a_pending_machine_only_if_it_matches_a_removed_node() {
+async fn get_nodes_prints_a_pending_machines_status_message_only_if_it_matches_a_removed_node() {
     for matches_removed_node in [false, true] {
         let mut world = mk_world();
         let node = &mut world.nodes[2];

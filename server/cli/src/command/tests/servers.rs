@@ -81,7 +81,7 @@ async fn server_list_prints_status_messages_except_those_of_servers_pending_appr
 }
 
 #[tokio::test]
-async fn server_list_without_leader_suggests_stale_flag() {
+async fn server_list_suggests_the_stale_flag_if_there_is_no_leader() {
     let world = || World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
     let result = run("server list", world()).await;
     assert_eq!(result.failure().exit, Exit::Unreachable);
@@ -90,7 +90,7 @@ async fn server_list_without_leader_suggests_stale_flag() {
 }
 
 #[tokio::test]
-async fn server_remove_without_quorum_suggests_force_new_cluster() {
+async fn server_remove_suggests_force_new_cluster_if_there_is_no_quorum() {
     let world = World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
     let result = run("server remove 2 --yes --force", world).await;
     assert!(result.failure().next.as_ref().unwrap().contains("muster storage force-new-cluster"));
@@ -183,7 +183,7 @@ async fn list_promote_and_status_commands_warn_when_the_fleet_has_two_voters() {
 }
 
 #[tokio::test]
-async fn describe_server_shows_events_and_status_lists_servers() {
+async fn describe_server_shows_its_events_and_the_status_command_lists_servers() {
     let result = run("describe server 4", mk_servers()).await;
     for part in
         ["Id:", "State:            Pending", "Key fingerprint:  sha256:abab", "Requested from:   192.0.2.7", "Events:"]

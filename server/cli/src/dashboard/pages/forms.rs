@@ -23,7 +23,7 @@ const TOKEN_TTL: u64 = 24 * 3600;
 #[derive(Deserialize)]
 pub(super) struct ActionForm {
     operation: String,
-    /// Space-separated IDs.
+    /// The space-separated IDs of the resources that the action applies to.
     node: String,
     #[serde(default)]
     reason: String,

@@ -19,7 +19,8 @@ use crate::verdict::MachineState;
 /// Number of recently sent tile sets to remember for incremental refreshes. A browser that shows an
 /// older set receives all tiles again.
 const TILE_SETS_MAX: usize = 32;
-/// With more machines than this, links use ID prefixes, which halves the page size.
+/// Maximum number of machines for which tile links use full machine IDs. Larger fleets use ID
+/// prefixes, which halves the page size.
 const FULL_IDS_MAX: usize = 200;
 /// Length of an ID prefix in a link.
 pub(super) const SHORT_ID: usize = 8;
@@ -28,7 +29,8 @@ pub(super) const SHORT_ID: usize = 8;
 const SIZES: [usize; 7] = [44, 28, 18, 12, 10, 8, 6];
 /// Width and height available for the grid on a 390 x 844 pixel phone screen.
 const PHONE_VIEWPORT: (usize, usize) = (358, 600);
-/// Space that `page.css` adds to a group: the horizontal gap, and the height of its title plus gap.
+/// The (horizontal, vertical) space in pixels that `page.css` adds around a group of tiles. The
+/// vertical space includes the group's title.
 const MARGIN: (usize, usize) = (6, 18);
 
 /// The tile sets that were recently sent to pages. Cheap to clone.
@@ -42,8 +44,9 @@ pub(crate) struct SentTileSets {
 type SentTileSet = (String, Vec<u64>);
 
 impl SentTileSets {
-    /// Remembers `tiles` (tile hashes) as a sent set. Returns the name of that set, and the
-    /// position of each tile in `shown`, the set that the browser already has.
+    /// Records the tile hashes in `tiles` as a set sent to a browser, and compares them with the
+    /// set named `shown`, which the browser already has. Returns the new set's name and each tile's
+    /// index in the old set, or `None` for a new tile.
     fn compare(&self, tiles: Vec<u64>, shown: &str) -> (String, Vec<Option<usize>>) {
         let name = format!("{:x}", self.hasher.hash_one(&tiles));
         let mut all = self.pictures.lock().unwrap_or_else(PoisonError::into_inner);
@@ -87,8 +90,8 @@ fn height(groups: &[Group], size: usize) -> usize {
     above + line
 }
 
-/// Chooses the tile size in pixels. A size above 12 is used only if the grid then fits in half the
-/// height of `PHONE_VIEWPORT`. With smaller sizes, the grid may use the full height.
+/// Returns the largest tile size, in pixels, at which the grid fits in `PHONE_VIEWPORT`, or else
+/// the smallest size. Sizes above 12 pixels must fit in half the viewport's height.
 fn size(groups: &[Group]) -> usize {
     let fits = |size: &usize| height(groups, *size) <= if *size > 12 { PHONE_VIEWPORT.1 / 2 } else { PHONE_VIEWPORT.1 };
     SIZES.into_iter().find(fits).unwrap_or(6)

@@ -14,7 +14,8 @@ use crate::show;
 
 /// Maximum number of chart rows. With more machines, a sample is shown.
 const ROWS_MAX: usize = 40;
-/// Dimensions in SVG user units, which are pixels in a saved image.
+/// Width of the chart. This and the following dimensions are in SVG user units, which equal pixels
+/// in a saved image.
 const WIDTH: u64 = 1000;
 const LABEL: u64 = 190;
 /// Number of characters that fit in a row label.
@@ -29,7 +30,8 @@ const LEGEND: usize = 5;
 #[serde(default)]
 pub(super) struct TimelineQuery {
     cluster: String,
-    /// Row alignment: `clock`, `start`, or empty to choose automatically.
+    /// How chart rows are aligned: `clock` for wall-clock time, `start` for each machine's own
+    /// start time, or empty to choose automatically.
     from: String,
 }
 

@@ -86,7 +86,8 @@ impl List {
         self.step(pages.saturating_mul(isize::try_from(self.page.saturating_sub(1).max(1)).unwrap_or(1)));
     }
 
-    /// Returns the selected machine, if it still exists and the line is not a group.
+    /// Returns the selected machine, or `None` if it no longer exists or the selected line
+    /// represents several machines.
     pub(super) fn machine<'a>(&self, records: &'a Records) -> Option<&'a Node> {
         match self.lines.get(self.at)? {
             Entry::Machines { id, count: 1, .. } => records.nodes.get(id),
@@ -103,7 +104,8 @@ impl List {
         }
     }
 
-    /// Filters by the next phase that has machines, or clears the filter after the last phase.
+    /// Advances the phase filter to the next phase that has machines. After the last phase, clears
+    /// the filter.
     pub(super) fn next_phase(&mut self, records: &Records) {
         let phases: Vec<String> = self.phases.keys().map(|phase| phase.as_str_name().to_owned()).collect();
         self.search.phase = after(&phases, &self.search.phase);
@@ -204,8 +206,8 @@ impl Columns {
         Self { name, place, address, rest: width.saturating_sub(name + Self::PHASE + Self::AGE + place + address) }
     }
 
-    /// Returns the width of the host name column, or 0 to hide it. The column is shown only if the
-    /// last column is wide enough to give up that space.
+    /// Returns the width of the host name column, or 0 to hide the column if the terminal is too
+    /// narrow.
     fn host(&self) -> usize {
         if self.rest >= 36 && self.place > 0 { 16 } else { 0 }
     }

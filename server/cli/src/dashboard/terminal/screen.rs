@@ -56,7 +56,7 @@ pub(super) struct Screen {
     chart: Option<TimelineChart>,
     alignment: RowAlignment,
     tiles: Tiles,
-    /// The page from which the machine was opened.
+    /// The page that was shown before the user opened a machine's details.
     previous_page: PageKind,
     is_typing: bool,
     shows_help: bool,
@@ -247,7 +247,7 @@ impl Screen {
         }
     }
 
-    /// Returns the machine that Enter opens.
+    /// Returns the machine that is selected in the list or tile view, which the Enter key opens.
     fn chosen<'a>(&self, records: &'a Records) -> Option<&'a Node> {
         match self.current_page {
             PageKind::Fleet => self.list.machine(records),

@@ -228,7 +228,7 @@ fn phases_have_distinct_symbols_without_colour() {
 }
 
 #[test]
-fn non_terminal_error_suggests_alternatives() {
+fn error_for_an_unusable_terminal_suggests_the_web_dashboard_and_the_status_command() {
     let failure = require_terminal(true).unwrap_err();
     let next = failure.next.unwrap();
     assert!(next.contains("muster dashboard --web") && next.contains("muster status"), "{next}");

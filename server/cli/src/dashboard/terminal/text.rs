@@ -125,7 +125,7 @@ pub(super) struct Scroll {
     top: usize,
     /// Number of visible lines, as of the last draw.
     page: usize,
-    /// Whether the view follows lines that are added at the end.
+    /// Whether the view scrolls automatically to show newly appended lines.
     at_end: bool,
 }
 

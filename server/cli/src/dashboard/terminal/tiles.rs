@@ -12,7 +12,8 @@ use crate::verdict::{MachineState, Verdict};
 
 /// Maximum width of a group title.
 const TITLE_MAX: usize = 14;
-/// Group titles are omitted if a cell would have to represent more machines than this.
+/// Maximum number of machines per cell in a layout with group titles. If more would be needed to
+/// fit the screen, the titles are omitted.
 const TITLED_MAX: usize = 8;
 
 /// The tile groups as of the last [`Tiles::refresh`], and the selected cell.
@@ -134,8 +135,9 @@ impl Tiles {
         true
     }
 
-    /// Renders the legend and the tiles in at most `height` lines. If `chooses` is set, highlights
-    /// the selected cell, and the last line names the machine with the worst state in that cell.
+    /// Renders the legend and the tiles in at most `height` lines. If `chooses` is set, also
+    /// highlights the selected cell and adds a line that names the machine with the worst state in
+    /// that cell.
     pub(super) fn lines(
         &mut self,
         palette: Palette,

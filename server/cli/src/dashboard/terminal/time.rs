@@ -9,7 +9,8 @@ use super::text::{Palette, QUIET, column, cut_middle};
 use crate::dashboard::machines::format_duration_ms;
 use crate::dashboard::timeline::{Part, Timeline, TimelineChart};
 
-/// Minimum width of the name column. In a wide window it takes a quarter of the width.
+/// Minimum width of the machine name column. In a wide terminal, the column grows to a quarter of
+/// the terminal's width.
 const NAMES: usize = 22;
 /// Width of the duration column.
 const TOOK: usize = 8;

@@ -55,7 +55,7 @@ async fn cluster_page_shows_the_observed_cluster_state_with_html_escaped() {
 }
 
 #[tokio::test]
-async fn only_administrator_sees_applicable_maintenance_buttons() {
+async fn maintenance_buttons_match_node_state_and_are_shown_only_to_administrators() {
     for (role, offered) in
         [(Role::Viewer, ""), (Role::Approver, ""), (Role::Admin, "Pause Drain Reboot Reboot Uncordon")]
     {

@@ -67,7 +67,7 @@ async fn stale_records_are_marked_with_timestamp() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn pages_show_no_backticks_and_omit_cli_commands_for_which_there_is_a_button() {
+async fn pages_omit_backticks_and_do_not_suggest_cli_commands_that_duplicate_a_button() {
     let pages = mk_open().await;
     let with_message = |number, phase, message: &str| Node { message: message.into(), ..mk_node(number, phase) };
     let waits = with_message(1, "PendingApproval", "compare the fingerprint, then `muster node approve 000001`");

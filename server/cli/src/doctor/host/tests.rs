@@ -160,7 +160,7 @@ fn skipped_checks_are_not_listed_as_checked() {
 }
 
 #[test]
-fn volatile_full_remote_or_slow_disk_is_reported() {
+fn data_disk_is_reported_if_it_is_in_memory_on_the_network_nearly_full_or_slow() {
     check(
         |host, _| host.disk.kind = Some(DiskKind::Memory),
         Problem,

@@ -27,8 +27,8 @@ impl Voters {
         Self { count, answering: Some(count) }
     }
 
-    /// Returns how many more of the `answering` voters can fail before quorum is lost, or `None` if
-    /// it is already lost.
+    /// Returns how many more voters can fail before quorum is lost, given that `answering` voters
+    /// are reachable. Returns `None` if quorum is already lost.
     fn failure_tolerance(self, answering: usize) -> Option<usize> {
         answering.checked_sub(self.count / 2 + 1)
     }
@@ -38,7 +38,8 @@ impl Voters {
         self.advice().map(|(what, fix)| format!("{what}; {fix}"))
     }
 
-    /// Like `warning`, but returns the warning and the advice separately.
+    /// Returns a warning and a suggested fix, as separate strings, if the fleet's fault tolerance
+    /// should be improved.
     pub(crate) fn advice(self) -> Option<(String, String)> {
         let (count, answering) = (self.count, self.answering?);
         let more = "muster server promote makes another server a voter";

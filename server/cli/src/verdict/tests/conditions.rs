@@ -203,7 +203,7 @@ fn down_etcd_member_is_attributed_to_disconnected_machine() {
 }
 
 #[test]
-fn disconnected_sole_control_plane_explains_an_unreachable_api_but_not_etcd_failures() {
+fn unreachable_api_is_attributed_to_a_disconnected_sole_control_plane_but_etcd_failures_are_not() {
     let unreachable = [failed("APIAccess", "Unreachable", &[]), unknown("DNSReady", 60)];
     assert_eq!(
         mk_fleet(1, &unreachable).disconnected(0, DisconnectCause::Silent, 40).headings(),
@@ -217,7 +217,7 @@ fn disconnected_sole_control_plane_explains_an_unreachable_api_but_not_etcd_fail
 }
 
 #[test]
-fn failure_during_maintenance_is_only_a_notice_if_the_maintenance_explains_it() {
+fn failure_caused_by_maintenance_is_a_notice_but_unrelated_failures_need_attention() {
     let severity =
         |planes, condition: Condition| mk_fleet(planes, &[condition]).at_step(0, Step::Working).only().severity;
     assert_eq!(severity(3, failed("APIServersReady", "NotReady", &["w0"])), Severity::Notice);
@@ -239,7 +239,7 @@ fn failure_during_maintenance_is_only_a_notice_if_the_maintenance_explains_it() 
 }
 
 #[test]
-fn dns_gets_a_grace_period_at_startup_and_is_not_blamed_while_no_node_is_ready() {
+fn dns_failure_needs_no_attention_during_startup_a_brief_drain_or_while_no_node_is_ready() {
     let starting = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "Starting", &[]) };
     assert_eq!([299, 300].map(|it| mk_fleet(1, &[starting(it)]).only().severity), [Severity::Notice, Severity::Broken]);
     let down = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "NoEndpoints", &[]) };
@@ -255,7 +255,7 @@ fn dns_gets_a_grace_period_at_startup_and_is_not_blamed_while_no_node_is_ready()
 }
 
 #[test]
-fn deleted_and_unmanaged_nodes_are_reported() {
+fn deleted_nodes_and_not_ready_nodes_that_muster_does_not_manage_are_reported() {
     let mut fleet = mk_fleet(2, &[failed("NodesReady", "NodeMissing", &["w1"])]);
     assert_eq!(fleet.headings(), ["Nodes of prod were deleted: w1"]);
     let node = &mut fleet.nodes[1];

@@ -147,7 +147,7 @@ fn time_continues_from_last_log_entry_while_too_few_voter_clocks_are_known() {
 }
 
 #[test]
-fn two_disagreeing_voters_do_not_adjust_fleet_time() {
+fn estimated_time_ignores_one_wrong_clock_in_a_group_of_two_voters() {
     for wrong_by in [signed(DAY), -signed(DAY)] {
         let mut world = World::started(2, 0, 0);
         world.hear([2]).pass(10 * SECOND);

@@ -17,7 +17,7 @@ fn as_directory(pki: &ClusterPki) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[test]
-fn generated_pki_has_exactly_shared_control_plane_files() {
+fn generated_pki_contains_exactly_the_files_that_control_plane_nodes_share() {
     let pki = ClusterPki::generate(KeyAlgorithm::EcdsaP256, NOW_MS).unwrap();
     let names: Vec<_> = pki.files.keys().copied().collect();
     let expected = [

@@ -316,7 +316,7 @@ fn expiring_or_misdated_cas_are_renewed_with_same_keys() {
 }
 
 #[test]
-fn rotated_server_certificate_verifies_with_old_or_new_pin() {
+fn server_certificate_verifies_against_the_old_or_new_root_pin_after_ca_rotation() {
     let NewFleet { pki: old, root_key } = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let Successor { fleet, mut crossing } = old.successor(&root_key, NOW_MS).unwrap();
     crossing.push(old.root().clone());

@@ -12,8 +12,9 @@ pub const EXPIRES_SOON_MS: u64 = 90 * 24 * 3600 * 1000;
 pub struct ImportReport {
     /// The CAs that were found.
     pub cas: Vec<CaReport>,
-    /// The shared files that were absent. Control-plane nodes can't be added without the service
-    /// account keys and the front-proxy CA. The etcd CA may be absent if etcd is external.
+    /// The names of the missing files, among those that all control-plane nodes share.
+    /// Control-plane nodes can't be added without the service account keys and the front-proxy CA.
+    /// The etcd CA may be absent if etcd is external.
     pub missing: Vec<&'static str>,
     /// Per-node files, which were not imported.
     pub machine: Vec<String>,
@@ -115,13 +116,13 @@ pub enum Problem {
     /// A certificate has expired.
     #[error("holds a certificate that expired {days} days ago; renew it before importing")]
     Expired {
-        /// The number of whole days since it expired.
+        /// The number of whole days since the certificate expired.
         days: u64,
     },
     /// A certificate is not valid yet.
     #[error("holds a certificate that becomes valid in {minutes} minutes; check this server's clock")]
     NotYetValid {
-        /// The number of whole minutes until it becomes valid.
+        /// The number of whole minutes until the certificate becomes valid.
         minutes: u64,
     },
     /// The file contains no PEM private key.

@@ -217,7 +217,7 @@ fn mk_certificate(change: fn(&mut CertificateParams)) -> Vec<u8> {
 }
 
 #[test]
-fn certificate_that_cannot_sign_is_rejected() {
+fn ca_file_is_rejected_if_it_contains_a_leaf_or_a_ca_without_the_cert_sign_usage() {
     let leaf = only(&[("ca.crt", bytes("cluster-rsa/pki/apiserver.crt"))]);
     assert_eq!(problems(&leaf, NOW_MS), [("ca.crt", Problem::NotACa)]);
     let no_sign = mk_certificate(|params| {

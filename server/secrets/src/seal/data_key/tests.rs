@@ -59,7 +59,7 @@ fn modified_or_truncated_wrapped_key_is_rejected() {
 }
 
 #[test]
-fn only_same_passphrase_unwraps_data_key() {
+fn data_key_wrapped_with_a_passphrase_can_be_unwrapped_only_with_that_passphrase() {
     let key = DataKey::generate(1).unwrap();
     let wrapped = key.wrap(&phrase("correct horse battery"), &CONTEXT).unwrap();
     let again = DataKey::unwrap(&phrase("correct horse battery"), &CONTEXT, 1, &wrapped).unwrap();

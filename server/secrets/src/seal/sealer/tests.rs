@@ -47,7 +47,7 @@ fn sealed_secret_does_not_open_with_other_context() {
 }
 
 #[test]
-fn other_fleet_cannot_open_secret_with_same_key() {
+fn secret_cannot_be_decrypted_under_another_fleet_id_even_with_the_same_key() {
     let key = DataKey::generate(1).unwrap();
     let sealed = Sealer::new(FLEET, [key.clone()]).unwrap().seal(&CONTEXT, b"secret").unwrap();
     let restored = Sealer::new("restored", [key]).unwrap();
@@ -78,7 +78,7 @@ fn format_is_included_in_associated_data() {
 }
 
 #[test]
-fn newest_data_key_seals_secrets_and_older_keys_still_open_theirs() {
+fn newest_data_key_encrypts_new_secrets_and_older_keys_still_decrypt_old_secrets() {
     let mut sealer = mk_sealer(&[1]);
     let old = sealer.seal(&CONTEXT, b"old").unwrap();
     sealer.add(DataKey::generate(3).unwrap()).unwrap();

@@ -71,7 +71,7 @@ fn short_text_never_matches_as_id_prefix() {
 }
 
 #[test]
-fn text_matching_one_nodes_id_prefix_and_another_nodes_hostname_is_ambiguous() {
+fn lookup_is_ambiguous_if_text_matches_the_id_prefix_of_one_node_and_the_hostname_of_another() {
     let mut state = mk_two();
     pending(&mut state, "db01cafe-0000-4000-8000-000000000003");
     assert!(node(&state, "node", "db01cafe").is_ok());
@@ -81,7 +81,7 @@ fn text_matching_one_nodes_id_prefix_and_another_nodes_hostname_is_ambiguous() {
 }
 
 #[test]
-fn node_is_not_found_by_a_name_that_it_has_only_requested() {
+fn node_lookup_ignores_a_name_that_the_node_requested_but_was_not_assigned() {
     let mut state = mk_two();
     state.nodes.get_mut(&B.into()).unwrap().facts.wanted_node_name = "cp-2".into();
     assert!(find_nodes(&state, "node", "cp-2").unwrap().is_empty());

@@ -16,7 +16,7 @@ fn all_encodings<T: prost::Message + serde::Serialize + std::fmt::Debug>(view: &
 }
 
 #[test]
-fn leak_detector_finds_the_canary_secrets_planted_in_the_test_state() {
+fn leak_detector_finds_every_canary_secret_in_the_test_state() {
     let stored = serde_json::to_vec(&mk_state()).unwrap();
     assert_eq!(canaries_in(&stored).len(), CANARIES.len(), "{:?}", canaries_in(&stored));
     for canary in CANARIES {
@@ -28,7 +28,7 @@ fn leak_detector_finds_the_canary_secrets_planted_in_the_test_state() {
 }
 
 #[test]
-fn rendered_views_contain_no_secrets() {
+fn objects_rendered_for_api_responses_contain_no_secrets() {
     let mut state = mk_state();
     let first = control_plane(&mut state, "6e0f3a51-0000-4000-8000-000000000001", "cp-1");
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000002");

@@ -92,7 +92,7 @@ async fn pending_server_is_listed_approved_and_promoted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn server_is_listed_by_id_and_the_response_is_marked_stale_for_a_stale_read() {
+async fn list_servers_filters_by_id_and_marks_the_response_stale_if_a_stale_read_is_requested() {
     let served = served().await;
     let one = list(&served, ListServersRequest { server: 2, stale: true, removed: false }).await;
     assert_eq!((one.items.len(), one.items[0].id, one.stale), (1, 2, true));

@@ -47,8 +47,8 @@ impl Scope {
         })
     }
 
-    /// Returns the kind and id of each watched object that `change` affects. Removals are always
-    /// detected this way.
+    /// Returns the kind and id of each watched object that the state change `change` affects. A
+    /// watch relies on this function, not on polling, to detect removed objects.
     pub(super) fn affected_by(&self, change: &Change) -> Vec<(Kind, String)> {
         let mut named = match change {
             Change::Node(id) => vec![(Kind::Node, id.to_string())],

@@ -129,7 +129,7 @@ async fn import_fails_without_kubeadm_config_even_if_the_version_is_given() {
 }
 
 #[tokio::test]
-async fn cluster_with_outdated_kubeadm_config_version_is_imported_workers_only_with_a_hint() {
+async fn import_allows_only_workers_and_gives_a_hint_if_kubeadm_config_has_an_outdated_version() {
     let test_server = TestServer::start(UrlSettings::default()).await;
     let written = ClusterConfiguration { kubernetes_version: "v1.33.1".into(), ..mk_found("192.0.2.11:6443") };
     let found = Survey { version: "v1.34.3".into(), ..written.into() };

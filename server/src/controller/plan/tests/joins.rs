@@ -71,7 +71,7 @@ fn node_that_lost_its_lock_while_disconnected_retries_its_join_after_reconnectin
 }
 
 #[test]
-fn kubelet_certificate_is_issued_only_with_the_ca_key_and_compatible_kubelet_flags() {
+fn muster_issues_kubelet_certificates_only_if_it_has_the_ca_key_and_the_kubelet_flags_allow_it() {
     for (has_ca_key, flags, is_issued) in [
         (true, serde_json::json!({}), true),
         (false, serde_json::json!({}), false),

@@ -165,7 +165,7 @@ fn control_plane_preflight_requires_the_client_and_peer_ports_of_joined_etcd_mem
 }
 
 #[test]
-fn control_plane_with_vip_sets_node_ip_to_advertised_address() {
+fn control_plane_that_also_has_a_virtual_ip_uses_its_advertised_address_as_node_ip() {
     let (one, two) = (&["192.0.2.19"][..], &["192.0.2.19", "192.0.2.100"][..]);
     let family = json!({"nodeRegistration": {"kubeletExtraArgs": [{"name": "node-ip", "value": "::"}]}});
     for (name, addresses, join, expected) in [

@@ -31,8 +31,9 @@ pub(super) async fn send_position(stream: &NodeStream) -> Result<(), Status> {
     }
 }
 
-/// Records that the servers' data was rolled back if the Raft log lacks the position that a
-/// connecting agent last saw. A position that cannot be decrypted is ignored.
+/// Checks that the Raft log contains the position that a connecting agent last saw (`presented`).
+/// If it does not, records that the servers' data was rolled back. A position that cannot be
+/// decrypted is ignored.
 ///
 /// Must be called before any jobs are sent to the agent.
 pub(super) async fn check_position(stream: &NodeStream, presented: &[u8]) -> Result<(), Status> {

@@ -85,7 +85,7 @@ async fn kubelet_certificate_has_node_name_and_capped_lifetime() {
 }
 
 #[tokio::test]
-async fn kubelet_certificate_is_refused_for_wrong_key_or_join_attempt_over_quota_or_in_quarantine() {
+async fn kubelet_certificate_is_refused_if_key_or_attempt_is_wrong_or_node_is_over_quota_or_quarantined() {
     let (test_server, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &test_server.server;
     let node = joining(server, &machine, "").await;

@@ -39,7 +39,7 @@ fn lease_check_tolerates_cluster_clock_skew() {
 }
 
 #[test]
-fn new_leader_keeps_a_false_condition_but_resets_a_true_one_to_unknown() {
+fn new_muster_leader_keeps_false_condition_but_resets_true_to_unknown_until_lease_is_renewed() {
     let mut cluster = mk_cluster().1;
     for (status, expected) in [(False, "False Earlier"), (True, "Unknown NotObserved")] {
         cluster.health.conditions.insert(SchedulerReady, Condition::new(status, "Earlier", ""));

@@ -40,7 +40,8 @@ pub(super) enum BlockReason {
     Budget(String),
     Refused(String),
     Terminating,
-    /// The round ran out of time before evicting the Pod.
+    /// The Pod has not been evicted yet, because the current pass over the draining Nodes reached
+    /// its time limit.
     Deferred,
 }
 

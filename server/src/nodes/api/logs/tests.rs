@@ -23,7 +23,7 @@ async fn log_stream_without_follow_ends_after_stored_lines() {
 }
 
 #[tokio::test]
-async fn following_delivers_each_new_line_once() {
+async fn followed_log_stream_delivers_each_new_line_once() {
     let sessions = Sessions::default();
     log(&sessions, 0..3);
     let mut stream = mk_stream(&sessions, true);

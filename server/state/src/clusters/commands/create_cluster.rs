@@ -33,7 +33,7 @@ pub struct CreateCluster {
     pub certificates: Vec<CaCertificate>,
     /// The service account public key, as PEM.
     pub service_account_public: String,
-    /// The sealed private keys, by kubeadm file name.
+    /// The cluster's encrypted private keys, by kubeadm file name, such as `ca.key`.
     pub keys: BTreeMap<String, SealedSecret>,
     /// The cluster's initial kubeadm certificate key, sealed.
     pub certificate_key: SealedSecret,

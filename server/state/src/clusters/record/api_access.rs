@@ -59,18 +59,21 @@ pub struct CsrRecord {
     pub approved: bool,
     /// When the CSR was last evaluated, in Unix milliseconds.
     pub at_ms: u64,
-    /// The CSR's progress through the delayed approval of strict mode.
+    /// The stage of the CSR's approval delay, which applies if the cluster uses strict CSR
+    /// approval.
     pub hold: Hold,
 }
 
-/// The stage of a CSR in strict mode, which delays approval until no other CSR can be submitted
-/// with the same bootstrap token. The transitions are in `csr/strict.rs`.
+/// The stage of a CSR's approval delay. In a cluster with strict CSR approval, Muster approves a
+/// CSR only once no other CSR can be submitted with the same bootstrap token. The transitions are
+/// in `csr/strict.rs`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Hold {
-    /// The cluster is not in strict mode, or the CSR was denied.
+    /// The CSR's approval is not being delayed: the cluster does not use strict CSR approval, or
+    /// the CSR was denied.
     #[default]
     NotHeld,
-    /// The machine has not yet reported that its kubelet is starting.
+    /// The CSR's approval is delayed until the machine reports that its kubelet is starting.
     AwaitingKubelet,
     /// Approval is delayed for a few seconds. If this CSR came from an attacker, the real kubelet
     /// submits a second one in that time.

@@ -12,7 +12,8 @@ pub struct Manifests {
     pub files: Vec<String>,
     /// The number of objects in the files.
     pub objects: u32,
-    /// The objects, compressed and sealed. The revision increases with each change.
+    /// The Kubernetes objects from the manifest files, compressed and encrypted. The secret's
+    /// revision increases each time the manifests change.
     pub secret: SealedSecret,
     /// The result of applying this revision.
     pub outcome: ManifestsOutcome,

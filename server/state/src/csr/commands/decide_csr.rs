@@ -148,8 +148,8 @@ impl DecideCsr {
     }
 }
 
-/// Emits an event about a CSR that was not made with a node's token, subject to a per-minute rate
-/// limit.
+/// Emits an event about a CSR, unless the cluster has reached its per-minute limit of such events.
+/// Not used for CSRs that were authenticated with a known node's bootstrap token.
 fn emit_rate_limited_event(
     state: &mut State,
     id: &ClusterId,
@@ -174,9 +174,9 @@ fn emit_rate_limited_event(
     }
 }
 
-/// Checks whether the token has CSRs other than `uid`, all of which are still awaiting delayed
-/// approval. If so, the token was revoked as a routine part of that delay, and its theft has not
-/// been reported yet.
+/// Checks whether other CSRs than `uid` were submitted with this bootstrap token, and all of them
+/// are awaiting delayed approval. If so, a revocation of the token was a routine step of that
+/// delay, and no theft has been reported yet.
 fn is_held_by_another(token: &BootstrapToken, uid: &str) -> bool {
     let mut others = token.requests.iter().filter(|seen| seen.uid != uid);
     others.clone().any(|seen| seen.hold.is_waiting()) && others.all(|seen| seen.hold.is_waiting())
@@ -191,7 +191,8 @@ fn event_kind(decision: &CsrDecision) -> (bool, Reason) {
     }
 }
 
-/// Revokes the bootstrap token of a CSR whose approval is delayed, once the grace period has ended.
+/// Revokes a CSR's bootstrap token if the CSR's approval delay has reached the stage
+/// [`Hold::TokenRevoked`], so that no second CSR can be submitted with the token.
 fn revoke_held_token(state: &mut State, judgement: &Judgement) {
     if judgement.hold == Hold::TokenRevoked {
         judgement.token.iter().for_each(|token| state.revoke_bootstrap_token(token));
@@ -200,7 +201,8 @@ fn revoke_held_token(state: &mut State, judgement: &Judgement) {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RecordOutcome {
-    /// The CSR was already recorded, or the limit of recorded CSRs is reached.
+    /// Nothing was recorded, because the CSR is already recorded or the limit of recorded CSRs is
+    /// reached.
     Nothing,
     /// A recorded CSR has moved to the next stage of its approval delay.
     Step,

@@ -10,8 +10,8 @@ use crate::{
     state::Context,
 };
 
-/// Approves a pending machine. The command includes the key and facts revision that the user
-/// reviewed, and is rejected if either has changed.
+/// Approves a pending machine. The command is rejected if the machine's key or reported hardware
+/// facts have changed since the user reviewed them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApproveNode {
@@ -19,7 +19,7 @@ pub struct ApproveNode {
     pub node: NodeId,
     /// The key fingerprint that the user verified.
     pub key: Digest,
-    /// The revision of the facts that the user reviewed.
+    /// The revision number of the machine's reported hardware facts, as reviewed by the user.
     pub facts_revision: u64,
     /// The target cluster. Defaults to the one suggested by the machine's token or a selector.
     pub cluster: Option<ClusterId>,
@@ -29,8 +29,8 @@ pub struct ApproveNode {
     /// a name built from the pool and the node ID.
     pub name: Option<NodeName>,
     /// Whether the machine replaces existing nodes that have the same hardware or name. If one of
-    /// them is this same machine, restored from a backup, the machine resumes as that node and
-    /// takes its ID.
+    /// those is this machine's own node record, restored from a backup, the machine keeps that
+    /// record and its ID.
     pub replace: bool,
     /// Whether to keep existing nodes that have the same hardware identifiers, because they are
     /// different machines.
@@ -82,7 +82,9 @@ impl ApproveNode {
         self.finish(state, former.as_ref().unwrap_or(&self.node), is_there)
     }
 
-    /// Completes the approval. `is_there` is true if the machine has no unanswered liveness probe.
+    /// Runs the last steps of approving a node: binds its device key, emits an event and refreshes
+    /// its status. If `is_there` is `true`, also records that the machine has answered a liveness
+    /// probe.
     fn finish(&self, state: &mut State, id: &NodeId, is_there: bool) -> Result<(), Refusal> {
         state.bind_device_key(id);
         if is_there {
@@ -124,9 +126,12 @@ impl ApproveNode {
         Err(Refusal::NeedsForce(why))
     }
 
-    /// Returns the removed node that the machine resumes as, if any. Resuming requires `undo`,
-    /// unless the node was its cluster's only control plane: joining that machine afresh would need
-    /// a reset, which would delete the cluster's data.
+    /// Returns the record of the machine's removed node, if this approval should restore that
+    /// record.
+    ///
+    /// The record is restored if `undo` is set. It is also restored, unless `force` is set, if the
+    /// node was its cluster's only control plane, because a new join would reset the machine and
+    /// delete the cluster's data.
     fn node_to_restore<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
         let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
             let problem = msg::undo_impossible();
@@ -145,8 +150,8 @@ impl ApproveNode {
         }
     }
 
-    /// Checks that the machine's key and facts still match what the user reviewed. Returns the
-    /// suggested placement.
+    /// Checks that the machine's key and hardware facts still match what the user reviewed. Returns
+    /// the cluster, pool and node name suggested for the machine, if any.
     fn check_unchanged<'a>(&self, node: &'a Node) -> Result<Option<&'a Suggestion>, Refusal> {
         if node.identity.key != self.key {
             return Err(Refusal::FactsChanged { what: msg::key_fingerprint() });
@@ -165,8 +170,8 @@ impl ApproveNode {
         Ok(suggested.as_ref())
     }
 
-    /// Determines the machine's placement. The user's choices take precedence, and the suggestion
-    /// fills in the rest where it is consistent with them.
+    /// Determines the machine's cluster, pool, role and node name. Values that the user did not
+    /// specify are taken from `suggested`, unless they conflict with the user's choices.
     fn place(&self, state: &State, suggested: Option<Suggestion>) -> Result<Placement, Refusal> {
         let cluster = self.cluster.clone().or_else(|| suggested.as_ref().map(|to| to.cluster.clone()));
         let Some(cluster) = cluster.or_else(|| only_cluster(state)) else {

@@ -41,7 +41,8 @@ pub struct Enrol {
     pub facts: Facts,
     /// The source address of the request.
     pub from: String,
-    /// The device key that signed these keys, if any.
+    /// The machine's device key (a key in its TPM or firmware), if it signed `key` and
+    /// `sealing_key`.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub device_key: Option<VerifiedDeviceKey>,
 }
@@ -65,7 +66,8 @@ struct Decision {
     approval_status: ApprovalStatus,
     /// The token that is redeemed.
     redeems: Option<TokenId>,
-    /// The node that this machine was before it lost its keys.
+    /// The machine's former node, which this enrolment replaces because the machine lost that
+    /// node's keys.
     replaces: Option<NodeId>,
 }
 
@@ -136,9 +138,9 @@ impl Enrol {
         }
     }
 
-    /// Locks (quarantines) the node if its machine has since enrolled as another node, for example
-    /// in another fleet. The machine has then left this node's cluster, so the node must not be
-    /// shown as joined.
+    /// Locks (quarantines) the node `id` if its machine reports that it has since been enrolled
+    /// under another node ID, for example in another fleet. Such a machine has left the cluster, so
+    /// the node must not be shown as joined.
     fn lock_if_reenrolled_elsewhere(&self, state: &mut State, id: &NodeId) -> Result<(), Refusal> {
         let was = self.facts.was_node.as_str();
         if state.node(id)?.attempt > 0 && !was.is_empty() && was != id.as_str() {

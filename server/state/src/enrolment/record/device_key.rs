@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use crate::record::{DriftCheck, Identity, Node};
 use crate::{Digest, is_default};
 
-/// A device key whose fresh signature a voter has verified.
+/// A device key (a machine's key in a TPM or in firmware) that the machine has just proved it
+/// holds, with a signature that a voter has verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VerifiedDeviceKey {
@@ -39,7 +40,8 @@ impl From<VerifiedDeviceKey> for DeviceKey {
 }
 
 impl Identity {
-    /// Checks whether `key`, which is the current or the next key, has an unexpired certificate.
+    /// Checks whether the node has an unexpired certificate for `key`, which must be its current or
+    /// its next identity key.
     pub(crate) fn has_certificate_for(&self, key: &Digest, now_ms: u64) -> bool {
         let next = self.next.as_ref().filter(|next| next.key == *key);
         let certificate = next.map_or(&self.certificate, |next| &next.certificate);
@@ -53,9 +55,10 @@ impl Node {
         self.returning_since_ms().is_some()
     }
 
-    /// Completes a re-enrolment once the node is Ready. Its Node object now exists and may be new,
-    /// so a check of its labels is scheduled. The machine's settings are marked as checked, because
-    /// the join has just written them.
+    /// Completes a node's re-enrolment once the node is Ready.
+    ///
+    /// Schedules a check of the labels, because the Node object may have been recreated. Marks the
+    /// machine's settings as free of drift, because the join has just written them.
     pub(crate) fn end_return(&mut self, now_ms: u64) {
         if self.identity.device_key.as_mut().and_then(|device| device.returning_since_ms.take()).is_some() {
             self.drift.settings = DriftCheck { changed_ms: now_ms, checked_ms: now_ms + 1 };

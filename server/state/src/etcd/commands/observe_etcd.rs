@@ -16,8 +16,8 @@ use crate::{
 pub struct ObserveEtcd {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The sequence number of Muster's last event before etcd was queried. The result is not used
-    /// to decide about anything that happened after that event.
+    /// The sequence number of Muster's last event before etcd was queried. It is used to recognise
+    /// a member list that is older than a later event, such as a failed join.
     pub after: u64,
     /// The result of the query.
     pub seen: EtcdObserved,
@@ -74,8 +74,9 @@ fn is_learner(watched: &WatchedMember) -> bool {
     watched.member.learner
 }
 
-/// Returns the holder of the `etcd-join` lock if its join ended before etcd was queried. Only then
-/// can this member list show whether the lock is safe to release.
+/// Returns the holder of the `etcd-join` lock if its join ended before etcd was queried. `after` is
+/// the sequence number of the last event before the query. An older member list cannot show whether
+/// the lock is safe to release.
 fn holder_awaiting_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId> {
     let lock = state.clusters.get(cluster)?.locks.get(&LockKind::EtcdJoin)?;
     lock.holder.clone().filter(|_| lock.etcd_check_requested && after >= lock.evidence_after)

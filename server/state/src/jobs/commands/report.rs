@@ -19,7 +19,8 @@ use crate::{
 pub struct Report {
     /// The node.
     pub node: NodeId,
-    /// The node's join attempt. Used only if the job is a join step.
+    /// The number of the node's join attempt that the report belongs to. Used only if the job is a
+    /// join step.
     pub attempt: u32,
     /// The job.
     pub job: JobId,
@@ -37,14 +38,14 @@ pub enum JobOutcome {
     Running {
         /// The current kubeadm phase.
         phase: String,
-        /// The agent's observation of its own Node.
+        /// The state of the machine's Node object, as the agent sees it.
         observation: Option<Observation>,
     },
     /// The job has succeeded.
     Succeeded {
         /// The member list from the node's local etcd, if the job queried it.
         members: Option<Vec<EtcdMember>>,
-        /// The agent's observation of its own Node.
+        /// The state of the machine's Node object, as the agent sees it.
         observation: Option<Observation>,
         /// A one-line, human-readable summary of the result. May be empty.
         summary: String,

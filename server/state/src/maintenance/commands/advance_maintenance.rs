@@ -18,16 +18,17 @@ use crate::{
     state::Context,
 };
 
-/// The maximum number of planner moves that one command applies, so that it does not delay other
-/// commands. The next command applies the rest.
+/// The maximum number of planned maintenance actions that one command applies, so that it does not
+/// delay other commands. The next command applies the rest.
 const MOVES_MAX: usize = 500;
-/// The number of stage entries kept per upgrade: enough for every stage of every version, twice.
+/// The maximum length of an upgrade's history of stages. It allows every stage to be entered twice
+/// for each Kubernetes version.
 const STAGES_KEPT: usize = 48;
 /// The maximum age, in milliseconds, that the last inspection of etcd may have when an upgrade
 /// stops its first control plane.
 const ETCD_SURVEY_AGE_MAX_MS: u64 = 60_000;
 
-/// Runs the maintenance planner for a cluster and applies the resulting moves, if any.
+/// Runs the maintenance planner for a cluster and applies the planned actions, if any.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdvanceMaintenance {
@@ -166,8 +167,8 @@ fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) 
     state.refresh_if_exclusive(kind, id);
 }
 
-/// Builds the upgrade target (the version to install) for a node's job. If the upgrade was
-/// cancelled, the target is still that upgrade's version.
+/// Builds the input for a node's upgrade job, including the version to install. It is taken from
+/// the cluster's latest upgrade, even if that upgrade was cancelled.
 fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Target> {
     let upgrade = cluster.maintenance.upgrade.as_ref()?;
     let (release, spec, control_plane) = (upgrade.releases.get(upgrade.at)?, &cluster.spec, node.is_control_plane());

@@ -40,7 +40,8 @@ pub struct RecordHello {
     pub stream: Option<Attachment>,
     /// The SHA-256 of the SPKI of the agent's key. Set only at the start of a stream.
     pub key: Option<Digest>,
-    /// The ID of the agent process. 0 except at the start of a stream.
+    /// The ID of the agent process. Set only for the first message of a gRPC stream, and 0
+    /// otherwise.
     pub instance: u64,
 }
 
@@ -112,8 +113,8 @@ fn record_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, ..
     }
 }
 
-/// Refreshes a node, and the pending machines that share its hardware identifiers, after the node's
-/// agent has responded.
+/// Recomputes the status of a node, and of the pending machines that share its hardware
+/// identifiers, after the node's agent has responded.
 fn record_responsive(state: &mut State, id: &NodeId) {
     state.record_probe_answer(id);
     state.detect_pending_clone(id);
@@ -121,7 +122,8 @@ fn record_responsive(state: &mut State, id: &NodeId) {
     state.refresh_node(id);
 }
 
-/// Returns the report without the parts that change every time, for comparison.
+/// Returns a copy of the preflight report that can be compared with another to detect changes. The
+/// clock offset is truncated to whole minutes, and the finding that the server added is removed.
 fn comparable(report: &Preflight) -> Preflight {
     // Offsets below 1 minute are harmless, and larger ones are reported as findings.
     let clock_offset_ms = report.clock_offset_ms / 60_000;

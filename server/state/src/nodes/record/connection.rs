@@ -10,7 +10,7 @@ pub struct Attachment {
     pub server: u64,
     /// The server's start counter, which distinguishes streams from before and after a restart.
     pub start: u64,
-    /// The stream's sequence number within that run of the server.
+    /// The stream's sequence number among the streams opened since the server last started.
     pub stream: u64,
 }
 

@@ -36,7 +36,7 @@ pub struct ApiNode {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApiObservation {
-    /// The Node, or `None` if it existed and has been deleted.
+    /// The Node object, or `None` if the Node was deleted from the cluster.
     pub node: Option<ApiNode>,
     /// When the observation was recorded, in Unix milliseconds.
     pub at_ms: u64,

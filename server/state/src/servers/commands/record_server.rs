@@ -23,7 +23,7 @@ pub struct RecordServer {
     pub sealing_key: Bytes,
     /// The `host:port` of the server's peer listener.
     pub address: String,
-    /// The URLs of the server's other listeners.
+    /// The URLs of the server's listeners for enrolment, node agents and users.
     pub urls: ServerUrls,
     /// The version of the server's binary.
     pub version: String,

@@ -24,7 +24,7 @@ pub struct RequestServer {
     pub sealing_key: Bytes,
     /// The `host:port` of the server's peer listener.
     pub address: String,
-    /// The URLs of the server's other listeners.
+    /// The URLs of the server's listeners for enrolment, node agents and users.
     pub urls: ServerUrls,
     /// The version of the server's binary.
     pub version: String,
@@ -152,7 +152,8 @@ impl RequestServer {
     }
 }
 
-/// Rejects a server binary that is too old to apply the log's current entries.
+/// Rejects a server whose newest supported state version, `knows`, is older than the fleet's active
+/// state version.
 pub(super) fn check_supported_version(state: &State, knows: Version) -> Result<(), Refusal> {
     if knows < state.version { Err(Refusal::VersionTooOld { knows, in_force: state.version }) } else { Ok(()) }
 }

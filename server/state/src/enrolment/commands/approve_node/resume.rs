@@ -6,15 +6,15 @@ use crate::{
     state::Change,
 };
 
-/// Finds the node record, restored from a backup, that an approved machine resumes as. Without such
-/// a record the machine joins from scratch.
+/// Finds an approved machine's own node record among those restored from a backup. Without such a
+/// record, the machine joins as a new node.
 ///
 /// The record must:
 ///
-/// - be among the nodes that the machine replaces,
-/// - have the placement that the machine is approved for,
-/// - have had no key verified since the restore, and
-/// - be the node that the machine reports as its previous identity.
+/// - be listed in `replaced`,
+/// - have the same cluster, pool and node name as `to`,
+/// - have had no identity key verified since the restore, and
+/// - have the node ID that the machine reports as its previous one.
 pub(super) fn find_backup_record(state: &State, machine: &Node, replaced: &[NodeId], to: &Placement) -> Option<NodeId> {
     let is_former = |node: &&Node| {
         let was = node.placement();
@@ -66,8 +66,9 @@ fn merge_records(state: &mut State, new: &NodeId, former: Node, whence: Message)
     state.node_event(false, Reason::NodeResumed, msg::node_resumed(&new, &whence), &old);
 }
 
-/// Returns the old keys that the machine must not use again. Its current key is excluded, because
-/// it may be the one in the backup.
+/// Returns a node's previous identity keys, which must not be accepted again. Omits the key that
+/// the machine has just enrolled with, which a record restored from a backup may list as a previous
+/// key.
 fn retired_keys(enrolled: &Identity, former: &Identity) -> Vec<crate::Digest> {
     let old = former.previous.iter().filter(|key| **key != enrolled.key).copied();
     let mut keys: Vec<_> = old.collect();

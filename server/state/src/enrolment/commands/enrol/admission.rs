@@ -15,8 +15,8 @@ use crate::{
 };
 
 impl Enrol {
-    /// Determines the machine's approval status and placement, and the token to redeem. Does not
-    /// change the state, so that a rejected enrolment has no effect.
+    /// Decides whether an enrolling machine is admitted, to which cluster and pool, and which token
+    /// is redeemed. Does not change the state, so that a rejected enrolment has no effect.
     pub(super) fn decide(&self, state: &State, context: Context, known: Option<&Node>) -> Result<Decision, Refusal> {
         let id = known.map_or(&self.candidate, |node| &node.id);
         let Some((token, key_sha256)) = &self.token else {
@@ -122,9 +122,9 @@ impl Enrol {
         Ok(ApprovalStatus::Admitted(Placement { cluster, pool: pool.name.clone(), role: pool.role, name, assurance }))
     }
 
-    /// Chooses a worker's name under a pool token: the name listed for this hardware, or else the
-    /// one from the pool's `names:` pattern. Without `names:`, the name is built from the pool and
-    /// the node ID.
+    /// Chooses the node name of a worker that enrols with a pool's token. Prefers an unused name
+    /// that the pool lists for this hardware. Otherwise uses the pool's `names:` pattern or, if
+    /// there is none, the pool name and the node ID.
     fn free_name(&self, state: &State, token: &EnrolmentToken, pool: &Pool, id: &NodeId) -> Option<NodeName> {
         let mut listed = pool.nodes.iter().filter(|node| !node.selector.is_empty() && self.facts.fit(&node.selector));
         if let Some(node) = listed.find(|node| state.node_named(&token.cluster, &node.name).is_none()) {
@@ -155,7 +155,8 @@ impl Enrol {
         ApprovalStatus::Pending { suggested, from: self.from.clone(), conflict: proved.or(conflict).or(named) }
     }
 
-    /// Builds the note for an approver about a machine that appears to be a node from the backup.
+    /// Builds the message that tells the approving user that a pending machine matches `record`, a
+    /// node restored from a backup. `what` names the matching identifier.
     fn backup_match_note(&self, record: &Node, what: Message) -> Message {
         let key = if record.identity.previous.contains(&self.key) { msg::same_key() } else { msg::another_key() };
         let (says, goes_on) = if self.facts.was_node == record.id.as_str() {
@@ -168,12 +169,13 @@ impl Enrol {
     }
 }
 
-/// Returns the former node and placement of a machine that lost its keys but still has the
-/// enrolment token that admitted it. The token is accepted as proof of identity, because it was
-/// delivered over a private channel.
+/// Returns the node ID and placement that a machine had before it lost its keys, if it presents the
+/// enrolment token that first admitted it. The token is accepted as proof of identity, because it
+/// was delivered over a private channel.
 ///
-/// The node must have been disconnected for [`limits::NODE_DISCONNECTED_MS`]. This is longer than
-/// an agent needs to switch servers, so a clone cannot replace the node during a switch.
+/// The former node must have been disconnected for [`limits::NODE_DISCONNECTED_MS`]. This is longer
+/// than an agent needs to reconnect to another server, so a clone cannot replace a node that is
+/// merely reconnecting.
 pub(super) fn find_returning_node(
     state: &State,
     token: &EnrolmentToken,
@@ -195,8 +197,8 @@ pub(super) fn find_returning_node(
     Ok(Some((former.id.clone(), place.clone())))
 }
 
-/// Returns the node that this token is bound to and has admitted, if the hardware facts could be
-/// that node's.
+/// Returns the node that a single-node enrolment token was issued for, if that node enrolled with
+/// the token and its hardware identifiers match `facts`.
 fn node_bound_to_token<'a>(state: &'a State, token: &EnrolmentToken, facts: &Facts) -> Option<&'a Node> {
     let node = state.node_named(&token.cluster, token.node_name.as_ref()?)?;
     (node.enrolment_token.as_ref() == Some(&token.id)
@@ -270,7 +272,8 @@ fn check_token(token: &EnrolmentToken, now_ms: u64) -> Result<(), Refusal> {
     }
 }
 
-/// Returns the token to validate, which is the one in the replicated state.
+/// Returns `token` unchanged. A test-only build replaces this function with one that returns a
+/// stale copy, to inject a bug.
 #[cfg(not(feature = "planted-bug-split-redemption"))]
 fn as_decided(token: &EnrolmentToken) -> &EnrolmentToken {
     token
@@ -283,9 +286,10 @@ fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
     EnrolmentToken { used_by: Vec::new(), ..token.clone() }
 }
 
-/// Suggests a placement for a machine without a token: the previous placement of its hardware,
-/// unless the cluster file now specifies another. A record from a backup takes precedence, because
-/// the machine should resume as that node.
+/// Suggests a cluster, pool and node name for a machine that enrols without a token. Uses those of
+/// an existing node with the same hardware, unless a selector in a cluster spec now assigns the
+/// machine elsewhere. A node restored from a backup takes precedence over selectors, because the
+/// machine should become that node again.
 pub(super) fn suggested_placement(state: &State, facts: &Facts) -> Option<Suggestion> {
     let (home, listed) = (previous_placement(state, facts), placement_by_selector(state, facts));
     let rejoins_automatically = state.hardware_matches(facts).iter().any(|(_, other)| !other.has_verified_key());
@@ -299,8 +303,8 @@ pub(super) fn suggested_placement(state: &State, facts: &Facts) -> Option<Sugges
     }
 }
 
-/// Returns the placement of a node with this hardware, preferring one that was restored from a
-/// backup.
+/// Returns the cluster, pool and name of an existing node whose hardware identifiers match `facts`.
+/// Prefers a node that was restored from a backup.
 fn previous_placement(state: &State, facts: &Facts) -> Option<Suggestion> {
     let mut duplicates: Vec<&Node> = state.hardware_matches(facts).into_iter().map(|(_, other)| other).collect();
     duplicates.sort_by_key(|other| other.has_verified_key());
@@ -308,8 +312,9 @@ fn previous_placement(state: &State, facts: &Facts) -> Option<Suggestion> {
     Some(Suggestion { cluster: place.cluster.clone(), pool: place.pool.clone(), name: Some(place.name.clone()) })
 }
 
-/// Returns the placement whose selector matches these facts. This is only a suggestion for the
-/// approver and grants nothing.
+/// Returns the first cluster and pool with a hardware selector that matches `facts`, and the node
+/// name if the selector is for one node. The result is only a suggestion to the approving user; it
+/// does not admit the machine.
 fn placement_by_selector(state: &State, facts: &Facts) -> Option<Suggestion> {
     let fits = |selector: &crate::facts::Selector| !selector.is_empty() && facts.fit(selector);
     state.clusters.values().find_map(|cluster| {

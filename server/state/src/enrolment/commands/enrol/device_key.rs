@@ -15,15 +15,18 @@ use crate::{
 };
 
 impl Enrol {
-    /// Returns the worker whose device key this machine has proved, unless the machine's identity
-    /// key is already approved or denied.
+    /// Returns the existing worker that has the same device key (a key in a TPM or firmware) as the
+    /// enrolling machine. Returns `None` if the machine's identity key is already approved or
+    /// denied.
     pub(crate) fn device_key_worker<'a>(&self, state: &'a State) -> Option<&'a Node> {
         let worker = state.worker_of(&self.device_key?.key, &self.facts)?;
         state.node_of_key(&self.key).is_none_or(|known| known.pending_from().is_some()).then_some(worker)
     }
 
-    /// Re-admits the machine as the worker whose device key it holds, if the conditions are met.
-    /// `machine` is the ID that the machine has, or would get, in the approval queue.
+    /// Re-admits the enrolling machine as the existing worker that has the same device key (a key
+    /// in a TPM or firmware). Returns that worker's ID, or `None` if the machine cannot be
+    /// re-admitted now. `machine` is the ID that the machine has, or would get, in the approval
+    /// queue.
     pub(super) fn readmit_by_device_key(
         &self,
         state: &mut State,
@@ -109,8 +112,9 @@ fn resume_worker(state: &mut State, id: &NodeId, new: Identity, facts: Facts, fr
     Ok(())
 }
 
-/// Builds the next identity generation from the new keys. Any later use of the old keys indicates a
-/// clone.
+/// Builds the identity of a re-admitted node from the keys in `new`, and increments its generation
+/// number. The keys in `old` are remembered, because any later use of them indicates a cloned
+/// machine.
 fn next_generation(old: &Identity, new: Identity, now_ms: u64) -> Identity {
     let next = old.next.as_ref().map(|next| next.key);
     let mut previous: Vec<_> = old.previous.iter().copied().chain([old.key]).chain(next).collect();

@@ -18,7 +18,8 @@ pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Updates the suggested placement of each pending machine after a cluster file has changed.
+/// Recomputes the cluster, pool and node name suggested for each pending machine, after a cluster
+/// spec has changed.
 pub(crate) fn refresh_suggestions(state: &mut State) {
     let corrected = state.nodes.values().filter_map(|node| {
         let ApprovalStatus::Pending { suggested, from, conflict } = &node.approval_status else { return None };
@@ -37,8 +38,9 @@ pub(crate) fn refresh_suggestions(state: &mut State) {
     }
 }
 
-/// Returns the placement that the machine's token suggested, if that pool still exists. A token is
-/// a user's explicit choice, so it takes precedence over a selector.
+/// Returns `suggested` if the pending machine enrolled with a token and the suggested pool still
+/// exists. A pool that a user chose for a token takes precedence over one that matches by hardware
+/// selector.
 pub(super) fn token_suggestion(state: &State, node: &Node, suggested: Option<&Suggestion>) -> Option<Suggestion> {
     let _token = node.enrolment_token.as_ref()?;
     suggested.filter(|to| state.clusters.get(&to.cluster).is_some_and(|it| it.spec.pool(&to.pool).is_some())).cloned()

@@ -9,7 +9,8 @@ use crate::{
     record::{ApprovalStatus, Node, Placement},
 };
 
-/// Checks whether any pending machine can be re-admitted now.
+/// Checks whether any pending machine can now be re-admitted automatically as the node that it was
+/// before it lost its keys.
 pub(crate) fn is_due(state: &State, now_ms: u64) -> bool {
     let mut waiting = state.nodes.values().filter(|machine| waits(machine));
     waiting.any(|machine| {
@@ -55,7 +56,8 @@ fn waits(machine: &Node) -> bool {
         && machine.probed_ms.is_none()
 }
 
-/// Returns the former node and placement of a pending machine that has that node's token.
+/// Returns the ID and placement of the node that a pending machine can now replace, because the
+/// machine has presented that node's enrolment token.
 fn former_node_by_token(state: &State, machine: &Node, now_ms: u64) -> Option<(NodeId, Placement)> {
     let token = machine.enrolment_token.as_ref().filter(|_| waits(machine))?;
     let token = state.enrolment_tokens.get(token).filter(|token| token.revoked_ms.is_none())?;

@@ -70,8 +70,9 @@ fn is_resumed(at: &ReportedJob<'_>, failure: &Failure<'_>) -> bool {
     at.kind.is_resumable() && !failure.clean
 }
 
-/// Checks whether kubeadm rejected a re-enrolled worker only because its Node from before the
-/// reboot is still Ready. This resolves itself and does not count as a failure.
+/// Checks whether kubeadm rejected the join of a worker that enrolled again after a reboot, only
+/// because the worker's old Node object is still Ready. Such a conflict is temporary and does not
+/// count as a failure.
 fn is_caused_by_stale_node(node: &Node, at: &ReportedJob<'_>, failure: &Failure<'_>) -> bool {
     let is_early = |since_ms: u64| at.now_ms.saturating_sub(since_ms) < limits::OLD_NODE_TIMEOUT_MS;
     node.returning_since_ms().is_some_and(is_early)

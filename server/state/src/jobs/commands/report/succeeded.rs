@@ -59,9 +59,10 @@ fn mark_initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
     state.end_pause(cluster, crate::PauseReason::MayExist);
 }
 
-/// Releases the `etcd-join` lock if its holder is known to be an etcd voter, and otherwise
-/// requests a fresh member list. `abandoned` means that the machine was reset, so any member that
-/// it left in etcd is useless.
+/// Releases the `etcd-join` lock held by node `id` if `voter` is set, which means that its etcd
+/// member is a voter, or if etcd is external. Otherwise keeps the lock and requests a new etcd
+/// member list. `abandoned` means that the machine was reset, so any member that it left in etcd is
+/// stale.
 pub(super) fn settle_etcd_lock(state: &mut State, cluster: &ClusterId, id: &NodeId, voter: bool, abandoned: bool) {
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     let is_elsewhere = record.spec.has_external_etcd();

@@ -8,9 +8,9 @@ use crate::{
     record::Instances,
 };
 
-/// The number of reconnections by a superseded agent process at which the node is locked
-/// (quarantined) as cloned. One is not enough, because a delayed connect message looks the same as
-/// a reconnection.
+/// The node is locked (quarantined) as a clone once an agent process has reconnected this many
+/// times after another process replaced it. Once is not enough, because a delayed connect message
+/// looks the same as a reconnection.
 const RETURNS_MAX: u32 = 2;
 
 /// Rejects a connection that uses the node's key from different hardware while the original machine

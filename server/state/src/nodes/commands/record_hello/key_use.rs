@@ -51,9 +51,9 @@ pub(crate) fn confirm_key(state: &mut State, id: &NodeId, key: &Digest) -> Resul
 
 /// Binds a device key that is stored in firmware to the node.
 ///
-/// The binding waits for the first use of the new identity key that the device key signed, which
-/// retires the old identity key. If an attacker registered the new keys, the real machine's next
-/// use of the old key reveals this, and the node is locked (quarantined).
+/// Call this only when the node first uses the new identity key that the device key signed, because
+/// that use retires the old identity key. If an attacker registered the new keys, the real machine
+/// then presents a retired key, and the node is locked (quarantined).
 fn bind_firmware_key(state: &mut State, id: &NodeId, proved: VerifiedDeviceKey) -> Result<(), Refusal> {
     state.change_node(id, |node| node.identity.device_key = Some(proved.into()))?;
     state.bind_device_key(id);
@@ -68,7 +68,7 @@ fn bind_firmware_key(state: &mut State, id: &NodeId, proved: VerifiedDeviceKey) 
     Ok(())
 }
 
-/// Makes the next key the current one. Returns the new generation.
+/// Makes the node's renewed identity key (`next`) its current key. Returns the new key generation.
 fn activate_next_key(identity: &mut Identity) -> u64 {
     if let Some(next) = identity.next.take() {
         let old = std::mem::replace(&mut identity.key, next.key);
