@@ -88,7 +88,7 @@ pub(crate) enum LinkError {
     #[error("{}", format_status(.0))]
     Status(#[from] tonic::Status),
     /// The server closed the stream.
-    #[error("the server closed the stream")]
+    #[error("the server closed the gRPC stream to this agent")]
     Closed,
     /// The connection is open, but the server does not respond.
     #[error("{STALLED}")]

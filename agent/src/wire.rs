@@ -25,10 +25,10 @@ pub enum WireError {
         kind: String,
     },
     /// The payload could not be decrypted for this machine, join attempt and step.
-    #[error("cannot decrypt the payload: it is for another machine or step, or was altered")]
+    #[error("cannot decrypt the step's payload: it was encrypted for another machine or step, or was altered")]
     Sealed,
     /// The decrypted payload is invalid.
-    #[error("invalid payload: {0}")]
+    #[error("the server sent an invalid payload for a step: {0}")]
     Payload(String),
 }
 

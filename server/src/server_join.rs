@@ -208,7 +208,7 @@ fn read_token(path: &Path) -> anyhow::Result<Zeroizing<String>> {
     } else {
         File::open(path).and_then(|file| file.take(TOKEN_FILE_MAX).read_to_string(&mut text))
     };
-    read.with_context(|| format!("--token-file {}", path.display()))?;
+    read.with_context(|| format!("cannot read --token-file {}", path.display()))?;
     Ok(Zeroizing::new(muster_trust::find_token(&text).to_owned()))
 }
 

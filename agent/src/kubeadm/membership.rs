@@ -47,11 +47,11 @@ pub(super) struct Listing {
 /// The reason why this machine's etcd membership could not be determined.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum MembershipError {
-    #[error("this machine has etcd data, but no manifest that names its member")]
+    #[error("this machine has etcd data, but no etcd static Pod manifest that gives its etcd member name")]
     Unidentified,
     #[error("no other etcd member is known, so this may be the cluster's last one")]
     NoPeers,
-    #[error("etcd lists a member named {0} at another address")]
+    #[error("etcd lists a member named {0}, like this machine's, but at another address")]
     Ambiguous(String),
     #[error("no other etcd member answered with a quorum ({0})")]
     Unreachable(String),

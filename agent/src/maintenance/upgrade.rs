@@ -104,7 +104,7 @@ fn parse(argument: &str) -> Result<Target, String> {
         !(is_plain(&file.name) && is_location && hex::decode(&file.sha256).is_ok_and(|digest| digest.len() == 32))
     });
     match invalid {
-        Some(file) => Err(format!("the file {:?} needs a plain name, a URL or a path, and a SHA-256", file.name)),
+        Some(file) => Err(format!("upgrade file {:?} needs a plain name, a URL or path, and a SHA-256", file.name)),
         None => Ok(target),
     }
 }

@@ -81,7 +81,7 @@ impl<'a> NamePattern<'a> {
             rest = after;
         }
         if parts.is_empty() {
-            return Err(format!("{text:?} is the same for all machines: use hostname, or \"r{{rack}}-{{serial}}\""));
+            return Err(format!("{text:?} gives all machines the same name: use hostname or \"r{{rack}}-{{serial}}\""));
         }
         parts.push(Part::Text(rest));
         let shortest = parts.iter().map(|part| match part {
@@ -229,7 +229,7 @@ mod tests {
     #[test]
     fn invalid_patterns_are_rejected() {
         for (pattern, why) in [
-            ("worker", "the same for all"),
+            ("worker", "all machines the same name"),
             ("{host}", "not one of hostname"),
             ("{hostname", "without '}'"),
             ("{hostname:w}", "needs one '*'"),

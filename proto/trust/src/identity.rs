@@ -43,7 +43,7 @@ pub enum IdentityError {
     #[error("certificate and private key do not match: {0}")]
     Key(#[source] rustls::Error),
     /// The leaf certificate has no valid SPIFFE ID.
-    #[error("the certificate carries no identity")]
+    #[error("the certificate has no valid SPIFFE ID")]
     Leaf(#[from] VerifyError),
 }
 

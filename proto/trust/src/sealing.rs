@@ -133,10 +133,10 @@ pub fn open(
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealingError {
     /// A key is not a usable X25519 key.
-    #[error("not a usable X25519 key of 32 bytes")]
+    #[error("the encryption key is not a valid 32-byte X25519 key")]
     Key,
     /// Decryption failed because of a wrong key, a wrong context or a modified ciphertext.
-    #[error("the sealed secret is not for this machine and purpose, or was altered")]
+    #[error("cannot decrypt the secret: it was encrypted for another machine or purpose, or was altered")]
     Open,
 }
 

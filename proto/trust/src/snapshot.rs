@@ -43,7 +43,7 @@ const DATABASE: &str = "etcd.db";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The key is invalid, or the system's random number generator failed.
-    #[error("the key of the snapshot is not usable")]
+    #[error("cannot encrypt the etcd snapshot: the public key is invalid, or the random number generator failed")]
     Key,
     /// An encrypted chunk of the snapshot was modified, truncated or reordered, or the decryption
     /// key belongs to another snapshot.

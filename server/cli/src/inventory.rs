@@ -66,7 +66,7 @@ impl Row {
     fn check(&self, earlier: &Self) -> Result<(), String> {
         let (Self { location, node, .. }, first) = (self, &earlier.location);
         if node.name == earlier.node.name {
-            Err(format!("{location}: the name {} is in {first} too", node.name))
+            Err(format!("{location}: the name {} is in {first} too; node names must be unique", node.name))
         } else if node.selector.is_same_machine(&earlier.node.selector) {
             Err(format!(
                 "{location}: {} has the same hardware identifiers as {} in {first}",

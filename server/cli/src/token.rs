@@ -21,7 +21,7 @@ use crate::show;
 pub(super) fn validate_args(command: &TokenCommand) -> Result<(), Failure> {
     let TokenCommand::Create(args) = command else { return Ok(()) };
     if args.print_join_command {
-        return Err(Failure::new(Exit::Usage, "these tokens enrol machines with Muster; kubeadm cannot use them")
+        return Err(Failure::new(Exit::Usage, "kubeadm cannot use the enrolment tokens of `muster token create`")
             .with_next("muster join-command, which prints a ready-to-use kubeadm join command"));
     }
     match &args.node {

@@ -100,7 +100,7 @@ pub struct Owner {
 pub enum CertsSecretError {
     /// The named file is not one that `kubeadm-certs` holds for the cluster's etcd topology
     /// (stacked or external).
-    #[error("file {0:?} does not belong to this etcd topology")]
+    #[error("file {0:?} does not belong in the kubeadm-certs Secret for the cluster's etcd topology")]
     ForeignFile(String),
     /// The `kubeadm-certs` Secret lacks the named entry, which the cluster's etcd topology
     /// requires.
@@ -113,7 +113,7 @@ pub enum CertsSecretError {
     #[error("the entry {0:?} of {NAME} cannot be decrypted with this certificate key")]
     WrongKey(String),
     /// Encryption failed, so no Secret was built.
-    #[error("encryption failed")]
+    #[error("cannot encrypt the certificates for the kubeadm-certs Secret")]
     Encryption,
 }
 

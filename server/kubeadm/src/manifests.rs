@@ -34,7 +34,7 @@ impl Objects {
             bytes += text.len();
             if bytes > FILES_BYTES_MAX {
                 return Err(format!(
-                    "with {name} the manifests total more than {} MiB: {ADVICE}",
+                    "adding {name} makes the manifests larger than {} MiB in total: {ADVICE}",
                     FILES_BYTES_MAX >> 20
                 ));
             }

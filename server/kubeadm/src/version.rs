@@ -52,7 +52,7 @@ pub enum VersionWarning {
              tested versions)", .0.minor)]
     Untested(KubernetesVersion),
     /// kubeadm is older than the cluster. kubeadm itself also only warns about this.
-    #[error("kubeadm {kubeadm} is older than the cluster's {control_plane}")]
+    #[error("kubeadm {kubeadm} is older than the cluster's version, {control_plane}")]
     KubeadmOlder {
         /// The machine's kubeadm version.
         kubeadm: KubernetesVersion,
@@ -66,7 +66,7 @@ pub enum VersionWarning {
 pub enum SkewError {
     /// The kubelet is newer than the control plane. Kubernetes does not support this, and `kubeadm
     /// join` does not detect it.
-    #[error("kubelet {kubelet} is newer than the control plane's {control_plane}")]
+    #[error("kubelet {kubelet} is newer than the control plane's version, {control_plane}")]
     KubeletNewer {
         /// The machine's kubelet version.
         kubelet: KubernetesVersion,
@@ -83,8 +83,8 @@ pub enum SkewError {
     },
     /// The cluster version is too old for this kubeadm to create or join.
     #[error(
-        "kubeadm {kubeadm} cannot work with the cluster's {control_plane}: the cluster may be at most \
-         {CLUSTER_SKEW} minor version older"
+        "kubeadm {kubeadm} cannot work with the cluster's version, {control_plane}: the cluster may be at most \
+         {CLUSTER_SKEW} minor version older than kubeadm"
     )]
     ClusterTooOld {
         /// The machine's kubeadm version.

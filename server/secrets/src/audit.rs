@@ -105,7 +105,8 @@ pub enum AuditError {
     Trailing(u64),
     /// The signed final line does not match the records in the export.
     #[error(
-        "the signed line does not match the records: it covers {last} records, and there are {found} in the export"
+        "the audit export does not match its signature: the signature covers {last} records, and there are {found} \
+         in the export"
     )]
     OtherHead {
         /// The number of records that the signature covers.
@@ -115,8 +116,8 @@ pub enum AuditError {
     },
     /// The signature is not from a voter of the expected fleet.
     #[error(
-        "the last line was not signed by a voter of that fleet: {0}; if the root CA was rotated since, pass the \
-         old pin with --ca"
+        "the audit export was not signed by a voter of the expected fleet: {0}; if the root CA was rotated after \
+         the export, pass the old root CA's pin with --ca"
     )]
     Signature(#[from] VerifyError),
 }

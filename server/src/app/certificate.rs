@@ -196,7 +196,7 @@ impl LocalIdentity {
             urls: self.0.config.server.urls(),
         };
         let known = self.membership()?.servers;
-        let mut last = anyhow!("no other server is known");
+        let mut last = anyhow!("this server knows no other server to request a certificate from");
         for url in known.values().flat_map(|server| &server.enrolment_urls) {
             let url: Uri = url.parse().with_context(|| format!("invalid server URL {url}"))?;
             match timeout(RENEWAL_TIMEOUT, applicant.request_join(&url, &mut |_| {})).await {

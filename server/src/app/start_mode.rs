@@ -81,7 +81,7 @@ fn decide(
         }
         // If there is no log yet, the server has just joined or is creating the fleet.
         (Some(identity), _, _) => Ok(Start::Resume(Box::new(identity))),
-        (None, _, Some(marker)) => bail!("{data_dir} has no identity. {}", lost_data_message(&marker, paths)),
+        (None, _, Some(marker)) => bail!("{data_dir} has no identity.json. {}", lost_data_message(&marker, paths)),
         (None, true, None) => bail!(
             "{data_dir} has a Raft log but no identity.json: restore that file, or empty the directory and run `muster \
              server join …` (for a single-server fleet, restore a backup)"

@@ -103,8 +103,9 @@ fn open(config: &Config, identity: &mut Identity, key: SealKey) -> anyhow::Resul
             Ok(ServerPrivateKeys { identity: key, own: OwnKeys { seal, before: Some(before), sealing } })
         }
         Err(IdentityError::Seal(UnwrapError::WrongKey)) => {
-            let old =
-                identity.open(before).context("neither the seal key nor seal.previous opens this server's identity")?;
+            let old = identity
+                .open(before)
+                .context("neither the seal key nor the key in seal.previous decrypts this server's identity.json")?;
             // Lock the directory while the file is replaced: a server running on it would not
             // notice the change.
             let _owned = DataDirectory::open(&config.server.data_dir)?;

@@ -224,7 +224,7 @@ async fn handshake<A>(
 ) -> Result<([u8; 32], Proof), EnrolError> {
     let deadline = Instant::now() + PROOF_TIMEOUT;
     let RequestMessage::Hello(Hello { protocol, .. }) = next(&mut requests, deadline).await? else {
-        return Err(EnrolError::Failed(Status::invalid_argument("the first message must be Hello")));
+        return Err(EnrolError::Failed(Status::invalid_argument("the first enrolment message must be Hello")));
     };
     if !PROTOCOLS.contains(&protocol) {
         let (oldest, newest) = PROTOCOLS.into_inner();
@@ -242,7 +242,7 @@ async fn handshake<A>(
     match next(&mut requests, deadline).await? {
         RequestMessage::Proof(proof) => Ok((nonce, proof)),
         RequestMessage::Hello(_) => {
-            Err(EnrolError::Failed(Status::invalid_argument("the second message must be Proof")))
+            Err(EnrolError::Failed(Status::invalid_argument("the second enrolment message must be Proof")))
         }
     }
 }

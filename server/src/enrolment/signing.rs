@@ -145,7 +145,7 @@ fn sealed(
     let (fleet, node_id) = (server.fleet.to_string(), node.to_string());
     let context = SealContext { fleet, node_id, attempt, step: step.to_string() };
     let key = SealingPublicKey::from_bytes(&sealing_key.0)?;
-    seal_to(&key, &context.encode_to_vec(), &payload).context("sealing a payload")
+    seal_to(&key, &context.encode_to_vec(), &payload).context("encrypting a job's payload for its node")
 }
 
 /// Serialises a job payload before it is encrypted. The returned buffer is zeroed on drop; the

@@ -74,7 +74,7 @@ impl Source {
             return Ok(server.snapshots.work(move |disk| disk.read(&id, offset)).await?);
         }
         let peer = server.store.status().members.get(&self.holder).map(|member| member.peer.clone());
-        let Some(peer) = peer else { bail!("the server is not a member of the fleet") };
+        let Some(peer) = peer else { bail!("the server that holds the snapshot is not a member of the fleet") };
         let request = SnapshotRequest::Read { id, offset };
         Ok(server.peers.read_snapshot(self.holder, &peer, request, CHUNK_TIMEOUT).await??.0)
     }

@@ -51,7 +51,7 @@ pub async fn authorize(server: &Server, request: Request, recipient: &Recipient)
 pub async fn build(server: &Server, recipient: Recipient, with_snapshots: bool) -> Result<Backup, OperationError> {
     let (index, own) = (server.store.status().applied_index.unwrap_or_default(), server.clone());
     let state = tokio::task::spawn_blocking(move || Arc::new(own.store.read(State::clone))).await;
-    let (state, keys) = (state.context("copying the state")?, server.keys()?);
+    let (state, keys) = (state.context("copying the fleet's state")?, server.keys()?);
     let (mut inputs, mut snapshots, mut missing) = (Vec::new(), Vec::new(), Vec::new());
     for cluster in state.clusters.values() {
         if !with_snapshots || cluster.snapshots.kept.is_empty() {
@@ -119,7 +119,7 @@ pub fn seal(
     };
     let root_key = fleet.keys.get("root").context("the fleet has no root CA key")?;
     let root_key = Secret::FleetKey("root").open(sealer, root_key)?.into();
-    let state = state.to_snapshot().context("serialising the state")?;
+    let state = state.to_snapshot().context("serialising the fleet's state")?;
     let input = ArchiveInput { head, root_key, data_keys, state: &state, audit: audit.as_bytes(), snapshots };
     Archive::new(recipient, input).context("encrypting the backup").map_err(OperationError::Internal)
 }

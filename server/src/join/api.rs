@@ -87,11 +87,11 @@ impl JoinService for Join {
         let first = tokio::select! {
             () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
             first = timeout(HELLO_TIMEOUT, from_agent.message()) => {
-                first.map_err(|_| Status::deadline_exceeded("timed out waiting for Hello"))??
+                first.map_err(|_| Status::deadline_exceeded("timed out waiting for the agent's Hello message"))??
             }
         };
         let Some(AgentMessage { message: Some(FromAgent::Hello(hello)) }) = first else {
-            return Err(Status::invalid_argument("the first message must be Hello"));
+            return Err(Status::invalid_argument("the agent's first message must be Hello"));
         };
         let (out, queued) = mpsc::channel(SEND_QUEUE_CAPACITY);
         let session = self.server.sessions.open(&node.id);
@@ -101,7 +101,7 @@ impl JoinService for Join {
         // Run in a separate task, because this future is cancelled when the client disconnects.
         // Once a connection is recorded, its end must be recorded too.
         tokio::spawn(stream::run(line, hello, from_agent, attached_tx));
-        attached_rx.await.map_err(|_| Status::internal("the stream ended during setup"))??;
+        attached_rx.await.map_err(|_| Status::internal("the agent's stream ended while it was being set up"))??;
         Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
     }
 

@@ -44,7 +44,8 @@ pub fn owner(cluster: &ClusterId, now_ms: u64) -> anyhow::Result<SecretManifest>
     let whole = Zeroizing::new(format!("{}.{}", owner_id(cluster), random.expose_secret()));
     let token = BootstrapToken::parse(&whole).map_err(|err| anyhow!(err))?;
     let until = i64::try_from(now_ms.saturating_add(LIFETIME_MS)).ok();
-    let expires = until.and_then(|ms| Timestamp::from_millisecond(ms).ok()).context("token expiry is out of range")?;
+    let expires =
+        until.and_then(|ms| Timestamp::from_millisecond(ms).ok()).context("bootstrap token expiry is out of range")?;
     let description = Some(OWNER_DESCRIPTION.to_owned());
     let secret = TokenSecret { usages: Usages::NONE, groups: Vec::new(), expires: Some(expires), description };
     Ok(secret.manifest(&token)?)

@@ -48,7 +48,7 @@ pub enum DiscoveryFileError {
     #[error("too many discovery requests; try again in a minute")]
     Busy,
     /// The record of the download could not be committed.
-    #[error("cannot record the download: {0}")]
+    #[error("cannot record the download of the discovery file: {0}")]
     Record(ProposeError),
     /// Stored data is corrupt. The details are in the server's log.
     #[error("internal error")]
@@ -90,7 +90,7 @@ impl DiscoveryFiles {
     ) -> Result<SecretText, DiscoveryFileError> {
         let address = self.cluster_address(cluster).ok_or(DiscoveryFileError::Unknown)?;
         let endpoint: Endpoint =
-            address.endpoint.parse().map_err(|err| damaged(&anyhow!("invalid stored endpoint: {err}")))?;
+            address.endpoint.parse().map_err(|err| damaged(&anyhow!("invalid stored cluster endpoint: {err}")))?;
         let file = discovery::Discovery { ca_pem: &address.ca_pem, endpoint: &endpoint };
         let Some(presented) = presented else { return Ok(SecretText::from(file.cluster_info())) };
         let (token, role) = self.verify_token(&address.cluster, presented)?;

@@ -235,7 +235,8 @@ fn render(
         .find(|ca| ca.name == "ca.crt")
         .ok_or_else(|| anyhow!("the cluster has no ca.crt"))?;
     let pins = pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?;
-    let endpoint = cluster.spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("invalid stored endpoint: {err}"))?;
+    let endpoint =
+        cluster.spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("invalid cluster endpoint: {err}"))?;
     let key = match record.purpose.join_command_role() {
         Some(Role::ControlPlane) => Some(open_certificate_key(server, &cluster.id, cluster)?),
         Some(Role::Worker) | None => None,

@@ -45,7 +45,7 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
     let secret = TokenSecret {
         usages,
         groups: vec![BootstrapGroup::for_cluster_role(&spec.name, token_role(server, record))?],
-        expires: Some(expires.context("token expiry is out of range")?),
+        expires: Some(expires.context("bootstrap token expiry is out of range")?),
         description: Some(description),
     };
     Ok(TokenObject { secret: secret.manifest(&token)?, token, signing: usages.signing })

@@ -87,7 +87,9 @@ async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(
     let name = owner.name().to_owned();
     let uid = secrets::put(client, &name, owner.to_body()).await?;
     let object = certs_secret::render(server, cluster, &Owner { name, uid }).map_err(|err| failing(&err))?;
-    let body = serde_json::to_vec(&object).context("cannot serialize the Secret").map_err(|err| failing(&err))?;
+    let body = serde_json::to_vec(&object)
+        .context("cannot serialize the kubeadm-certs Secret")
+        .map_err(|err| failing(&err))?;
     secrets::put(client, NAME, Zeroizing::new(body)).await?;
     record_step(server, &cluster.id, CertificatesStep::Uploaded).await
 }

@@ -151,7 +151,9 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
     {
         if found_endpoint.as_deref() != Some(endpoint.to_string().as_str()) {
             let found_endpoint = found_endpoint.unwrap_or_else(|| "no valid endpoint".to_owned());
-            return Err(format!("ConfigMap {source} names {found_endpoint}, not {endpoint}"));
+            return Err(format!(
+                "ConfigMap {source} names {found_endpoint}, not {endpoint}, as the cluster's endpoint"
+            ));
         }
     }
     Ok(())

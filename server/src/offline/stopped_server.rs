@@ -46,8 +46,9 @@ impl Survivor {
         let mut own = identity.open(seal_key::find(&config, false, |_| ())?)?.own;
         own.before = seal_key::load_previous(&config)?;
         let log = StoppedServer::<State>::open(Options::new(directory, id)).await?;
-        let fleet =
-            log.read(|state| state.fleet.clone()).context("this server's log ends before the fleet was created")?;
+        let fleet = log
+            .read(|state| state.fleet.clone())
+            .context("this server's Raft log ends before the fleet was created")?;
         match keyring::open(&fleet, &own, id, now_ms()) {
             Ok(Some(keys)) => {
                 let history = History::open(&history::directory(directory, fleet.id.as_str()));
@@ -79,8 +80,8 @@ fn check_user(directory: &Path) -> anyhow::Result<()> {
     let Ok(found) = fs::metadata(directory) else { bail!("{} can't be opened", directory.display()) };
     if rustix::process::geteuid().is_root() && found.uid() != 0 {
         bail!(
-            "{} belongs to user {}, whose server could not open what root writes there: run this command as that user, \
-             with `sudo -u '#{}' muster …`",
+            "{} belongs to user {}, and a server running as that user cannot open files that root writes there: run \
+             this command as that user, with `sudo -u '#{}' muster …`",
             directory.display(),
             found.uid(),
             found.uid()

@@ -203,7 +203,7 @@ impl<M: Machine> PeerServer<M> {
         let proposal = rpc::parse_proposal::<M>(attachments).map_err(malformed)?;
         let ServerInfo { votes, state_version: in_force, .. } = self.member(from)?;
         if proposal.id.server != from {
-            return Err(Status::permission_denied("a proposal must come from the server that made it"));
+            return Err(Status::permission_denied("a server may forward only its own Raft proposals"));
         }
         if !proposal.commands().iter().all(|command| (self.may_forward)(from, votes, command)) {
             tracing::warn!(from, votes, "refused a command that this server may not forward");

@@ -114,7 +114,7 @@ pub enum StartRejection {
         known: u64,
     },
     /// Another process is running with this server's id.
-    #[error("another process runs as this server, at {address}: one of the two has a copy of the other's data")]
+    #[error("another process runs as this server, at {address}: one process uses a copy of the other's data directory")]
     Running {
         /// The `host:port` of the other process's peer listener.
         address: String,

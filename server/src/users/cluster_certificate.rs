@@ -73,7 +73,7 @@ pub async fn issue(
     // Propose without a request ID: a deduplicated retry would get a certificate without an audit
     // record of its own.
     server.store.propose(release).await?;
-    let ca = client_identity::ca(cluster).context("the cluster has no ca.crt")?;
+    let ca = client_identity::ca(cluster).context("Muster has no CA certificate (ca.crt) for the cluster")?;
     let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;
     let terms = ClientTerms { user: &kubernetes_user, group };
     let certificate = issue_for_request((ca, ca_key.as_slice()), &request, terms, now_ms, until_ms)

@@ -97,7 +97,8 @@ pub enum Refusal {
     },
     /// The machine's identity key belongs to a node that is connected from different hardware.
     #[error(
-        "this key belongs to {node}, which runs on other hardware ({differs}): this disk is a copy, and its machine enrols as a new one"
+        "this machine's identity key belongs to {node}, which runs on other hardware ({differs}): this machine has a \
+         copy of that node's disk, and will enrol as a new machine"
     )]
     KeyInUse {
         /// The name or ID of the node.
@@ -171,7 +172,7 @@ pub enum Refusal {
     Fleet(Message),
     /// A key renewal specified a key generation (the counter that each renewal increments) other
     /// than the node's current one.
-    #[error("generation {given} is not current ({current})")]
+    #[error("the renewal request is for key generation {given}, but the node's current key generation is {current}")]
     WrongGeneration {
         /// The key generation that the renewal request specified.
         given: u64,

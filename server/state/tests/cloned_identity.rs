@@ -64,7 +64,7 @@ fn key_on_other_hardware_is_rejected_if_its_node_is_connected_and_else_quarantin
     world.done(shown(3, 3, 4));
     let reason = world.node(&node).locked.clone().expect("locked");
     assert!(
-        reason.to_string().contains("UUID uuid-3, before UUID uuid-2")
+        reason.to_string().contains("UUID uuid-3, previously UUID uuid-2")
             && reason.to_string().contains("muster-agent reset"),
         "{reason}"
     );

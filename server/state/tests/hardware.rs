@@ -57,7 +57,7 @@ mod regression_tests {
             let speaks = |instance| RecordHello { key: Some(digest(1)), instance, ..hello(&node, after.clone()) };
             world.done(speaks(1));
             let reason = world.node(&node).locked.clone().expect("locked");
-            assert!(reason.to_string().contains("UUID uuid-2, before UUID uuid-1"), "{reason}");
+            assert!(reason.to_string().contains("UUID uuid-2, previously UUID uuid-1"), "{reason}");
             world.done(UnlockNode { node: node.clone() });
             world.done(speaks(2));
             assert!(world.node(&node).locked.is_none() && world.node(&node).facts == after);

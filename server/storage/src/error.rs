@@ -30,8 +30,8 @@ pub enum Error {
     Thread(#[source] io::Error),
     /// Stored data is corrupt or missing.
     #[error(
-        "{what} is damaged: {detail}; this server must not run on this data: remove the server from the fleet and \
-         add it again, or restore a backup"
+        "{what} is damaged: {detail}; this server cannot run safely with damaged data: remove the server from the \
+         fleet and add it again, or restore a backup"
     )]
     Damaged {
         /// The affected record or file.
@@ -62,7 +62,7 @@ pub enum Error {
         found: u32,
     },
     /// The directory belongs to another server.
-    #[error("the log belongs to server {found}, not to server {expected}: was a disk moved?")]
+    #[error("the Raft log belongs to server {found}, not to server {expected}: was a disk moved?")]
     OtherServer {
         /// The expected server ID.
         expected: u64,

@@ -59,7 +59,7 @@ pub(super) enum Unproven {
     Membership(#[from] MembershipError),
     #[error("etcd member {id} could not be removed: {cause}")]
     NotRemoved { id: String, cause: String },
-    #[error("the other members do not list this machine, but its own etcd has a quorum")]
+    #[error("the other etcd members do not list this machine, but this machine's own etcd has a quorum")]
     SeparateQuorum,
 }
 

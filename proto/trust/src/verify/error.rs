@@ -114,15 +114,15 @@ pub enum VerifyError {
     },
     /// The certificate is valid, but its key differs from the one recorded for that server.
     #[error(
-        "the certificate names server {server} but has another key: the fleet's CA key is compromised, so run \
-         `muster ca rotate`"
+        "the certificate names server {server} but has another key than the one registered for that server: the \
+         fleet's CA key is compromised, so run `muster ca rotate`"
     )]
     WrongKey {
         /// The server ID in the certificate.
         server: String,
     },
     /// The leaf has no valid SPIFFE ID.
-    #[error("the certificate carries no identity: {0}")]
+    #[error("the certificate has no valid SPIFFE ID: {0}")]
     Identity(#[from] SpiffeError),
     /// The certificate has the wrong role.
     #[error("the certificate has role {seen}, expected {expected}")]
@@ -155,7 +155,7 @@ pub enum VerifyError {
     #[error("the signature does not match the server's certificate")]
     Signature,
     /// No trust anchor is configured.
-    #[error("a listener needs at least one intermediate CA as a trust anchor")]
+    #[error("cannot verify client certificates: no intermediate CA is configured as a trust anchor")]
     NoAnchor,
 }
 

@@ -48,7 +48,7 @@ pub(crate) fn confirm_fingerprint(
 /// # Errors
 /// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.
 fn check_fingerprints_match(typed: &str, reported: &str, whose: &str, next: impl Into<String>) -> Result<(), Failure> {
-    let invalid = |which: &str, error| Failure::new(Exit::Invalid, format!("{which} fingerprint: {error}"));
+    let invalid = |which: &str, error| Failure::new(Exit::Invalid, format!("{which} fingerprint is invalid: {error}"));
     let typed: Pin = typed.trim().parse().map_err(|error| invalid("the given", error))?;
     let reported: Pin = reported.parse().map_err(|error| invalid(&format!("the {whose}'s"), error))?;
     if typed == reported {

@@ -167,7 +167,7 @@ async fn probe_server(context: &Context, url: String, within: Duration) -> Serve
             Err(failure) => Err(failure),
         }
     } else {
-        Err(Failure::new(Exit::Unreachable, "no connection"))
+        Err(Failure::new(Exit::Unreachable, "cannot connect to the server"))
     };
     ServerProbe { url, reached, answer }
 }

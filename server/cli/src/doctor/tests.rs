@@ -60,7 +60,7 @@ fn servers(fleet: &mut Fleet) -> &mut Vec<Server> {
 
 fn fail_probe(fleet: &mut Fleet, at: usize, connection: Connection) {
     fleet.probed[at].reached = reached(connection);
-    fleet.probed[at].answer = Err(Failure::new(Exit::Unreachable, "no connection"));
+    fleet.probed[at].answer = Err(Failure::new(Exit::Unreachable, "cannot connect to the server"));
 }
 
 /// Asserts that the first finding about `about` has this severity, starts with `what` and suggests

@@ -49,7 +49,7 @@ pub enum BackupError {
     #[error("the backup does not match its signature: it was modified or forged; do not restore it")]
     Forged,
     /// The size of an etcd snapshot differs from the size recorded for it in the replicated state.
-    #[error("an etcd snapshot does not have its recorded size")]
+    #[error("the size of an etcd snapshot differs from the size recorded in the fleet's state")]
     SnapshotSize,
     /// The backup's contents are inconsistent, or were written by a newer Muster version.
     #[error("the backup's contents can't be used: {0}")]

@@ -148,7 +148,7 @@ pub enum RequestError {
     #[error("the certificate request is not signed with its own key")]
     Signature,
     /// The subject contains something other than a single common name.
-    #[error("the subject of the certificate request must be empty, or one common name that is the id")]
+    #[error("the subject of the certificate request must be empty, or only the requester's id as common name")]
     Subject,
     /// The common name is not the requester's ID.
     #[error("the subject of the certificate request must be empty or {id}")]

@@ -131,7 +131,7 @@ pub enum UnwrapError {
     )]
     OtherKind,
     /// The wrapped key is corrupt, or belongs to another fleet, server or data key version.
-    #[error("the wrapped data key is damaged, or belongs to another fleet, server or epoch")]
+    #[error("the wrapped data key is damaged, or belongs to another fleet, server or data key version")]
     Altered,
     /// The wrapped key has an unknown format.
     #[error("the wrapped data key has a format that this version does not support")]

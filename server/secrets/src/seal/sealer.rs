@@ -161,16 +161,16 @@ impl Sealer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
     /// No data key is available.
-    #[error("there is no data key to seal with")]
+    #[error("cannot encrypt the secret: this server has no data key")]
     NoDataKey,
     /// A data key with this version number already exists.
-    #[error("a data key for epoch {epoch} already exists")]
+    #[error("version {epoch} of the data key already exists")]
     EpochTaken {
         /// The duplicate version number.
         epoch: u32,
     },
     /// The current data key cannot be removed.
-    #[error("cannot remove the data key of the current epoch {epoch}")]
+    #[error("cannot remove version {epoch} of the data key: it is the current version")]
     CurrentEpoch {
         /// The version number of the current data key.
         epoch: u32,
@@ -182,7 +182,7 @@ pub enum SealError {
         bytes: usize,
     },
     /// The recipient server's public key is unusable.
-    #[error("the other server's public key is not usable")]
+    #[error("cannot encrypt the data key for another server: that server's public key is invalid")]
     PublicKey,
     /// The system's random number generator failed.
     #[error("the system's random number generator failed")]
@@ -193,7 +193,7 @@ pub enum SealError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// This server does not have the data key that the secret was sealed with.
-    #[error("the secret is sealed with the data key of epoch {epoch}, which this server does not have")]
+    #[error("the secret is encrypted with version {epoch} of the data key, which this server does not have")]
     Epoch {
         /// The version number of the missing data key.
         epoch: u32,

@@ -91,7 +91,7 @@ pub(super) fn render(
         node: settings.node_inputs(),
         discovery: Found::Token {
             token: open_token(server, record)?,
-            endpoint: spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("invalid stored endpoint: {err}"))?,
+            endpoint: spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("invalid cluster endpoint: {err}"))?,
             pins: pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?,
             unsafe_skip: false,
         },

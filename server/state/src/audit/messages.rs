@@ -17,7 +17,7 @@ messages! {
     with_key(node, key) = "{node} with key {key}";
     pending_machines(count) = "{count} pending machines";
     unrecorded_certificate(node, key) = "an unrecorded certificate of {node} for key {key}";
-    lost_log_position(node) = "a lost log position presented by {node}";
+    lost_log_position(node) = "a Raft log position that the servers have lost, presented by {node}";
     job_for_node(kind, argument, node) = "job {kind} {argument:?} for {node}";
     cluster_with_options(name, options) = "cluster {name}{options}";
     upgrade_target(cluster, releases) = "cluster {cluster} to {releases}";

@@ -19,12 +19,14 @@ messages! {
     credentials_replaced() = "the cluster's API credentials were replaced";
     kubeconfig_too_large() = "is too large for a kubeconfig with one server and one user";
     kind_manifests() = "manifests of cluster";
-    manifests_too_large() = "too many files, or a name that is too long";
+    manifests_too_large() = "has too many files, or a file name that is too long";
     manifests_changed(objects, files) = "the cluster's manifests changed: {objects} objects in {files} files";
     cluster_updated(name, revision) = "cluster {name} is at revision {revision}";
-    endpoint_not_confirmed(endpoint) = "is {endpoint:?}, and the cluster has not confirmed a new endpoint";
+    endpoint_not_confirmed(endpoint) =
+        "is {endpoint:?}, and can't be changed until the running cluster uses the new endpoint";
     pool_not_empty(pool, name) = "pool {pool:?} still has node {name}; remove the node first";
-    pool_role_in_use(pool, name, role) = "pool {pool:?} has node {name} of role {role}";
+    pool_role_in_use(pool, name, role) =
+        "pool {pool:?} has node {name} of role {role}, so the pool's role can't be changed";
     token_revoked_for_unlisted_node(id, name) = "token {id} was revoked: the cluster file no longer lists {name}";
     csr_approval_immutable() =
         "can't be changed once the cluster has a control plane: the built-in CSR approval is configured at that point";

@@ -11,7 +11,8 @@ messages! {
     node_approved(key) = "approved with key {key}";
     control_plane_holds_keys() = "a control plane holds the keys of its cluster";
     force_removes_node() = "--force removes a working node";
-    replaced_node_being_probed(node) = "{node} is being probed: try again in a few seconds";
+    replaced_node_being_probed(node) =
+        "Muster is checking whether {node} is still connected: try again in a few seconds";
     replaced_node_connected(node) =
         "{node} is connected, so this is another machine: approve it with --alongside, under another name. A machine \
          that lost power counts as connected for 30 seconds. Replacing a working node requires --force";
@@ -52,8 +53,8 @@ messages! {
     node_resumed(new, whence) = "the machine enrolled as {new} and resumes with its record {whence}";
     denial_after_approval() = "it is already approved; lock or remove it instead";
     sealing_key_changed() =
-        "differs from the one that this machine enrolled with: its state directory is damaged; run `muster-agent \
-         reset` on it, then approve it again";
+        "differs from the key that this machine enrolled with: the agent's state directory is damaged; run \
+         `muster-agent reset` on the machine, then approve the machine again";
     record_obsolete(was, id) =
         "its machine has since been another node ({was}), so this record is obsolete: run `muster node remove {id}`, \
          then approve the machine again";
@@ -95,7 +96,7 @@ messages! {
         "it has the same /etc/machine-id as {node}: DHCP servers and network plugins may treat them as one machine. \
          Empty that file in the image. On a running machine: truncate -s 0 /etc/machine-id; rm -f \
          /var/lib/dbus/machine-id; reboot";
-    hardware_changed(is, was) = "{is}, before {was}";
+    hardware_changed(is, was) = "{is}, previously {was}";
     name_unavailable(name, whose) = "the name {name} {whose}";
     may_be_removed_node(name) = "it seems to be the machine that was removed as {name}";
     name_used_before(name) = "the name {name} was used by another node";

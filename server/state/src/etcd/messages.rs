@@ -18,7 +18,7 @@ messages! {
     etcd_lock_kept(ids, remedy) =
         "lock etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone";
     no_etcd_ca_key() = "Muster does not hold the etcd CA key; use etcdctl on a control plane";
-    etcd_not_listed_yet() = "the members have not been listed yet";
+    etcd_not_listed_yet() = "Muster has not listed the cluster's etcd members yet";
     etcd_unreachable(message) = "cannot list etcd members: {message}; use etcdctl on a control plane";
     kind_etcd_member() = "etcd member";
     etcd_removal_in_progress(member) = "member {member} is being removed; wait until that has finished";

@@ -8,6 +8,7 @@ messages! {
     snapshot_released(number, caller) = "etcd snapshot {number} and the cluster's keys were released to {caller}";
     snapshot_not_pending() = "was not requested, or is no longer pending";
     snapshot_too_large(bytes, room) =
-        "has {bytes} bytes, and there is room for {room}: raise snapshots.max_size_mib on the servers";
+        "has {bytes} bytes, but the servers only have room for {room} bytes: raise snapshots.max_size_mib on the \
+         servers";
     snapshot_not_received() = "the last requested snapshot did not reach a server";
 }

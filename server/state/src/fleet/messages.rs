@@ -7,8 +7,9 @@ use crate::message::messages;
 messages! {
     job_data_rolled_back() = "the fleet's data was rolled back";
     data_rolled_back() =
-        "the fleet's data was rolled back: a machine holds a certificate or a log position that this fleet issued but \
-         has no record of. Later locks, removals and revocations are lost, and tokens used since then are valid again";
+        "the fleet's data was rolled back: a machine holds a certificate or a Raft log position that this fleet issued \
+         but has no record of. Locks, removals and revocations made after the rollback point are lost, and tokens used \
+         since then are valid again";
     no_fleet_to_back_up() = "there is no fleet to back up yet";
     backup_exported(key, caller, server) = "a full backup, sealed to key {key}, was released to {caller} by {server}";
     fleet_restored(old, id) =
@@ -16,6 +17,6 @@ messages! {
     restore_command() = "muster restore";
     job_fleet_restored() = "the fleet was restored from a backup";
     record_from_backup() =
-        "its record comes from a backup, so its machine must enrol again: its agent does so automatically; then \
-         approve the new entry with --replace";
+        "the node's record comes from a backup, so its machine must enrol again. The agent does so automatically; then \
+         approve the pending machine with --replace";
 }

@@ -38,11 +38,11 @@ pub struct NewFleet {
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError<E> {
     /// The state contains no fleet.
-    #[error("the state contains no fleet")]
+    #[error("the state to restore contains no fleet")]
     NotInitialised,
     /// The old fleet already used the version chosen for the new data key, so the two keys could be
     /// confused.
-    #[error("data key epoch {0} belongs to the fleet that was backed up")]
+    #[error("the new fleet cannot use data key version {0}: the fleet that was backed up already used that version")]
     EpochTaken(u32),
     /// A secret could not be re-encrypted.
     #[error("{0}: {1}")]

@@ -22,7 +22,7 @@ messages! {
     job_of_kind(kind) = "a job of kind {kind}";
     agent_lacks_job_kind(kind) = "its agent does not support jobs of kind {kind}: install a newer one";
     job_kind_unsupported() = "the current agent does not support this kind of job";
-    step_not_open(id) = "step {id} is not open";
+    step_not_open(id) = "step {id} is neither running nor allowed to start now";
     report_needs_ready_node() = "must be Ready for the job to be reported as successful";
     job_failed(id, kind, message) = "{id} ({kind}) failed: {message}";
     job_completed(id, kind, elapsed_ms) = "{id} ({kind}) completed in {elapsed_ms} ms";

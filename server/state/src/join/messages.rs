@@ -15,7 +15,7 @@ messages! {
     lock_holder_connected(node) =
         "the agent of {node} is connected and may be running a job: wait for its report, power off the machine, or \
          remove the node";
-    job_lock_force_released() = "a user freed the job's lock";
+    job_lock_force_released() = "a user released the control plane lock that the job held";
     lock_force_released(kind, holder, reason) = "lock {kind} was taken from {holder} by a user: {reason}";
     lock_not_grantable() = "is held implicitly by a job and cannot be granted";
     lock(kind) = "lock {kind}";

@@ -56,9 +56,9 @@ messages! {
     node_uncordoned() = "it is uncordoned";
     maintenance_finished(purpose, seconds, cordon) = "its {purpose} finished after {seconds} s: {cordon}";
     records_may_be_outdated() = "the records may be out of date";
-    booted_old_version(runs, version) = "it came back with {runs}: boot it from an image with {version}";
+    booted_old_version(runs, version) = "it came back with {runs} of the kubelet: boot it from an image with {version}";
     pause_cluster_may_exist() = "the cluster may already exist, although Muster has no record of its kubeadm init";
-    pause_rolled_back() = "the servers' data was rolled back, so recorded work may already be done";
+    pause_rolled_back() = "the servers' data was rolled back, so work recorded as pending may already be done";
     pause_restored() = "the records were restored from a backup and may be out of date";
     pause_clock_mismatch() = "the clocks of the servers and of the control planes differ by more than 5 minutes";
     pause_clock_moved_backwards() = "the servers' clock went back, so it was wrong before or is wrong now";
@@ -68,8 +68,8 @@ messages! {
     node_reports_membership(node) =
         "{node} reports that it is a member of a cluster. If that is a different cluster, remove the node";
     unknown_former_node(id) =
-        "the pending machine {id} was a node that Muster has no record of. If it does not belong to this cluster, \
-         approve it for another one or deny it";
+        "the pending machine {id} was enrolled before, but Muster has no record of that. If the machine does not \
+         belong to this cluster, approve it for another one or deny it";
     advice_to_adopt() =
         "If this cluster is running, approve one of its control planes and run `muster node adopt NAME`";
     cluster_may_exist(problem, fix) = "may already exist: {problem}. {fix}";

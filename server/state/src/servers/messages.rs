@@ -26,7 +26,7 @@ messages! {
     only_data_key_holder() =
         "it is the only voter that has the data keys; wait until another one has them (`muster server list`)";
     server_sealing_key_changed() =
-        "its earlier join request had a different sealing key; remove it and join with new keys";
+        "its earlier join request had a different encryption key; remove the server, then join it with new keys";
     pending_servers() = "servers pending approval";
     server_requested(id, address, key) =
         "server {id} at {address} requests to join with key {key}; verify the key, then run `muster server approve \

@@ -4,7 +4,7 @@ use crate::message::messages;
 
 messages! {
     tokens_per_command() = "tokens per command";
-    token_secret_matches() = "its Secret matches the record again";
+    token_secret_matches() = "its Secret matches Muster's record of the token again";
     bootstrap_token_status(id, text) = "bootstrap token {id}: {text}";
     node_in_other_pool(node, listed, pool) = "node {node} is listed in pool {listed:?}, not in {pool:?}";
     token_pool_required() = "is required: the cluster has several pools";
@@ -12,7 +12,7 @@ messages! {
     pool(pool) = "pool {pool}";
     enrolment_token_created(id, whom) = "enrolment token {id} for {whom}";
     server_tokens() = "server tokens";
-    server_token_created(id) = "token {id} for one server";
+    server_token_created(id) = "token {id} was created for one server to join the fleet";
     bootstrap_tokens() = "bootstrap tokens";
     bootstrap_token_not_needed() = "it is not waiting for a bootstrap token of this cluster";
     token_still_valid() = "is still valid";
@@ -26,7 +26,7 @@ messages! {
     kind_enrolment_token() = "enrolment token";
     server_token_revoked(id) = "server token {id} was revoked";
     token_revoked(id) = "token {id} was revoked";
-    node_not_in_bound_pool(node) = "{node} is not listed in a pool whose admission is bound";
+    node_not_in_bound_pool(node) = "{node} is not listed in a pool with `admission: bound`";
     token_replaced(earlier, node) = "token {earlier} was revoked: {node} has a new one";
     token_secret_missing() = "its Secret is missing from the cluster";
     token_secret_foreign() = "a Secret with its name exists, but Muster did not create it";

@@ -7,13 +7,15 @@ messages! {
     data_key_in_use(left, epoch) = "{left} secrets are still sealed with data key {epoch}";
     data_key_retired(epoch) = "data key {epoch} was retired: no secret is sealed with it";
     learner_holds_no_keys() = "it is a learner, and only voters hold data keys; promote it first";
-    epochs_mismatch(current, given) = "the key versions are [{current}], but [{given}] were given";
+    epochs_mismatch(current, given) =
+        "the fleet's data key versions are [{current}], but the request has versions [{given}]";
     data_keys_given(id, given) = "server {id} was given {given} data keys";
     invalid_data_key_size(max) = "a sealed data key must be 1 to {max} bytes";
     no_data_key_copies(server) = "server {server} has no data key copies to replace";
     secrets_per_command() = "secrets per command";
-    sealed_with_old_key(epoch, secret, used) = "data key {epoch} is current, but {secret} was sealed with {used}";
-    epoch_not_next(current, epoch) = "version {current} is in use, so the next cannot be {epoch}";
+    sealed_with_old_key(epoch, secret, used) =
+        "data key {epoch} is current, but {secret} was sealed with data key {used}";
+    epoch_not_next(current, epoch) = "data key version {current} is in use, so the next version cannot be {epoch}";
     voters_mismatch(holders, given) =
         "the current voters are [{holders}], but the new data key was sealed for [{given}]";
     data_key_epochs() = "data key versions";
