@@ -25,10 +25,10 @@ pub enum WireError {
         kind: String,
     },
     /// The payload could not be decrypted for this machine, join attempt and step.
-    #[error("cannot decrypt the payload: it is for another machine or step, or was altered")]
+    #[error("cannot decrypt the step's payload: it was encrypted for another machine or step, or was altered")]
     Sealed,
     /// The decrypted payload is invalid.
-    #[error("invalid payload: {0}")]
+    #[error("the server sent an invalid payload for a step: {0}")]
     Payload(String),
 }
 
@@ -70,7 +70,8 @@ fn step(message: join::Step) -> Result<Step, WireError> {
     })
 }
 
-/// Decrypts and validates a step's payload with this machine's sealing key.
+/// Decrypts and validates a job's payload with this machine's private key. The payload must have
+/// been encrypted for this `fleet`, `node_id` and job (`of`).
 ///
 /// # Errors
 /// Returns [`WireError::Sealed`] if decryption fails, or [`WireError::Payload`] if the content is

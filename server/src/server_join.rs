@@ -98,7 +98,8 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Loads the identity from an earlier join attempt, or creates a new one.
+/// Loads the server identity and private keys that an earlier `muster server join` saved, or
+/// creates new ones.
 fn load_or_create_identity(config: &Config) -> anyhow::Result<(Identity, ServerPrivateKeys)> {
     let data_dir = &config.server.data_dir;
     let found = Identity::read(data_dir)?;
@@ -207,7 +208,7 @@ fn read_token(path: &Path) -> anyhow::Result<Zeroizing<String>> {
     } else {
         File::open(path).and_then(|file| file.take(TOKEN_FILE_MAX).read_to_string(&mut text))
     };
-    read.with_context(|| format!("--token-file {}", path.display()))?;
+    read.with_context(|| format!("cannot read --token-file {}", path.display()))?;
     Ok(Zeroizing::new(muster_trust::find_token(&text).to_owned()))
 }
 

@@ -26,7 +26,8 @@ pub struct Backup {
     pub archive: Archive,
     /// The etcd snapshots to stream into `archive`, in order.
     pub snapshots: Vec<Source>,
-    /// The names of the clusters that have etcd snapshots, none of which can be read.
+    /// The names of the clusters for which etcd snapshots exist but none can be read for this
+    /// backup.
     pub missing: Vec<String>,
 }
 
@@ -50,7 +51,7 @@ pub async fn authorize(server: &Server, request: Request, recipient: &Recipient)
 pub async fn build(server: &Server, recipient: Recipient, with_snapshots: bool) -> Result<Backup, OperationError> {
     let (index, own) = (server.store.status().applied_index.unwrap_or_default(), server.clone());
     let state = tokio::task::spawn_blocking(move || Arc::new(own.store.read(State::clone))).await;
-    let (state, keys) = (state.context("copying the state")?, server.keys()?);
+    let (state, keys) = (state.context("copying the fleet's state")?, server.keys()?);
     let (mut inputs, mut snapshots, mut missing) = (Vec::new(), Vec::new(), Vec::new());
     for cluster in state.clusters.values() {
         if !with_snapshots || cluster.snapshots.kept.is_empty() {
@@ -89,11 +90,13 @@ pub fn snapshot_input(sealer: &Sealer, cluster: &Cluster, snapshot: &Snapshot) -
     Ok(SnapshotInput { cluster: cluster.spec.name.clone(), bytes: content.bytes, sha256: content.sha256, key })
 }
 
-/// Signs a backup with the root CA key and encrypts it to `recipient`. It contains `state` as of
-/// log entry `index`, the data keys of its secrets, the audit log and `snapshots`.
+/// Creates a backup that is signed with the root CA key and encrypted to `recipient`. The backup
+/// contains `state` as of Raft log entry `index`, the data keys that decrypt the state's secrets,
+/// the audit log and `snapshots`.
 ///
 /// # Errors
-/// Returns [`OperationError::FailedPrecondition`] if this server has not loaded one of the data keys yet.
+/// Returns [`OperationError::FailedPrecondition`] if this server has not loaded one of the data
+/// keys yet.
 pub fn seal(
     (state, history): (&State, &History),
     sealer: &Sealer,
@@ -116,7 +119,7 @@ pub fn seal(
     };
     let root_key = fleet.keys.get("root").context("the fleet has no root CA key")?;
     let root_key = Secret::FleetKey("root").open(sealer, root_key)?.into();
-    let state = state.to_snapshot().context("serialising the state")?;
+    let state = state.to_snapshot().context("serialising the fleet's state")?;
     let input = ArchiveInput { head, root_key, data_keys, state: &state, audit: audit.as_bytes(), snapshots };
     Archive::new(recipient, input).context("encrypting the backup").map_err(OperationError::Internal)
 }

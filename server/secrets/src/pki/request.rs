@@ -53,7 +53,8 @@ impl CertificateRequest {
         &self.spki_der
     }
 
-    /// Returns the fingerprint of the request's public key, as shown to the approver.
+    /// Returns the fingerprint of the CSR's public key, which is shown to the user who approves the
+    /// request.
     pub fn pin(&self) -> Pin {
         Pin::from_spki(&self.spki_der)
     }
@@ -147,7 +148,7 @@ pub enum RequestError {
     #[error("the certificate request is not signed with its own key")]
     Signature,
     /// The subject contains something other than a single common name.
-    #[error("the subject of the certificate request must be empty, or one common name that is the id")]
+    #[error("the subject of the certificate request must be empty, or only the requester's id as common name")]
     Subject,
     /// The common name is not the requester's ID.
     #[error("the subject of the certificate request must be empty or {id}")]
@@ -155,7 +156,8 @@ pub enum RequestError {
         /// The expected ID.
         id: String,
     },
-    /// The request names an identity, but the machine has none yet.
+    /// The CSR contains a common name or URI SAN, but the enrolling machine has not been assigned
+    /// an ID yet.
     #[error("an enrolling machine has no id yet, so its certificate request must not contain a name")]
     UnexpectedName,
     /// The request has an attribute other than a single extension request.

@@ -1,4 +1,4 @@
-//! Seals secrets for storage in the Raft log, and opens them.
+//! Encrypts (seals) secrets for storage in the Raft log, and decrypts (opens) them.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,8 @@ pub struct SecretContext<'a> {
     pub revision: u64,
 }
 
-/// A keyring of the fleet's data keys that seals and opens secrets. Only voters have one.
+/// A keyring of the fleet's data keys, which encrypts and decrypts secrets. Only Raft voters have
+/// one.
 #[derive(Debug)]
 pub struct Sealer {
     fleet: String,
@@ -160,16 +161,16 @@ impl Sealer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
     /// No data key is available.
-    #[error("there is no data key to seal with")]
+    #[error("cannot encrypt the secret: this server has no data key")]
     NoDataKey,
     /// A data key with this version number already exists.
-    #[error("a data key for epoch {epoch} already exists")]
+    #[error("version {epoch} of the data key already exists")]
     EpochTaken {
         /// The duplicate version number.
         epoch: u32,
     },
     /// The current data key cannot be removed.
-    #[error("cannot remove the data key of the current epoch {epoch}")]
+    #[error("cannot remove version {epoch} of the data key: it is the current version")]
     CurrentEpoch {
         /// The version number of the current data key.
         epoch: u32,
@@ -181,18 +182,18 @@ pub enum SealError {
         bytes: usize,
     },
     /// The recipient server's public key is unusable.
-    #[error("the other server's public key is not usable")]
+    #[error("cannot encrypt the data key for another server: that server's public key is invalid")]
     PublicKey,
     /// The system's random number generator failed.
     #[error("the system's random number generator failed")]
     Randomness,
 }
 
-/// An error opening a sealed secret.
+/// An error decrypting a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// This server does not have the data key that the secret was sealed with.
-    #[error("the secret is sealed with the data key of epoch {epoch}, which this server does not have")]
+    #[error("the secret is encrypted with version {epoch} of the data key, which this server does not have")]
     Epoch {
         /// The version number of the missing data key.
         epoch: u32,
@@ -203,7 +204,7 @@ pub enum OpenError {
         /// The secret's format number.
         format: u8,
     },
-    /// The secret was altered, or was sealed with another context.
+    /// The ciphertext was modified, or the secret was encrypted with a different [`SecretContext`].
     #[error("the sealed secret is damaged, or was sealed for a different object or revision")]
     Altered,
 }
