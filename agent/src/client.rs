@@ -182,7 +182,7 @@ mod regression_tests {
     /// A stalled TLS handshake suggests an MTU problem: if large packets are dropped, TCP connects
     /// but the server's certificate never arrives.
     #[tokio::test]
-    async fn error_suggests_an_mtu_problem_for_a_stalled_handshake_but_not_for_a_connect_timeout() {
+    async fn error_for_a_stalled_tls_handshake_suggests_an_mtu_problem() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = async {
             let (mut stream, _) = listener.accept().await.unwrap();

@@ -108,7 +108,7 @@ pub(crate) enum LinkError {
     #[error("the fleet no longer recognises this machine's node ID")]
     NotThisNode,
     /// The server violated the protocol.
-    #[error("protocol error: {0}")]
+    #[error("protocol error between this agent and the server: {0}")]
     Protocol(String),
 }
 
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn grpc_code_is_omitted_from_the_error_message_if_the_status_has_a_muster_reason_code() {
+    fn error_message_omits_the_generic_grpc_description_if_the_server_gave_a_reason() {
         let mut status = tonic::Status::permission_denied("the node is locked: new disk");
         assert!(LinkError::from(status.clone()).to_string().starts_with("The caller does not have permission"));
         status.metadata_mut().insert(REASON, "Locked".parse().unwrap());

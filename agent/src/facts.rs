@@ -107,7 +107,7 @@ mod regression_tests {
     use super::*;
 
     #[test]
-    fn serial_and_product_fall_back_to_device_tree() {
+    fn serial_number_and_product_name_are_read_from_the_device_tree_if_smbios_is_missing() {
         let (tree, dmi) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         fs::write(tree.path().join("serial-number"), "10000000deadbeef\0").unwrap();
         fs::write(tree.path().join("model"), "Raspberry Pi 4 Model B\0").unwrap();
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn facts_are_read_without_firmware_tables() {
+    fn hostname_and_architecture_are_reported_on_a_machine_without_smbios_tables() {
         let dir = tempfile::tempdir().unwrap();
         let sources = Sources { device_tree: dir.path().into(), ..Sources::new(dir.path(), dir.path()) };
         let facts = read(&sources);
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn fake_facts_are_deterministic_and_differ_by_name() {
+    fn simulated_machine_facts_are_determined_by_the_machine_name() {
         assert_eq!(simulated("a"), simulated("a"));
         let (a, b) = (simulated("a"), simulated("b"));
         assert_ne!(a.uuid, b.uuid);

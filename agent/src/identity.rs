@@ -134,7 +134,7 @@ pub enum KeyError {
         path: PathBuf,
     },
     /// A certificate is corrupt or is not a node certificate.
-    #[error("the stored certificate cannot be used: {0}")]
+    #[error("the agent's stored certificate cannot be used: {0}")]
     Certificate(String),
 }
 
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn identity_is_persisted_and_old_keys_are_deleted() {
+    fn keyring_stores_the_node_certificate_and_can_delete_old_keys() {
         let dir = tempfile::tempdir().unwrap();
         let keyring = Keyring::open(dir.path()).unwrap();
         assert_eq!(keyring.identity().unwrap(), None);
@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn renewal_is_due_at_two_thirds_of_lifetime_minus_jitter() {
+    fn certificate_renewal_is_due_at_a_random_time_shortly_before_two_thirds_of_its_lifetime() {
         let day = 86_400_000;
         let at = renew_at_ms((0, 30 * day), 0);
         assert!((20 * day - 3..=20 * day).contains(&at));

@@ -212,11 +212,11 @@ pub enum JournalError {
         source: io::Error,
     },
     /// The file is not a valid journal.
-    #[error("the journal is damaged: {0}")]
+    #[error("the agent's journal.json is damaged: {0}")]
     Unreadable(serde_json::Error),
     /// The journal was written by an agent with a different format version.
     #[error(
-        "the journal has format {found}, but this agent supports only {FORMAT}; run the agent version that wrote \
+        "journal.json has format {found}, but this agent supports only {FORMAT}; run the agent version that wrote \
          it. Use `muster-agent reset` only to remove this machine from its cluster"
     )]
     Format {
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn journal_is_replaced_but_remembers_an_incomplete_join_when_the_node_id_changes() {
+    fn journal_still_records_an_incomplete_join_after_the_node_id_changes() {
         let half_done = mk_journal();
         assert_eq!(half_done.clone().for_node("node-1"), half_done);
         let other = half_done.clone().for_node("node-2");

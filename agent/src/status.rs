@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn status_is_persisted_and_a_new_message_does_not_change_the_phase_start_time() {
+    fn updating_the_status_message_does_not_change_the_time_at_which_the_phase_started() {
         let dir = tempfile::tempdir().unwrap();
         let file = StatusFile::in_dir(dir.path());
         assert_eq!(Status::read(dir.path()), None);

@@ -326,7 +326,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overload_hint_is_added_only_to_unreachable_errors() {
+    fn error_suggests_using_fewer_nodes_only_if_a_server_is_unreachable() {
         let advice = |error| add_overload_hint(error).downcast::<Failure>().ok().and_then(|failure| failure.next);
         let silent = anyhow::Error::from(Failure::new(Exit::Unreachable, "no leader")).context("server 2");
         assert!(advice(silent).unwrap().contains("fewer --nodes"));

@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn overlapping_writes_are_read_without_duplicates() {
+    fn events_that_are_appended_twice_are_read_back_only_once() {
         let temp_dir = tempfile::tempdir().unwrap();
         let history = History::open(&temp_dir.path().join("events"));
         let events: Vec<_> = (1..=150).map(mk_event).collect();
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn default_history_stores_nothing() {
+    fn history_without_a_storage_path_discards_events() {
         let history = History::default();
         history.append_events([mk_event(1)]).unwrap();
         assert_eq!((history.last(), history.read(0, 9)), (0, Vec::new()));

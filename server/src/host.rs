@@ -198,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn host_with_a_cli_context_and_no_server_data_is_treated_as_a_workstation() {
+    fn host_is_treated_as_a_workstation_if_it_has_cli_credentials_but_no_server_data() {
         let directory = tempfile::tempdir().unwrap();
         let data_dir = directory.path().join("data");
         let mut config = Config::default().with_data_dir(data_dir.clone()).unwrap();
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_credential_of_packaged_unit_is_detected() {
+    fn missing_credential_file_is_detected_if_the_systemd_unit_refers_to_it() {
         let unit = include_str!("../../deploy/systemd/muster.service");
         let line = unit.lines().find(|line| line.starts_with("LoadCredentialEncrypted=")).unwrap();
         let directory = tempfile::tempdir().unwrap();

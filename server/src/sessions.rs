@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn newer_agent_stream_replaces_the_older_and_stays_registered_when_the_older_closes() {
+    fn newer_stream_from_an_agent_replaces_its_older_stream() {
         let (sessions, node) = (Sessions::default(), NodeId::from("n"));
         let (old, new) = (sessions.open(&node), sessions.open(&node));
         assert!(sessions.attached().is_empty());

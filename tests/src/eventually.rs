@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn polling_returns_value_or_times_out_with_last_status() {
+    fn polling_returns_the_first_success_or_times_out_with_the_last_error() {
         let mut attempts = 0;
         let value = eventually("it", SHORT_TIMEOUT, || {
             attempts += 1;

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_reservation_gets_its_own_address_and_prevents_others_from_reserving_it() {
+    fn loopback_address_cannot_be_reserved_twice() {
         let (one, other) = (Loopback::reserve().unwrap(), Loopback::reserve().unwrap());
         assert_ne!(one.address, other.address);
         assert!(TcpListener::bind((one.address, RESERVATION_PORT)).is_err());

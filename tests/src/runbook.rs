@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn expected_lines_match_in_order_with_wildcards() {
+    fn expected_output_lines_must_appear_in_order_and_may_contain_wildcards() {
         let printed = "ID   STATE\n1    up   voter\n2    down  voter\n";
         let shows =
             |lines: &[&str]| output_matches(printed, &lines.iter().map(|&line| line.to_owned()).collect::<Vec<_>>());
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn placeholders_are_filled_from_latest_matching_output() {
+    fn placeholders_in_a_runbook_command_are_filled_in_from_earlier_output() {
         let printed = "--ca sha256:1\njoin https://a --ca sha256:2\napprove 4 --fingerprint sha256:3";
         let filled = fill_placeholders("join https://… --ca sha256:… x", printed).unwrap();
         assert_eq!(filled, "join https://a --ca sha256:2 x");

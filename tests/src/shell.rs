@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn muster_package_paths_are_mapped_to_the_test_directory_and_other_paths_are_rejected() {
+    fn absolute_paths_in_shell_commands_are_redirected_to_the_test_directory_or_rejected() {
         let host = Shell::at(Path::new("/tmp/x"));
         let map_paths = host.map_paths("rm -r /var/lib/muster /var/lib/muster-seal/key 2>/dev/null").unwrap();
         assert_eq!(map_paths, "rm -r /tmp/x/data /tmp/x/data-seal/key 2>/dev/null");

@@ -63,7 +63,7 @@ fn certificates_are_reported_with_expiry_and_kind() {
 }
 
 #[test]
-fn renewal_keeps_the_current_key_type_and_lifetime_unless_others_are_configured() {
+fn renewed_certificate_keeps_its_key_type_and_lifetime_unless_others_are_configured() {
     let (_root, machine) = mk_machine();
     let render = |version, settings| configuration(machine.as_ref(), version, "n1", settings).unwrap();
     let file = RenewalSettings { key_algorithm: Some(KeyAlgorithm::Rsa4096), life_ms: Some(DAY_MS) };
@@ -92,7 +92,7 @@ fn kubeconfig_with_two_cas_keeps_both_after_renewal() {
 }
 
 #[tokio::test]
-async fn agent_startup_rolls_back_only_incomplete_renewal() {
+async fn agent_rolls_back_a_certificate_renewal_at_startup_only_if_it_was_interrupted() {
     let (_root, machine) = mk_machine();
     let (host, key) = (machine.as_ref(), format!("{PKI}/apiserver.key"));
     let before = (certificates::expiries(host), host.read(&key).unwrap());
@@ -110,7 +110,7 @@ async fn agent_startup_rolls_back_only_incomplete_renewal() {
 }
 
 #[tokio::test]
-async fn kubelet_certificate_becomes_a_symlink_at_startup_and_is_reported_only_when_expired() {
+async fn kubelet_certificate_is_reported_only_after_it_has_expired() {
     let (root, machine) = mk_machine();
     let kubeadm = Kubeadm::new(machine.clone());
     machine.write_atomic("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();

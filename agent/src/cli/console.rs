@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn page_shows_identity_key_and_status() {
+    fn console_page_shows_the_hostname_key_fingerprint_and_node_phase() {
         let facts = Facts { serial: "CZ\x1b[2J1".into(), ..facts::simulated("rack7-3") };
         let status = Status {
             key: format!("sha256:{}", "ab".repeat(32)),

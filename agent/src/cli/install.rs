@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn install_into_image_writes_binary_unit_settings_and_token() {
+    fn installing_into_an_os_image_writes_the_binary_systemd_unit_settings_and_token() {
         let root = tempfile::tempdir().unwrap();
         let token = root.path().join("given");
         fs::write(&token, "mst-token\n").unwrap();
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn install_succeeds_without_settings_but_rejects_incomplete_or_invalid_ones() {
+    fn install_rejects_incomplete_or_invalid_settings() {
         let root = tempfile::tempdir().unwrap();
         assert!(install(&mk_args(root.path(), &[])).is_ok());
         assert!(!root.path().join("etc/muster").exists());

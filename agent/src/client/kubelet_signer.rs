@@ -33,6 +33,6 @@ impl KubeletSigner for Upload {
         let request = IssueKubeletCertificateRequest { attempt, csr_der };
         let mut client = JoinServiceClient::new(self.channel.clone());
         let response = timeout(TIMEOUT, client.issue_kubelet_certificate(request)).await;
-        Ok(response.map_err(|_| Status::deadline_exceeded("the server did not answer"))??.into_inner().certificate_der)
+        Ok(response.map_err(|_| Status::deadline_exceeded("the CSR request timed out"))??.into_inner().certificate_der)
     }
 }

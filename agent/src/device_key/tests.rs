@@ -25,7 +25,7 @@ fn tpm_key_template_is_stable_across_releases() {
 }
 
 #[tokio::test]
-async fn firmware_key_is_written_once_and_only_if_allowed() {
+async fn key_stored_in_uefi_is_created_only_when_allowed_and_is_never_overwritten() {
     let dir = tempfile::tempdir().unwrap();
     let (locations, file) =
         (DeviceKeyLocations { tpm: None, variables: Some(dir.path().into()) }, dir.path().join(firmware::VARIABLE));
@@ -44,7 +44,7 @@ async fn firmware_key_is_written_once_and_only_if_allowed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn signing_times_out_on_a_hung_tpm_and_does_not_fall_back_to_the_firmware_key() {
+async fn signing_times_out_on_a_hung_tpm_instead_of_falling_back_to_a_key_in_uefi() {
     let dir = tempfile::tempdir().unwrap();
     let _silent = UnixListener::bind(dir.path().join("tpm")).unwrap();
     let key =

@@ -88,7 +88,7 @@ mod regression_tests {
     use super::*;
 
     #[test]
-    fn bootif_formats_of_all_boot_loaders_are_parsed() {
+    fn bootif_kernel_parameter_is_parsed_in_the_format_of_each_boot_loader() {
         let mac = |text: &str| KernelArguments::parse(&format!("BOOTIF={text}")).boot_mac();
         for text in ["01:52:54:00:AB:cd:00", "525400abcd00", &format!("01-52-54-00-ab-cd-00{}", "-00".repeat(10))] {
             assert_eq!(mac(text).as_deref(), Some("52:54:00:ab:cd:00"), "{text}");

@@ -95,7 +95,7 @@ mod regression_tests {
     use super::*;
 
     #[test]
-    fn stable_ipv6_address_replaces_temporary_or_deprecated_one() {
+    fn stable_ipv6_address_is_reported_instead_of_a_temporary_or_deprecated_address() {
         let table = "fd000000000000000000000000000011 02 40 00 80 eth0\n20010db8000000000000000000000011 02 40 00 00 eth0\n\
                      20010db80000000000000000000000aa 02 40 00 01 eth0\n20010db80000000000000000000000ab 02 40 00 20 eth0\n\
                      20010db80000000000000000000000ac 03 40 00 01 eth1\n";

@@ -52,7 +52,7 @@ mod regression_tests {
     use super::*;
 
     #[test]
-    fn no_proxy_matching_follows_go_semantics() {
+    fn hosts_are_matched_against_the_no_proxy_variable_in_the_same_way_as_in_go() {
         for (exceptions, host, is_taken) in [
             ("", "127.0.0.1", false),
             ("*", "k8s.prod", false),

@@ -113,14 +113,14 @@ mod tests {
     }
 
     #[test]
-    fn skip_phases_flag_includes_configured_phases() {
+    fn phases_skipped_in_the_kubeadm_config_are_added_to_the_skip_phases_flag() {
         let line = line(JobKind::JoinFinish, &["preflight", "control-plane-join/mark-control-plane"]);
         assert!(line.ends_with("etcd-join,control-plane-join/mark-control-plane"), "{line}");
         assert_eq!(line.matches("preflight").count(), 1);
     }
 
     #[test]
-    fn skip_phases_flag_is_omitted_if_only_the_kubeadm_config_skips_phases() {
+    fn worker_join_does_not_pass_the_skip_phases_flag_to_kubeadm() {
         assert!(!line(JobKind::JoinWorker, &["preflight"]).contains("--skip-phases"));
     }
 

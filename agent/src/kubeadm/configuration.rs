@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn skip_phases_are_collected_from_all_documents() {
+    fn skipped_phases_are_collected_from_every_yaml_document_in_the_kubeadm_config() {
         let yaml = "kind: InitConfiguration\nskipPhases: [addon/kube-proxy, addon/coredns]\n---\nkind: ClusterConfiguration\n\
                     ---\n---\nkind: JoinConfiguration\nskipPhases:\n- preflight\n";
         assert_eq!(skip_phases(yaml).unwrap(), ["addon/kube-proxy", "addon/coredns", "preflight"]);
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn mask_hides_secrets_in_block_and_flow_yaml() {
+    fn secrets_are_masked_in_both_block_style_and_flow_style_yaml() {
         let yaml = "discovery:\n  bootstrapToken: {apiServerEndpoint: \"a:6443\", token: abcdef.0123456789abcdef, caCertHashes: []}\n  \
                     tlsBootstrapToken: abcdef.0123456789abcdef\ncontrolPlane:\n  certificateKey: \"e6a2eb85\"\nbootstrapTokens:\n\
                     - token: \"abcdef.0123456789abcdef\"\n  ttl: 24h\n";
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn mask_hides_secrets_in_json() {
+    fn secrets_are_masked_in_json() {
         let masked = mask(r#"{"discovery":{"tlsBootstrapToken":"abcdef.0123456789abcdef"},"x":1}"#);
         assert!(!masked.contains("0123456789abcdef") && masked.contains("\"x\":1"), "{masked}");
     }

@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_without_phase_are_ignored() {
+    fn kubeadm_output_lines_that_name_no_phase_are_ignored() {
         for line in ["", "[", "[]", "[ERROR Port-10250]: taken", "I1122 [preflight] x", "[kubelet-check] y", "[a b] c"]
         {
             assert_eq!(phase_of(line), None, "{line}");

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn patch_counts_as_reverted_only_if_the_upgrade_changed_a_patched_value() {
+    fn patch_is_considered_lost_only_if_the_upgrade_changed_a_value_that_the_patch_had_set() {
         let before = mk_pod("1", "500m", &["a", "--own"]);
         let without = mk_pod("2", "250m", &["a"]);
         assert!(is_lost(&before, &without, &mk_pod("2", "0.5", &["a"])));
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn kubelet_patches_are_restored_without_kubectl() {
+    async fn kubelet_configuration_patches_are_reapplied_without_using_kubectl() {
         let root = tempfile::tempdir().unwrap();
         let host = crate::host::Machine::new(root.path().to_owned(), "", String::new());
         let config = "kind: KubeletConfiguration\nlogging: {verbosity: 0}\nmemorySwap: {}\nclusterDNS: [10.96.0.10]\n";

@@ -36,7 +36,7 @@ const TRACES: &[&str] = &[
 pub(super) enum ResetError {
     #[error("the machine was not reset, because its etcd member may be a voter: {why}. {advice}")]
     Refused { why: String, advice: &'static str },
-    #[error("the reset stopped, because files could not be preserved: {0}")]
+    #[error("the reset stopped, because the files to keep could not be set aside or restored: {0}")]
     Files(#[from] io::Error),
     #[error("`kubeadm reset` failed: see `muster logs`, or run `muster-agent reset` on the machine")]
     Kubeadm,

@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn recovery_of_each_interrupted_job_kind_is_chosen_from_the_observed_machine_state() {
+    fn machine_state_determines_whether_an_interrupted_job_is_rerun_resumed_or_abandoned() {
         use Verdict::{Again, Completed, GiveUp, Remainder, Unclear};
         let none = || Evidence { membership: Membership::Absent, ..Evidence::default() };
         let traces = || Evidence { traces: true, ..none() };
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn recovery_decision_is_never_postponed_when_no_retries_remain() {
+    fn agent_always_decides_how_to_recover_an_interrupted_job_after_the_last_inspection() {
         let answers = [Tristate::Yes, Tristate::No, Tristate::Unknown];
         let memberships = [Membership::Voter, Membership::Learner, Membership::Absent, Membership::Unknown];
         for kind in JobKind::ALL.iter().copied() {

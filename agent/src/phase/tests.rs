@@ -104,7 +104,7 @@ fn interrupted(attempt: u32, step: &str, kind: JobKind) -> Journal {
 }
 
 #[test]
-fn join_step_payload_is_decrypted_and_the_step_is_journalled_before_it_runs() {
+fn join_step_is_written_to_the_journal_before_it_runs() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
@@ -216,7 +216,7 @@ fn machine_is_inspected_before_an_interrupted_join_step_is_resumed() {
 }
 
 #[test]
-fn etcd_join_recovered_after_an_interruption_reports_the_member_list() {
+fn interrupted_etcd_join_succeeds_if_the_member_is_already_a_voter() {
     let journal = interrupted(1, "etcd-join", JobKind::JoinEtcd);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
     let own = EtcdMember { id: "a".to_owned(), name: "n1".to_owned(), peer_urls: Vec::new(), learner: false };
@@ -231,7 +231,7 @@ fn etcd_join_recovered_after_an_interruption_reports_the_member_list() {
 }
 
 #[test]
-fn machine_is_reset_if_the_state_of_an_interrupted_join_stays_inconclusive() {
+fn machine_is_reset_if_the_agent_cannot_tell_whether_an_interrupted_join_succeeded() {
     let journal = interrupted(1, "join", JobKind::JoinWorker);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let unclear = Evidence { traces: true, kubelet_conf: true, ..Evidence::default() };
@@ -255,7 +255,7 @@ fn machine_is_inspected_before_retrying_a_failed_join_that_left_it_modified() {
 }
 
 #[test]
-fn partially_joined_machine_is_not_reported_as_clean_when_a_payload_is_unreadable() {
+fn failure_report_says_that_the_machine_is_modified_if_an_earlier_join_step_has_run() {
     let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
     driver.fail(&key(1, "etcd-join"), true);
@@ -274,7 +274,7 @@ fn join_step_does_not_run_if_the_server_pauses_it_while_the_machine_is_inspected
 }
 
 #[test]
-fn stopping_agent_reports_results_but_starts_no_jobs() {
+fn agent_reports_results_but_starts_no_new_jobs_while_it_is_shutting_down() {
     let steps = vec![mk_step("join", JobKind::JoinWorker), mk_step("job-1", JobKind::ReconcileWorker)];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     driver.opened();

@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn first_connection_attempt_is_immediate_and_backoff_doubles_after_trying_all_servers() {
+    fn reconnect_delay_doubles_only_after_every_server_has_been_tried() {
         assert_eq!(backoff_delay(0, 3, 255), Duration::ZERO);
         assert_eq!([1, 2, 3].map(|tries| backoff_delay(tries, 3, 255)), [INITIAL_BACKOFF; 3]);
         assert_eq!(backoff_delay(4, 3, 255), INITIAL_BACKOFF * 2);

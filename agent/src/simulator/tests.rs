@@ -54,7 +54,7 @@ async fn every_job_kind_succeeds_and_logs_one_line() {
 }
 
 #[tokio::test]
-async fn simulated_etcd_join_reports_a_voter_and_the_node_is_not_ready_at_first() {
+async fn simulator_reports_etcd_membership_and_node_readiness_during_a_join() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options { seed: "n1".to_owned(), ..Options::default() };
     let (outcome, _) = play(options.clone(), mk_job(dir.path(), 1, "etcd-join", JobKind::JoinEtcd, Mode::Fresh)).await;
@@ -78,7 +78,7 @@ async fn injected_failure_affects_only_the_specified_step_and_join_attempt() {
 }
 
 #[tokio::test]
-async fn interrupted_job_runs_again_only_if_the_simulator_log_does_not_record_it() {
+async fn interrupted_simulated_job_is_rerun_only_if_it_had_not_completed() {
     let dir = tempfile::tempdir().unwrap();
     let simulator = Simulator::new(Options::default());
     let key = Key { attempt: 1, step: "join".to_owned() };
@@ -99,7 +99,7 @@ async fn interrupted_job_runs_again_only_if_the_simulator_log_does_not_record_it
 }
 
 #[tokio::test]
-async fn simulator_log_records_a_reset_but_not_a_resumed_step() {
+async fn simulator_logs_a_reset_but_does_not_log_a_step_again_when_it_is_resumed() {
     let dir = tempfile::tempdir().unwrap();
     play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
     play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::GiveUp)).await;

@@ -21,7 +21,7 @@ fn mk_file(path: &str, mode: u32) -> v1::File {
 }
 
 #[test]
-fn payload_decrypts_only_with_the_matching_fleet_node_step_and_join_attempt_number() {
+fn job_payload_cannot_be_decrypted_for_another_fleet_node_step_or_join_attempt() {
     let key = SealingPrivateKey::generate().unwrap();
     let message = v1::StepPayload {
         files: vec![mk_file("/run/muster/join.yaml", 0o600)],
@@ -76,7 +76,7 @@ fn whole_job_list_is_rejected_if_one_job_has_an_unknown_kind() {
 }
 
 #[test]
-fn report_conversion_preserves_outcome_fields() {
+fn job_report_keeps_its_outcome_when_converted_to_protobuf() {
     let mk = |outcome| report(Report { sequence: 5, key: mk_key("etcd-join"), outcome, elapsed_ms: 9 });
     let failed = mk(Outcome::Failed(Failure::unclean(Cause::TooManyLearners, "full")));
     assert_eq!(failed.outcome(), v1::Outcome::Failed);

@@ -125,7 +125,7 @@ async fn agent_resends_its_report_after_a_lost_acknowledgement_without_rerunning
 }
 
 #[tokio::test]
-async fn result_lost_by_server_is_resent_without_rerunning_step() {
+async fn agent_resends_a_result_that_the_server_lost_without_rerunning_the_step() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let settings = Settings { once: false, ..fleet.settings(dir.path(), "n1") };
     let agent = fleet.agent(settings, quick("n1"));
@@ -244,7 +244,7 @@ async fn certificate_is_renewed_with_new_key_before_expiry() {
 }
 
 #[tokio::test]
-async fn expired_certificate_triggers_enrolment_with_same_key() {
+async fn agent_enrols_again_with_the_same_key_if_its_certificate_has_expired() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.certificate_age = (Duration::from_secs(7200), Duration::from_secs(3600)));
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
@@ -258,7 +258,7 @@ async fn expired_certificate_triggers_enrolment_with_same_key() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn rejected_certificate_triggers_new_enrolment() {
+async fn agent_enrols_again_if_the_server_rejects_its_certificate() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.stranger = true);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
@@ -347,7 +347,7 @@ async fn manual_reset_of_a_joined_machine_is_reported_as_a_preflight_finding() {
 }
 
 #[tokio::test]
-async fn simulator_reports_injected_faults_and_clears_the_outdated_etcd_fault_after_an_etcd_upgrade() {
+async fn simulated_agent_reports_the_faults_that_are_currently_injected() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let (faults, versions) = (dir.path().join("faults"), Some(dir.path().join("versions")));
     std::fs::write(&faults, " OldEtcd=n1\n\nDnsDown ").unwrap();

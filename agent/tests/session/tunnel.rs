@@ -129,7 +129,7 @@ async fn agent_opens_at_most_32_concurrent_tunnels() {
 }
 
 #[tokio::test]
-async fn tunnel_errors_state_their_cause_and_disabling_the_etcd_tunnel_does_not_block_etcd_reports() {
+async fn agent_explains_why_it_refuses_to_open_a_tunnel() {
     let setup = Setup::start(1, true).await;
     assert!(setup.refusal(TunnelTarget::Etcd).await.starts_with("the etcd tunnel is disabled"));
     assert!(setup.refusal(TunnelTarget::Unspecified).await.contains("does not know"));
@@ -156,7 +156,7 @@ async fn agent_keeps_one_idle_tunnel_open_only_while_the_server_requests_one() {
 }
 
 #[tokio::test]
-async fn tunnel_survives_failover_but_not_server_removal_or_agent_exit() {
+async fn open_tunnel_survives_a_failover_but_closes_if_its_server_is_removed_or_the_agent_exits() {
     let setup = Setup::start(2, false).await;
     let mut first = setup.open_api_server().await;
     let (server, mut idle) = setup.idle().await;

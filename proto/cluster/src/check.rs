@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn unsafe_skip_ca_verification_is_required_by_token_unsafe_and_rejected_by_file_discovery() {
+    fn pool_is_invalid_if_skipping_ca_verification_conflicts_with_its_discovery_mode() {
         for (discovery, skip) in [("file", false), ("token", false), ("token", true), ("token-unsafe", true)] {
             let pool = json!({ "discovery": discovery, "unsafeSkipCAVerification": skip });
             assert_eq!(of_pool(pool), "", "{discovery} {skip}");

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn untrusted_word_is_truncated_at_an_invalid_character_or_the_length_limit() {
+    fn untrusted_text_is_truncated_at_the_first_disallowed_character_or_at_the_length_limit() {
         assert_eq!(word("v1.34.3+fips.1"), "v1.34.3+fips.1");
         assert_eq!(word("w1), which is fine. Unlock it"), "w1…");
         assert_eq!(word(&"a".repeat(99)).chars().count(), WORD_MAX + 1);

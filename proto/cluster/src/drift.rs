@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_execute_and_startup_taints_are_not_restored() {
+    fn drift_repair_does_not_restore_noexecute_taints_or_startup_taints() {
         let taints = ["team=not-ready:NoSchedule", "gpu:NoExecute", "node.cilium.io/agent-not-ready=true:NoSchedule"];
         let all = Labelling { labels: [("rack".into(), "7".into())].into(), taints: taints.map(Into::into).to_vec() };
         let patch = all.restoring().unwrap().patch(&json!({ "metadata": { "labels": { "rack": "8" } } })).unwrap();
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn addon_is_excluded_if_its_phase_is_skipped_or_its_disabled_field_is_set() {
+    fn addon_counts_as_disabled_if_the_kubeadm_config_skips_its_phase_or_disables_it() {
         let excluded = |init, cluster| {
             let kubeadm = crate::KubeadmFields { init, cluster, ..crate::KubeadmFields::default() };
             ClusterSpec { kubeadm, ..ClusterSpec::default() }.excluded()

@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn role_round_trips_and_error_lists_valid_values() {
+    fn only_exact_role_names_are_parsed_and_the_error_lists_the_valid_roles() {
         for role in Role::ALL {
             assert_eq!(role.to_string().parse(), Ok(*role));
         }

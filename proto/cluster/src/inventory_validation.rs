@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn selectors_identify_same_machine_unless_fields_conflict() {
+    fn two_selectors_refer_to_the_same_machine_if_they_share_a_hardware_id_and_do_not_conflict() {
         for (one, other, is_same) in [
             ("mac=m1 serial=a", "mac=m1 serial=b", true),
             ("serial=a", "serial=A mac=m1", true),

@@ -68,12 +68,12 @@ pub enum JobScope {
     /// snapshot. Started by a server.
     Cluster,
     /// Work on a joined machine, requested by a user.
-    Node(Orderable),
+    Node(SubmissionRules),
 }
 
 /// The requirements for a job that a user can request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Orderable {
+pub struct SubmissionRules {
     /// Whether requesting the job always needs the `admin` role. If false, the `approver` role is
     /// enough to run the job on a worker.
     pub needs_administrator: bool,
@@ -116,9 +116,11 @@ impl JobKind {
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
             Self::UpgradeEtcd | Self::UpgradeControlPlane => (JobScope::Cluster, 45),
             Self::UpgradeKubelet | Self::Reboot => (JobScope::Cluster, 15),
-            Self::Inspect => (JobScope::Node(Orderable { needs_administrator: false, argument: None }), 5),
+            Self::Inspect => (JobScope::Node(SubmissionRules { needs_administrator: false, argument: None }), 5),
             // The kubelet's container restart backoff is up to 5 minutes.
-            Self::RenewCertificates => (JobScope::Node(Orderable { needs_administrator: true, argument: None }), 15),
+            Self::RenewCertificates => {
+                (JobScope::Node(SubmissionRules { needs_administrator: true, argument: None }), 15)
+            }
         }
     }
 
@@ -133,8 +135,8 @@ impl JobKind {
     }
 
     /// Returns the requirements for requesting the job, or `None` if users cannot request it.
-    pub const fn orderable(self) -> Option<Orderable> {
-        if let JobScope::Node(orderable) = self.scope() { Some(orderable) } else { None }
+    pub const fn submission_rules(self) -> Option<SubmissionRules> {
+        if let JobScope::Node(rules) = self.scope() { Some(rules) } else { None }
     }
 
     /// Returns the lock that the job needs, if it is exclusive within its cluster.
@@ -205,7 +207,7 @@ impl JobKind {
     }
 }
 
-impl Orderable {
+impl SubmissionRules {
     /// Validates a job argument. It must be absent, or a single word that cannot be mistaken for an
     /// option.
     ///
@@ -252,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn job_kind_names_and_bits_are_stable() {
+    fn each_job_kind_keeps_its_name_and_its_position_in_the_bit_set() {
         let known: JobKinds =
             ["init", "join-worker", "inspect"].iter().map(|word| word.parse::<JobKind>().unwrap()).collect();
         assert_eq!(known, JobKinds(1 | (1 << 5) | (1 << 8)));
@@ -260,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn join_steps_take_only_the_init_or_etcd_lock_and_other_jobs_take_only_the_control_plane_lock() {
+    fn join_steps_never_use_the_same_cluster_lock_as_other_jobs() {
         assert!(JobKind::ALL.iter().all(|kind| match kind.lock() {
             Some(LockKind::Init | LockKind::EtcdJoin) => kind.is_step(),
             Some(LockKind::ControlPlane) => !kind.is_step(),
@@ -270,11 +272,11 @@ mod tests {
 
     #[test]
     fn argument_must_be_a_single_word_that_does_not_look_like_an_option() {
-        let takes = Orderable { needs_administrator: true, argument: Some("VERSION") };
+        let takes = SubmissionRules { needs_administrator: true, argument: Some("VERSION") };
         assert_eq!(takes.check("v1.34.3+fips.1"), Ok(()));
         for bad in ["", "--force", "a b", "a;b", "a…", &"a".repeat(65)] {
             assert!(takes.check(bad).is_err(), "{bad}");
         }
-        assert!(Orderable { argument: None, ..takes }.check("x").is_err());
+        assert!(SubmissionRules { argument: None, ..takes }.check("x").is_err());
     }
 }

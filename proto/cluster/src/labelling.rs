@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn patch_is_minimal_and_idempotent() {
+    fn node_patch_changes_only_the_labels_and_taints_that_changed_in_the_spec() {
         let relabel = mk_relabel(
             json!({ "labels": { "old": "1", "rack": "6", "same": "x" }, "taints": ["old:NoSchedule", "team=a:NoSchedule", "startup:NoExecute"] }),
             json!({ "labels": { "new": "", "rack": "7", "same": "x" }, "taints": ["new:NoExecute", "team=b:NoSchedule", "startup:NoExecute"] }),

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn overnight_window_belongs_to_the_day_on_which_it_opens() {
+    fn overnight_maintenance_window_belongs_to_the_day_on_which_it_starts() {
         let nights = Window::parse("Mon-Fri 22:00-04:00").unwrap();
         let times = [(0, 3, 0), (0, 21, 59), (0, 22, 0), (5, 3, 59), (5, 4, 0), (5, 23, 0)];
         let inside = times.map(|(day, hour, minute)| nights.contains(at(day, hour, minute)));

@@ -174,14 +174,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn valid_labels_are_accepted() {
+    fn valid_dns_labels_are_accepted() {
         for name in ["a", "prod", "prod-1", "1a", &"a".repeat(63)] {
             assert_eq!(check_label(name), Ok(()), "{name}");
         }
     }
 
     #[test]
-    fn invalid_label_is_rejected_with_reason() {
+    fn invalid_dns_label_is_rejected_with_a_reason() {
         let cases = [
             ("", "is empty"),
             ("Prod", "upper-case"),

@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn pattern_expands_hostname_serial_and_labels() {
+    fn node_name_pattern_can_include_the_hostname_serial_number_and_labels() {
         for (pattern, hostname, expected) in [
             ("hostname", "a1", "a1"),
             ("hostname", "W5.dc1.example.com", "w5"),

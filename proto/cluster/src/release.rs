@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn file_name_url_and_digest_are_validated() {
+    fn release_file_is_rejected_if_its_name_url_or_digest_is_invalid() {
         let faults = |name: &str, url: &str, digits: usize| {
             let file =
                 NamedFile { name: name.into(), url: url.into(), sha256: "a".repeat(digits), ..Default::default() };
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn vendor_suffixes_do_not_affect_ordering() {
+    fn vendor_suffixes_are_ignored_when_versions_are_compared() {
         let plain = VersionNumbers::of("1.34.3").unwrap();
         for text in ["v1.34.3-eks-2", "v1.34.3+k3s1", "v1.34.3_vmware.1_fips", "1.34.3-0"] {
             assert_eq!(VersionNumbers::of(text), Some(plain), "{text}");

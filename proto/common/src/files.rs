@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn replace_ignores_stale_temporary_file() {
+    fn replacing_a_file_succeeds_even_if_a_stale_temporary_file_exists() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("key");
         fs::write(temporary_for(&path), b"half").unwrap();
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     #[ignore = "e2e: needs root"]
-    fn replace_as_root_preserves_owner() {
+    fn file_keeps_its_owner_when_root_replaces_it() {
         const NOBODY: u32 = 65_534;
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("config");

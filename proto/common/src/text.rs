@@ -101,7 +101,7 @@ mod regression_tests {
     const FILE: &str = "pools:\n  - name: \"gpu-1\"\n    taints: ['a']\n";
 
     #[test]
-    fn read_normalises_encodings_and_look_alike_characters() {
+    fn text_is_read_correctly_despite_utf16_encoding_or_lookalike_unicode_characters() {
         let changes: [fn(&str) -> String; 7] = [
             |text| text.replace('\n', "\r\n"),
             |text| text.replace(' ', "\u{a0}"),
@@ -121,14 +121,14 @@ mod regression_tests {
     }
 
     #[test]
-    fn clean_preserves_curly_quotes_and_en_dashes_in_free_text() {
+    fn curly_quotes_and_en_dashes_are_preserved_in_free_text() {
         for text in ["note: \"the \u{201c}old\u{201d} rack\"", "note: Ann\u{2019}s rack \u{2013} row 2"] {
             assert_eq!(clean(text), text);
         }
     }
 
     #[test]
-    fn hint_names_the_suspicious_character_but_does_not_reveal_the_argument() {
+    fn hint_about_a_lookalike_unicode_character_does_not_reveal_the_argument_that_contains_it() {
         let hint_for = |argument: &str| suspicious_character_hint(["muster", "run", argument].map(OsString::from));
         for (argument, code) in [
             ("--token\u{a0}canary", "U+00A0"),

@@ -117,7 +117,7 @@ fn order(authority: &str) -> Vec<SocketAddr> {
 }
 
 #[tokio::test]
-async fn each_failure_mode_has_distinct_message() {
+async fn each_kind_of_connection_failure_has_its_own_error_message() {
     for (peer, expected) in BAD {
         let (address, _guard) = peer.start().await;
         let within = if matches!(peer, FakePeer::BlackHole | FakePeer::Unresponsive) { SHORT } else { LONG };
@@ -134,7 +134,7 @@ async fn each_failure_mode_has_distinct_message() {
 }
 
 #[tokio::test]
-async fn failed_address_is_skipped_and_deprioritised() {
+async fn address_that_fails_to_connect_is_tried_last_on_the_next_connection() {
     let (good, _guard) = FakePeer::Server.start().await;
     for (peer, _) in BAD {
         let ((bad, _guard), authority) = (peer.start().await, format!("{peer:?}.test:1"));
@@ -153,7 +153,7 @@ async fn all_addresses_are_tried_before_deadline() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn error_lists_all_addresses_and_its_source_is_the_certificate_error() {
+async fn connection_error_lists_why_each_address_failed() {
     let ((hole, _guard), (untrusted, _other_guard)) =
         (FakePeer::BlackHole.start().await, FakePeer::Untrusted.start().await);
     name("none.test:1", &[hole, untrusted, "224.0.0.1:1".parse().unwrap(), "224.0.0.2:1".parse().unwrap()]);

@@ -72,7 +72,7 @@ mod tests {
     use crate::verify::Anchor;
 
     #[test]
-    fn audit_log_head_is_accepted_only_with_a_matching_signature_from_a_voter() {
+    fn audit_log_signature_is_accepted_only_if_it_is_valid_and_made_by_a_raft_voter() {
         let fleet = mk_fleet();
         let verifier = ServerVerifier::new(Anchor::Root(fleet.root.der().clone())).expecting_fleet(FLEET);
         let signed_by = |role, votes: bool| {

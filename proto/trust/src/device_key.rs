@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn device_key_signature_is_valid_only_for_the_same_fleet_nonce_and_keys() {
+    fn device_key_signature_is_rejected_if_any_signed_enrolment_field_changes() {
         let of = |[fleet, nonce, csr, sealing_key]: [&'static str; 4]| Subject::Enrolment {
             fleet,
             nonce: nonce.as_bytes(),

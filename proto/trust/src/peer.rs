@@ -106,7 +106,7 @@ mod tests {
     use crate::testing::{NOW_S, mk_fleet, mk_leaf, mk_leaf_params};
 
     #[test]
-    fn renewal_is_due_at_two_thirds_of_lifetime() {
+    fn certificate_is_due_for_renewal_after_two_thirds_of_its_lifetime() {
         let leaf = mk_fleet().leaf(Role::Node, "n");
         let peer = Peer::of_certificate(&leaf.der).unwrap();
         // The test certificate is valid for 25 hours, starting 1 hour before `NOW_S`.
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn peer_is_a_voter_only_if_its_certificate_has_the_server_role_and_voter_organisation() {
+    fn peer_is_a_raft_voter_only_if_its_server_certificate_says_so() {
         let fleet = mk_fleet();
         let votes = |role, organisation: &str| {
             let mut params = mk_leaf_params(role, "2");

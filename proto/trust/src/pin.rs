@@ -79,18 +79,18 @@ impl FromStr for Pin {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PinError {
     /// The `sha256:` prefix is missing.
-    #[error("a pin starts with \"sha256:\"; copy it whole, as `muster pin` prints it")]
+    #[error("a CA pin must start with \"sha256:\"; copy it whole, as `muster pin` prints it")]
     NoPrefix,
     /// The digest does not have 64 digits.
     #[error(
-        "a pin has 64 hexadecimal digits after \"sha256:\", this one has {digits}; it may have been cut when copied"
+        "a CA pin must have 64 hexadecimal digits after \"sha256:\", but this one has {digits}; copy the entire pin"
     )]
     Length {
         /// The number of characters after the prefix.
         digits: usize,
     },
     /// The digest contains a non-hexadecimal character.
-    #[error("a pin has only the digits 0-9 and a-f after \"sha256:\"; copy it whole, as `muster pin` prints it")]
+    #[error("a CA pin must have only 0-9 and a-f after \"sha256:\"; copy it whole, as `muster pin` prints it")]
     NotHex,
 }
 
@@ -101,7 +101,7 @@ mod tests {
     const TEXT: &str = "sha256:e1aa6649e300beb13400cdf1e600a2496462a09b52b6fe03417cdcf838b32d68";
 
     #[test]
-    fn pin_round_trips_through_text() {
+    fn ca_pin_is_unchanged_after_formatting_and_parsing() {
         let pin: Pin = TEXT.parse().unwrap();
         assert_eq!(pin.to_string(), TEXT);
         assert_eq!(Pin::from_bytes(*pin.as_bytes()), pin);
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn certificate_pin_is_spki_digest() {
+    fn pin_of_a_certificate_is_the_hash_of_its_public_key() {
         let key = rcgen::KeyPair::generate().unwrap();
         let certificate = rcgen::CertificateParams::new(vec!["a".to_owned()]).unwrap().self_signed(&key).unwrap();
         let spki = rcgen::PublicKeyData::subject_public_key_info(&key);

@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn private_key_debug_is_redacted() {
+    fn debug_output_of_a_private_key_is_redacted() {
         let key = SealingPrivateKey::generate().unwrap();
         assert_eq!(format!("{key:?}"), "SealingPrivateKey([redacted])");
     }

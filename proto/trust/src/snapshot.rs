@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn archive_entries_before_the_database_round_trip_and_are_rejected_if_oversized() {
+    fn snapshot_metadata_round_trips_unless_its_encryption_configuration_is_too_large() {
         let with_configuration = |bytes| Preamble { encryption_configuration: vec![1; bytes].into(), ..preamble() };
         let huge_database = Preamble { database_bytes: u64::MAX, ..preamble() };
         for given in [Preamble::default(), preamble(), with_configuration(62 * 1024), huge_database] {

@@ -150,7 +150,7 @@ pub enum SpiffeError {
     )]
     Name,
     /// The certificate does not have exactly one URI SAN.
-    #[error("a certificate must carry exactly one URI name, this one carries {count}")]
+    #[error("a certificate must have exactly one URI SAN, but this one has {count}")]
     UriCount {
         /// The number of URI SANs found.
         count: usize,
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn fleet_or_entity_id_is_rejected_unless_it_is_a_lower_case_dns_name() {
+    fn each_id_within_a_spiffe_id_must_be_a_lower_case_dns_name() {
         let long = "a".repeat(254);
         for name in
             ["", "A", "a b", "a_b", "a%2fb", ".a", "a.", "-a", "a-", "a..b", "a\0", "é", "a?x", "a#x", "a@b", &long]

@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn signature_for_machine_enrolment_is_not_interchangeable_with_one_for_server_enrolment() {
+    fn machine_and_server_enrolment_signatures_are_not_interchangeable() {
         let (key, spki) = mk_key();
         for (signed, verified_as) in [(Purpose::Machine, Purpose::Server), (Purpose::Server, Purpose::Machine)] {
             let signature = sign_for(signed, key.serialized_der(), b"statement").unwrap();

@@ -88,7 +88,7 @@ mod tests {
     const TOKEN: &str = "mst-abcd1234-aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 
     #[test]
-    fn find_token_extracts_token_from_shell_output() {
+    fn token_is_extracted_from_surrounding_shell_output() {
         for text in [
             "mst-a-b",
             "mst-a-b\r\n",
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn token_id_requires_well_formed_token() {
+    fn token_id_is_extracted_only_from_a_well_formed_token() {
         assert_eq!(token_id(TOKEN), Some("abcd1234"));
         let secret = "b".repeat(32);
         for bad in [
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn token_proof_is_valid_only_for_the_signed_request_and_purpose() {
+    fn proof_of_token_possession_cannot_be_reused_for_another_request_or_purpose() {
         let proof = TokenProof::new(TOKEN, Purpose::Machine, b"statement");
         assert_eq!(proof.verify(Purpose::Machine, b"statement"), Ok(token_key_sha256(TOKEN)));
         assert_eq!(proof.verify(Purpose::Machine, b"statemenT"), Err(StatementError::Token));

@@ -225,7 +225,7 @@ impl Console {
         let mut answer = String::new();
         self.input
             .read_line(&mut answer)
-            .map_err(|error| Failure::new(Exit::Failed, format!("cannot read the answer: {error}")))?;
+            .map_err(|error| Failure::new(Exit::Failed, format!("cannot read the confirmation: {error}")))?;
         match answer.trim().to_ascii_lowercase().as_str() {
             "y" | "yes" => Ok(()),
             _ => Err(Failure::new(Exit::Failed, "not confirmed; nothing was changed")),
@@ -241,7 +241,7 @@ impl Console {
         let mut answer = String::new();
         match self.input.read_line(&mut answer) {
             Ok(1..) => Ok(answer.trim().to_owned()),
-            Ok(0) | Err(_) => Err(Failure::new(Exit::Failed, "no answer; nothing was changed")),
+            Ok(0) | Err(_) => Err(Failure::new(Exit::Failed, "the prompt was not answered; nothing was changed")),
         }
     }
 
@@ -255,7 +255,7 @@ impl Console {
         }
         let _ = write!(self.err, "{question}").and_then(|()| self.err.flush());
         let typed = (self.read_hidden)(&mut self.input).map(Zeroizing::new);
-        typed.map_err(|error| Failure::new(Exit::Failed, format!("cannot read the answer: {error}")))
+        typed.map_err(|error| Failure::new(Exit::Failed, format!("cannot read the passphrase: {error}")))
     }
 
     /// Returns the standard input reader.

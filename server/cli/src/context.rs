@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn removed_servers_of_other_fleets_are_ignored() {
+    fn server_removed_from_one_fleet_is_not_treated_as_removed_from_another() {
         let text = TWO.replace("[contexts.lab]", "[contexts.lab]\nremoved = [\"f1/2\", \"f12/3\", \"old/1\"]");
         assert_eq!(choose_from(&text, |_| ()).unwrap().removed_from("f1"), ["2"]);
     }

@@ -49,7 +49,7 @@ async fn take(cluster: String, session: &Session, console: &mut Console) -> Resu
     let _over = session.read(responses, &mut each).await?;
     spinner.finish_and_clear();
     let taken = taken
-        .ok_or_else(|| Failure::new(Exit::Failed, "the server closed the stream before the snapshot was stored"))?;
+        .ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call before the etcd snapshot was stored"))?;
     warn_of_stale_pki(&taken, console);
     show(&[taken], true, console)
 }

@@ -66,7 +66,7 @@ impl Row {
     fn check(&self, earlier: &Self) -> Result<(), String> {
         let (Self { location, node, .. }, first) = (self, &earlier.location);
         if node.name == earlier.node.name {
-            Err(format!("{location}: the name {} is in {first} too; node names must be unique", node.name))
+            Err(format!("{location}: the name {} is also used in {first}; node names must be unique", node.name))
         } else if node.selector.is_same_machine(&earlier.node.selector) {
             Err(format!(
                 "{location}: {} has the same hardware identifiers as {} in {first}",
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn listed_machine_is_renamed_only_with_rename_flag() {
+    fn import_renames_an_existing_machine_only_if_the_rename_flag_is_given() {
         let mut spec = named("name,serial\nn1,S1\n").unwrap();
         let rows = || read("name,serial\nn9,S1\n").unwrap();
         assert!(add_named_nodes(&mut spec, rows(), false).unwrap_err().contains("listed as n1; --rename"));
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn importing_a_node_again_updates_its_entry_and_keeps_its_pool() {
+    fn importing_a_node_again_updates_it_without_moving_it_to_another_pool() {
         let mut spec = named("name,pool,mac\nn1,cp,52:54:00:00:00:01\n").unwrap();
         add_named_nodes(&mut spec, read("name,serial\nn1,S1\n").unwrap(), false).unwrap();
         assert_eq!(spec.pools[0].nodes.len(), 1);

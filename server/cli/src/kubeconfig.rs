@@ -96,7 +96,7 @@ fn exec_entry(
     cluster: &Cluster,
 ) -> Result<Value, Failure> {
     let unknown =
-        |error: std::io::Error| Failure::new(Exit::Failed, format!("cannot resolve an absolute path: {error}"));
+        |error: std::io::Error| Failure::new(Exit::Failed, format!("cannot locate muster or its config: {error}"));
     let program = std::env::current_exe().map_err(unknown)?;
     let config = std::path::absolute(config).map_err(unknown)?;
     let mut arguments = vec!["kubeconfig".to_owned(), cluster.id.clone(), "--credential".to_owned()];

@@ -190,7 +190,7 @@ fn block_on_client(
     task: impl Future<Output = Result<Exit, Failure>>,
 ) -> Result<Exit, Failure> {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, format!("cannot start: {error}")))?;
+    let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, format!("cannot start threads: {error}")))?;
     let outcome = runtime.block_on(time_limit::with_timeout(limit, Box::pin(task)));
     // Do not wait for DNS lookups that are still in progress.
     runtime.shutdown_background();

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn generated_tokens_are_unique_and_use_every_symbol() {
+    fn generated_tokens_use_every_character_of_the_token_alphabet() {
         let tokens: Vec<String> = (0..100).map(|_| MusterToken::generate().unwrap().expose().to_owned()).collect();
         assert_eq!(tokens.iter().collect::<BTreeSet<_>>().len(), 100);
         let seen: BTreeSet<char> = tokens.iter().flat_map(|token| token[13..].chars()).collect();

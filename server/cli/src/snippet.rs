@@ -58,7 +58,7 @@ impl SnippetInputs<'_> {
             && kind != SnippetKind::Credentials
             && self.endpoint.boot().release.is_empty()
         {
-            return Err(Failure::new(Exit::Failed, "the servers have no boot files").with_next(
+            return Err(Failure::new(Exit::Failed, "the Muster servers have no network boot files").with_next(
                 "install the server's package, or build them with deploy/boot/build.sh and set their directory in \
                  server.toml: [boot] files = …",
             ));

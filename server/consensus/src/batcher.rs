@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn log_entry_is_limited_in_command_count_proposal_count_and_bytes() {
+    fn log_entry_accepts_no_more_commands_once_it_reaches_a_count_or_size_limit() {
         for (proposals, commands, bytes, fit) in [
             (1, 1, 1, ENTRY_PROPOSALS_MAX),
             (0, 1, 1, ENTRY_COMMANDS_MAX),
@@ -81,14 +81,14 @@ mod tests {
     }
 
     #[test]
-    fn largest_command_gets_its_own_entry() {
+    fn command_of_the_maximum_size_does_not_share_its_log_entry() {
         let mut size = EntrySize::default();
         assert!(size.add(1, 1, COMMAND_BYTES_MAX));
         assert!(!size.add(1, 1, 1));
     }
 
     #[test]
-    fn entry_with_maximum_proposals_fits_one_record() {
+    fn log_entry_with_the_maximum_number_of_proposals_stays_within_the_record_size_limit() {
         let headers = ENTRY_PROPOSALS_MAX * codec::BATCH_OVERHEAD_BYTES;
         assert!(ENTRY_BYTES_TARGET + headers <= PAYLOAD_BYTES_MAX);
     }

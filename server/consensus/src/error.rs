@@ -38,7 +38,7 @@ pub enum ProposeError {
     #[error("this server is stopping")]
     Unavailable,
     /// The command does not fit in a log entry; nothing was proposed.
-    #[error("the command has {bytes} bytes, the limit is {limit}")]
+    #[error("the Raft command has {bytes} bytes, but the limit is {limit}")]
     TooLarge {
         /// The size of the command in bytes.
         bytes: usize,
@@ -46,7 +46,7 @@ pub enum ProposeError {
         limit: usize,
     },
     /// The command cannot be serialised, which is a bug; nothing was proposed.
-    #[error("the command cannot be serialized")]
+    #[error("the Raft command cannot be serialized")]
     Malformed,
     /// The proposal timed out. The command may have been applied, or may still be.
     #[error("timed out: the command may or may not have been applied")]
@@ -99,7 +99,7 @@ pub enum ForwardError {
     #[error("this server is stopping")]
     Unavailable,
     /// The proposal is too large, or names a server other than its sender; nothing was proposed.
-    #[error("invalid proposal: too large, or its server id does not match the sender")]
+    #[error("the Raft proposal is too large, or names a server other than its sender")]
     Malformed,
     /// The proposal was submitted, but leadership was lost or it timed out. It may have been
     /// applied, or may still be. Send it again.

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn shrinking_evicts_old_applied_entries_until_the_cache_is_small_enough() {
+    fn oldest_applied_entries_are_evicted_when_the_cache_is_too_large() {
         let first_kept = |bytes, applied| {
             let mut cache = LogCache::default();
             (1..=100).for_each(|index| cache.push(mk_entry(index), bytes));
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn cache_follows_truncation_and_purge() {
+    fn entries_that_are_truncated_or_purged_from_the_log_are_removed_from_the_cache() {
         let mut cache = LogCache::default();
         for index in 0..10 {
             cache.push(mk_entry(index), 10);

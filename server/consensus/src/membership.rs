@@ -53,7 +53,7 @@ pub enum MembershipError {
     #[error("the Raft group needs at least one voter")]
     NoVoter,
     /// The server is not a member. It must be added as a learner before it can be promoted.
-    #[error("server {0} is not a learner of this group")]
+    #[error("server {0} is not a learner in this Raft group")]
     NotALearner(ServerId),
     /// The target of a leadership transfer is not a voter, or is too far behind.
     #[error("server {0} cannot become leader: it is not an up-to-date voter")]

@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn time_since_quorum_contact_is_set_by_the_slowest_voter_needed_for_a_quorum() {
+    async fn liveness_tracker_reports_how_long_ago_a_majority_of_voters_last_responded() {
         let liveness = PeerLiveness::new(1);
         let silence = |voters: &[&[ServerId]]| liveness.quorum_silence(&mk_members(voters)).map(|time| time.as_secs());
         assert_eq!(silence(&[&[1]]), Some(0), "it is a majority by itself");

@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn hashes_match_until_state_is_corrupted() {
+    fn state_hash_changes_when_the_state_is_corrupted() {
         let same = windows(1..=1000, None);
         assert_eq!(same.iter().map(|window| window.index).collect::<Vec<_>>(), [256, 512, 768]);
         assert_eq!(windows(1..=1000, None), same);
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn no_hash_is_computed_for_a_log_window_that_began_before_the_server_started() {
+    fn range_of_log_entries_is_not_hashed_if_the_server_started_partway_through_it() {
         let whole = windows(1..=1024, None);
         let part = |from| {
             // Simulate starting from a snapshot at `from`: hash only the entries after it.

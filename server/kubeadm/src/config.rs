@@ -107,7 +107,7 @@ pub enum ConfigError {
         api: &'static str,
     },
     /// A value could not be serialized as YAML.
-    #[error("the configuration could not be written: {0}")]
+    #[error("cannot serialize the kubeadm configuration as YAML: {0}")]
     Yaml(String),
 }
 

@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_have_no_secret_reads_or_wildcards() {
+    fn rbac_rules_do_not_allow_reading_secrets_and_contain_no_wildcards() {
         for (resources, verbs, _) in rules() {
             assert!(!resources.contains('*') && !verbs.contains(&"*".to_owned()));
             let sees = verbs.iter().any(|verb| ["get", "list", "watch"].contains(&verb.as_str()));
@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn custom_subject_is_restricted_by_the_admission_policy_and_can_read_role_bindings() {
+    fn role_bindings_and_admission_policy_apply_to_the_configured_user_or_group() {
         for (text, condition) in [
             ("group:ops", "'ops' in request.userInfo.groups"),
             ("user:muster@example.com", "request.userInfo.username == 'muster@example.com'"),
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn admission_policy_is_the_first_object_and_requires_kubernetes_1_30() {
+    fn admission_policy_is_supported_only_on_kubernetes_1_30_and_later() {
         let is_possible = |version| supports_admission_policies(&KubernetesVersion::parse(version).unwrap());
         assert!(is_possible("v1.36.2") && is_possible("v1.30.0") && !is_possible("v1.29.4"));
         let objects = objects("prod", true).unwrap();
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn bootstrap_group_names_match_those_computed_by_the_state_machine() {
+    fn bootstrap_token_group_names_are_the_same_in_the_kubeadm_and_state_crates() {
         for (role, state) in [
             (Role::Worker, muster_state::record::Role::Worker),
             (Role::ControlPlane, muster_state::record::Role::ControlPlane),

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn discovery_file_uses_token_in_current_context() {
+    fn discovery_kubeconfig_authenticates_with_the_bootstrap_token() {
         let token = BootstrapToken::parse("123456.0123456789012345").unwrap();
         let file = with_discovery(|d| d.file_with_token(&token));
         let tree: Value = serde_saphyr::from_str(file.expose()).unwrap();

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_pin_is_error_unless_verification_is_disabled() {
+    fn join_command_requires_a_ca_hash_unless_ca_verification_is_disabled() {
         let endpoint = "k8s.prod:6443".parse().unwrap();
         let token = token("abcdef.0123456789abcdef");
         let line = |trust| {
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn https_command_passes_token_as_flag_or_url_userinfo() {
+    fn join_command_for_https_discovery_passes_the_token_in_a_flag_or_in_the_url() {
         let key = CertificateKey::parse(&"0".repeat(64)).unwrap();
         assert_eq!(
             by_https(None, false, Some(&key)),
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn https_discovery_command_gives_kubeadm_the_root_certificate_when_run_in_a_posix_shell() {
+    fn join_command_for_https_discovery_makes_kubeadm_trust_the_root_certificate() {
         let root = testing::text("cluster-rsa/pki/ca.crt");
         let line = by_https(Some(&root), false, None);
         // Use a real shell, with kubeadm stubbed by a function that prints its input.

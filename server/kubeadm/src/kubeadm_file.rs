@@ -38,7 +38,7 @@ pub enum KubeadmFileError {
     Yaml(usize),
     /// The file has no `ClusterConfiguration`, which holds the version and the endpoint.
     #[error(
-        "the file has no ClusterConfiguration; print that of an existing cluster with: kubectl -n kube-system get \
+        "the file has no ClusterConfiguration; to get it from a cluster, run: kubectl -n kube-system get \
          configmap kubeadm-config -o jsonpath='{{.data.ClusterConfiguration}}'"
     )]
     NoCluster,
@@ -322,7 +322,7 @@ kind: Other
     }
 
     #[test]
-    fn dropping_invalid_flags_keeps_sibling_fields() {
+    fn dropping_an_invalid_kubelet_flag_keeps_the_other_flags_and_fields() {
         let flag = |name: &str| json!({ "name": name, "value": "a" });
         let registration =
             |args: Value| json!({ "nodeRegistration": { "criSocket": "unix:///a", "kubeletExtraArgs": args } });
@@ -363,7 +363,7 @@ kind: Other
     }
 
     #[test]
-    fn flag_with_secret_is_dropped_and_reported() {
+    fn flag_that_contains_a_secret_is_left_out_of_the_converted_config() {
         let flags = "extraArgs: [{ name: oidc-client-secret, value: hunter2 }, { name: v, value: \"2\" }], certSANs";
         let ConvertedConfig { spec, excluded, .. } = read(&FILE.replace("certSANs", flags)).unwrap();
         assert_eq!(spec.kubeadm.cluster["apiServer"]["extraArgs"], json!([{ "name": "v", "value": "2" }]));

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn manifests_are_parsed_as_kubectl_does_and_round_trip_through_compression() {
+    fn manifests_are_parsed_the_same_way_as_kubectl_parses_them() {
         let comments = "# a licence\n".repeat(200);
         let list = r#"{"kind":"List","items":[{"apiVersion":"v1","kind":"Pod","metadata":{"name":"b"}}]}"#;
         let text =
@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn large_crds_are_accepted_and_the_error_for_oversized_manifests_gives_the_limit() {
+    fn manifests_are_accepted_up_to_the_size_limit_and_rejected_above_it() {
         let mut text = "apiVersion: v1\nkind: CustomResourceDefinition\nmetadata: { name: a }\n".to_owned();
         (0..40).for_each(|depth| writeln!(text, "{:depth$}properties:", "").unwrap());
         for field in 0..12_000 {

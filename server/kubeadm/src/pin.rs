@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn kubeconfig_yields_pin_of_inline_ca() {
+    fn pin_is_computed_from_the_ca_certificate_embedded_in_a_kubeconfig() {
         let ca = testing::bytes("ca/openssl/req-p256.crt");
         let data = STANDARD.encode(&ca);
         let cluster = format!("{{name: a, cluster: {{server: \"https://a:1\", certificate-authority-data: {data}}}}}");
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn byte_order_mark_is_ignored_and_errors_identify_unsupported_formats() {
+    fn error_for_an_unsupported_certificate_format_suggests_an_openssl_command() {
         let ca = testing::text("ca/openssl/req-p256.crt");
         let pins = pins_of_pem(ca.as_bytes());
         assert_eq!(pins_of_file(format!("\u{feff}{ca}").as_bytes()), pins);

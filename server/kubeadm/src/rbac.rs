@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn worker_group_lacks_kubeadm_certs_access_and_auto_approval() {
+    fn worker_bootstrap_group_cannot_read_the_kubeadm_certs_secret() {
         let roles: Vec<Value> =
             all(Role::Worker, CsrApproval::Muster).iter().map(|binding| binding["roleRef"]["name"].clone()).collect();
         assert_eq!(
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn approval_binding_names_and_the_role_for_kubeadm_certs_match_kubeadm() {
+    fn rbac_definitions_copied_from_kubeadm_match_the_objects_that_kubeadm_creates() {
         let all = kubeadms_objects();
         for name in KUBEADM_APPROVAL_BINDINGS {
             assert!(
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn binding_names_are_prefixed_and_unique() {
+    fn role_binding_names_are_unique_and_start_with_muster() {
         let mut names = BTreeSet::new();
         for role in [Role::ControlPlane, Role::Worker] {
             for binding in all(role, CsrApproval::Auto) {

@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_to_init_only_settings_are_reported_as_ineffective() {
+    fn changing_a_setting_that_only_kubeadm_init_reads_is_reported_as_having_no_effect() {
         for (fields, path) in [
             (json!({ "cluster": { "apiServer": { "extraArgs": { "profiling": "false" } } } }), "extraArgs[profiling]"),
             (json!({ "cluster": { "apiServer": { "certSANs": ["k8s.example"] } } }), "cluster.apiServer.certSANs"),
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_to_settings_for_joins_renewals_and_upgrades_are_not_reported_as_ineffective() {
+    fn changing_a_setting_that_is_still_used_after_kubeadm_init_causes_no_warning() {
         let fields = json!({
             "join": { "nodeRegistration": { "kubeletExtraArgs": { "resolv-conf": "/etc/dns" } } },
             "cluster": { "certificateValidityPeriod": "24h" },
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn migration_to_a_newer_kubeadm_format_is_not_reported_as_an_ineffective_change() {
+    fn rewriting_the_same_settings_in_a_newer_kubeadm_format_causes_no_warning() {
         let list = json!([{ "name": "v", "value": "2" }, { "name": "profiling", "value": "false" }]);
         let old = json!({ "cluster": {
             "scheduler": { "extraArgs": { "profiling": "false", "v": "2" } },

@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_outside_kubeadm_fields_are_detected_by_format_but_not_by_field_name() {
+    fn password_in_a_url_is_detected_in_the_node_entries_of_a_pool() {
         let url = "redfish://root:hunter2@bmc";
         let node = json!({ "name": "n", "providerID": url, "match": { "labels": { url: "" } } });
         let pool = json!({ "name": "w", "role": "worker", "labels": { "secret": "high" }, "nodes": [node] });

@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn pod_subnet_size_is_checked_against_node_cidrs() {
+    fn pod_subnet_is_rejected_if_it_is_too_small_or_too_large_for_the_node_cidr_size() {
         for good in [
             "10.244.0.0/16",
             "10.244.7.0/24",
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn subnet_in_kubeadm_fields_takes_precedence_and_errors_point_to_that_field() {
+    fn pod_subnet_in_the_kubeadm_section_overrides_the_one_in_the_kubernetes_section() {
         let networking = |pods: &str| json!({ "networking": { "podSubnet": pods } });
         let good = json!({ "podSubnet": "10.244.0.0/16" });
         assert!(
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn default_pod_subnet_is_applied_only_when_usable() {
+    fn default_pod_subnet_is_not_applied_if_it_is_too_small_or_conflicts_with_other_settings() {
         let with_default = |spec: Value| {
             let mut spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
             apply_default_pod_subnet(&mut spec);

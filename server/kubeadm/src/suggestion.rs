@@ -20,7 +20,7 @@ mod tests {
     const KNOWN: [&str; 3] = ["data_dir", "listen", "advertise"];
 
     #[test]
-    fn typo_suggests_closest_known_word() {
+    fn closest_known_word_is_suggested_for_a_typo() {
         for (word, expected) in [("datadir", "data_dir"), ("data-dir", "data_dir"), ("Lisen", "listen")] {
             assert_eq!(suggestion(word, KNOWN), Some(expected), "{word}");
         }

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn token_that_owns_kubeadm_certs_has_no_usages() {
+    fn token_that_owns_the_kubeadm_certs_secret_cannot_be_used_to_authenticate_or_sign() {
         let token = BootstrapToken::parse("66mrsb.n7b9etwqzlmv0jj2").unwrap();
         let secret = TokenSecret {
             usages: Usages::NONE,
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_require_authentication_usage() {
+    fn token_with_extra_groups_is_rejected_unless_it_can_be_used_for_authentication() {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         let secret = TokenSecret {
             usages: Usages { signing: true, authentication: false },

@@ -95,7 +95,7 @@ pub enum AuditError {
     #[error("line {0} is not an audit record")]
     Unreadable(u64),
     /// A line breaks the hash chain.
-    #[error("line {0} does not follow from the one before it: a line was changed, removed, added or moved there")]
+    #[error("line {0} does not follow from the one before it: an audit record was changed, removed, added or moved")]
     Broken(u64),
     /// The export is truncated: the signed final line is missing.
     #[error("the export is truncated: the signed final line is missing")]

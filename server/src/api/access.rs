@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_rpc_has_exactly_one_access_entry() {
+    fn every_rpc_appears_exactly_once_in_the_access_control_table() {
         let files = FileDescriptorSet::decode(muster_proto::FILE_DESCRIPTOR_SET).expect("our own descriptors");
         let rpcs: BTreeSet<String> = files
             .file
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn non_admin_roles_are_limited_to_listed_rpcs() {
+    fn rpc_requires_the_admin_role_unless_it_is_explicitly_granted_to_another_role() {
         for (_, calls) in ROLES {
             for call in *calls {
                 let path = format!("/muster.admin.v1.AdminService/{call}");
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn unlisted_rpc_is_rejected_on_every_listener() {
+    fn rpc_missing_from_the_access_control_table_is_rejected_on_every_listener() {
         for listener in [Listener::Enrolment, Listener::Nodes, Listener::Users, Listener::Peers] {
             assert!(!allows(listener, "/muster.admin.v1.AdminService/Anything"));
             assert!(!allows(listener, "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"));

@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn starting_server_serves_only_list_servers() {
+    async fn server_answers_only_the_list_servers_rpc_while_it_is_starting() {
         let serves = CancellationToken::new();
         assert_eq!(refusal_reason(&serves, LIST_SERVERS_PATH).await, None);
         let refused = refusal_reason(&serves, "/muster.admin.v1.AdminService/GetStatus").await;

@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn callers_beyond_the_tracking_limit_share_one_denial_counter() {
+    fn denied_calls_are_counted_together_once_too_many_callers_are_tracked() {
         let (mut counts, now) = (Counts::default(), Instant::now());
         let lines: Vec<Line> = (0..PAIRS_MAX + 500).filter_map(|n| counts.count(key(n), "Attach", now)).collect();
         assert_eq!(lines[PAIRS_MAX..], [1, 10, 100].map(Line::Others));

@@ -125,7 +125,7 @@ mod tests {
     use crate::context::{testing::TestServer, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn raft_snapshot_is_saved_even_if_the_state_version_changed_before_the_task_started() {
+    async fn raft_snapshot_is_taken_at_startup_if_the_state_format_version_has_already_changed() {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let server = test_server.server.clone();
         assert_eq!(server.store.status().snapshot_index, None);

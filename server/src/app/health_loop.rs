@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn readiness_requires_serving_and_quorum() {
+    fn server_is_ready_only_if_it_has_finished_starting_and_has_a_quorum() {
         assert_eq!(failed(true, None), [""; 0]);
         assert_eq!(failed(true, Some(70)), ["quorum"], "a leader without a quorum is not ready");
         assert_eq!(failed(false, None), ["start"], "it waits for others");

@@ -67,7 +67,7 @@ impl<'a> FirstContext<'a> {
         let previous_pin = previous_pin.map(|pin| pin.to_string());
         if write_first_context(config, name, &context, previous_pin.as_deref())? == Outcome::NameTaken {
             anyhow::bail!(
-                "{} has a context {name:?} of another fleet, or with other credentials; it was not changed. To \
+                "{} has a context {name:?} for another fleet or with other credentials, and was not changed. To \
                  manage this fleet from here, move that file's directory away or set MUSTER_CONFIG to another path, \
                  then restart this server",
                 config.display(),
@@ -183,7 +183,7 @@ mod tests {
 
     /// On a tmpfs, a reboot deletes the key file.
     #[tokio::test(flavor = "multi_thread")]
-    async fn revoked_host_user_is_restored_only_on_explicit_request() {
+    async fn revoked_local_admin_user_is_restored_only_after_an_empty_key_file_is_created() {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let (server, temp_dir) = (&test_server.server, tempfile::tempdir().unwrap());
         let (config, key) = (temp_dir.path().join("config.toml"), temp_dir.path().join("local.key"));
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn expired_host_certificate_is_renewed_with_same_key() {
+    async fn expired_certificate_of_the_local_admin_user_is_renewed_with_the_same_key() {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let (server, temp_dir) = (&test_server.server, tempfile::tempdir().unwrap());
         let (config, certificate, key) =

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn server_creates_a_fleet_if_its_data_directory_is_empty_and_resumes_otherwise() {
+    fn server_creates_a_new_fleet_only_if_its_data_directory_is_empty() {
         assert!(matches!(decide(None, false, None, mk_paths()), Ok(Start::Found)));
         let resumed = decide(Some(mk_member(3)), true, mk_marker(), mk_paths()).unwrap();
         assert_eq!((resumed.server(), resumed.is_first()), (3, false));
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn lost_data_error_explains_how_to_rejoin() {
+    fn server_that_lost_its_data_fails_with_an_error_that_explains_how_to_rejoin() {
         for message in [
             refusal(None, false, mk_marker()),
             refusal(None, true, mk_marker()),
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn marker_file_left_by_an_earlier_server_is_ignored_after_the_host_joins_as_a_new_server() {
+    fn rejoined_server_starts_even_if_the_host_has_a_marker_file_from_an_earlier_server() {
         for before in [Marker { server: 2, fleet: "f".into() }, Marker { server: 3, fleet: "another".into() }] {
             let started = decide(Some(mk_member(3)), false, Some(before), mk_paths()).unwrap();
             assert_eq!(started.server(), 3);
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn configured_id_must_match_stored_id() {
+    fn startup_fails_if_the_configured_server_id_differs_from_the_stored_one() {
         let check = |written, start: &Start| check_id(NonZeroU64::new(written), start).map_err(|err| err.to_string());
         assert_eq!(check(0, &Start::Found), Ok(()));
         assert_eq!(check(1, &Start::Found), Ok(()));

@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn dropping_the_work_threads_waits_for_a_running_task() {
+    async fn dropping_the_thread_pool_waits_until_its_running_task_has_stopped() {
         let (work, held) = (WorkThreads::with(2).unwrap(), Arc::new(()));
         let ((started_tx, started_rx), (running, shutdown)) = (mpsc::channel(), mpsc::channel::<()>());
         // The shutdown drops this task, which unblocks the next one.

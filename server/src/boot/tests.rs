@@ -38,7 +38,7 @@ fn mk_package() -> tempfile::TempDir {
 }
 
 #[tokio::test]
-async fn boot_endpoints_serve_the_ipxe_script_and_the_agent_under_each_architecture_alias() {
+async fn boot_endpoints_serve_the_ipxe_script_and_the_agent_files() {
     let (fleet, package, store_dir) =
         (TestServer::start(mk_url_settings()).await, mk_package(), tempfile::tempdir().unwrap());
     let pages = BootPages::default();
@@ -155,7 +155,7 @@ mod regression_tests {
     }
 
     #[tokio::test]
-    async fn ipxe_script_combines_boot_profile_and_query() {
+    async fn ipxe_script_is_built_from_the_boot_profile_and_the_url_query_parameters() {
         let guide = include_str!("../../../docs/provisioning/network-boot.md");
         assert!(guide.contains("127 characters") && guide.contains("255"));
         let mut for_dhcp = guide.lines().filter_map(|line| line.strip_prefix("dhcp-boot=tag:ipxe,"));

@@ -218,7 +218,7 @@ mod tests {
     use super::{ManifestFiles, take_contents};
 
     #[test]
-    fn request_digest_excludes_manifest_contents() {
+    fn manifest_contents_are_removed_from_a_request_before_it_is_hashed() {
         let left = |content: &str| {
             let mut manifest_files =
                 ManifestFiles { files: vec![ManifestFile { name: "a".into(), content: content.into() }] };

@@ -79,7 +79,7 @@ fn certified_by(
     lifetime_ms: u64,
 ) -> anyhow::Result<Option<TlsIdentity>> {
     let Some(sealed) = cluster.keys.get(key) else { return Ok(None) };
-    let ca = pem(cluster, crt).with_context(|| format!("the cluster has no {crt}"))?;
+    let ca = pem(cluster, crt).with_context(|| format!("the cluster's stored PKI has no {crt}"))?;
     let key = Secret::ClusterKey(&cluster.id, key).open(&server.keys()?.sealer, sealed)?;
     let user = format!("muster:server:{}", server.id);
     let terms = ClientTerms { user: &user, group };

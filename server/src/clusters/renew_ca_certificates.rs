@@ -62,7 +62,7 @@ mod tests {
     };
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn ca_certificates_issued_with_a_wrong_clock_are_renewed_without_changing_their_pins() {
+    async fn ca_certificates_issued_with_a_wrong_clock_are_reissued_with_the_same_keys() {
         let test_server = TestServer::start(UrlSettings::default()).await;
         let server = &test_server.server;
         let request = |id: &str| muster_state::Request {

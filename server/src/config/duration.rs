@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn span_round_trips_and_rejects_invalid_input() {
+    fn valid_durations_are_parsed_and_invalid_ones_are_rejected() {
         for (text, ms) in [("0s", 0), ("500ms", 500), ("10s", 10_000), ("5m", 300_000), ("24h", 86_400_000)] {
             let span = Span::try_from(text.to_owned()).unwrap();
             assert_eq!(span.duration(), Duration::from_millis(ms), "{text}");

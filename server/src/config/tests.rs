@@ -58,7 +58,7 @@ fn printed_config_includes_every_key() {
 }
 
 #[test]
-fn known_keys_match_config_types() {
+fn list_of_known_keys_matches_the_fields_of_the_config_structs() {
     let toml::Value::Table(sections) = toml::Value::try_from(mk_full()).unwrap() else { panic!("a table") };
     let mut of_types = BTreeSet::new();
     for (section, value) in sections {
@@ -128,7 +128,7 @@ fn invalid_hosts_and_urls_are_rejected() {
 }
 
 #[test]
-fn discovery_settings_are_rejected_if_url_lacks_port_or_only_one_of_certificate_and_key_is_set() {
+fn incomplete_or_malformed_discovery_settings_are_rejected() {
     let server = Server { advertise: Some("boot.prod".to_owned()), ..Server::default() };
     let authority = |text: &str| parse(text).unwrap().discovery.authority(&server);
     assert_eq!(authority(""), None);
@@ -191,7 +191,7 @@ fn error_for_an_invalid_environment_variable_includes_its_name() {
 }
 
 #[test]
-fn default_seal_path_is_outside_data_directory() {
+fn seal_key_is_stored_outside_the_data_directory_by_default() {
     let mut config = Config::default();
     assert_eq!(config.seal_path(), Path::new("/var/lib/muster-seal/key"));
     assert!(!config.seal_path().starts_with(&config.server.data_dir));

@@ -213,7 +213,7 @@ async fn diverged_leader_stops_and_the_other_servers_keep_running() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn lagging_diverged_server_reports_hash_before_stopping() {
+async fn lagging_server_with_corrupt_state_reports_the_mismatch_before_it_stops() {
     let group = mk_group(3).await;
     group.mesh.isolate(3);
     corrupt_state(&group.servers[2], 1);

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn keyring_loads_a_rotated_data_key_but_drops_all_keys_if_this_server_has_no_copy_of_it() {
+    fn keyring_is_emptied_if_this_server_has_no_copy_of_the_newest_data_key() {
         let first_server = mk_own(1);
         let mut fleet = mk_fleet(&first_server);
         let ring = Keyring::new(1, Arc::clone(&first_server));

@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn urls_list_voters_by_id_without_removed_servers() {
+    fn url_list_is_sorted_by_server_id_and_omits_removed_servers() {
         let (mut state, settings) = (mk_state(), UrlSettings { own: mk_urls("a"), ..UrlSettings::default() });
         for (server, host) in [(2, "b"), (1, "a"), (3, "c")] {
             record(&mut state, server, host);
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn boot_urls_default_to_enrolment_hosts() {
+    fn boot_urls_use_the_hosts_of_the_enrolment_urls_by_default() {
         let enrolment = ["https://a:9443".to_owned(), "https://[2001:db8::1]:9443".to_owned()];
         let own = BootLocation { configured: Vec::new(), port: 9080 };
         assert_eq!(own.urls(&enrolment), ["http://a:9080", "http://[2001:db8::1]:9080"]);
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn configured_urls_override_each_list_separately() {
+    fn configuring_the_node_urls_does_not_change_the_user_urls() {
         let mut state = mk_state();
         record(&mut state, 1, "a");
         let configured = Urls { nodes: vec!["https://balancer:9444".into()], ..Urls::default() };

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn planner_backs_off_while_idle_and_resets_its_pause_when_it_finds_work() {
+    fn planner_runs_less_often_while_it_finds_no_work() {
         let idle = Planning { took: Duration::ZERO, nodes: 0, found_work: false };
         let pauses = std::iter::successors(Some(PAUSE_MIN), |pause| Some(next_pause(*pause, idle)));
         assert_eq!(pauses.take(5).map(|pause| pause.as_millis()).collect::<Vec<_>>(), [5, 10, 20, 40, 40]);

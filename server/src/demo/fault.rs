@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fleet_status_shows_a_new_leader_only_if_it_has_a_leader_and_a_later_raft_term() {
+    fn leader_counts_as_newly_elected_only_if_the_raft_term_has_increased() {
         let status = |leader_id, raft_term| Item::Status(Status { leader_id, raft_term, ..Status::default() });
         assert!(
             status_with_leader_after(0, status(0, 3)).is_none() && status_with_leader_after(3, status(1, 3)).is_none()

@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tmpfs_is_not_used_for_too_few_or_too_many_machines() {
+    fn simulated_machines_use_the_disk_instead_of_tmpfs_if_there_are_very_few_or_very_many() {
         assert!(directory_in_memory(ON_DISK_MAX).is_none());
         assert!(directory_in_memory(u32::MAX).is_none());
     }

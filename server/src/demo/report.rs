@@ -36,16 +36,16 @@ impl Report {
         let now: BTreeMap<&str, &Node> = now.iter().map(|node| (node.id.as_str(), node)).collect();
         for old in before {
             let node =
-                now.get(old.id.as_str()).with_context(|| format!("node {} was lost after the fault", old.name))?;
+                now.get(old.id.as_str()).with_context(|| format!("node {} was lost in the fault test", old.name))?;
             let entered = |node: &Node| -> Vec<(i32, u64)> {
                 node.timeline.iter().map(|span| (span.phase, span.entered_unix_ms)).collect()
             };
             ensure!(
                 entered(node).starts_with(&entered(old)),
-                "the phase history of {} changed after the fault",
+                "the phase history of {} changed in the fault test",
                 old.name
             );
-            ensure!(node.attempt <= 1, "{} had to restart its join", old.name);
+            ensure!(node.attempt <= 1, "node {} had to restart its join", old.name);
         }
         self.nothing_lost = Some(format!(
             "Nothing was lost: all {} machines enrolled before the fault kept their progress and are on their \

@@ -92,7 +92,7 @@ impl Upgrade<'_> {
         let (seconds, all) = (started.elapsed().as_secs_f64(), nodes(self.session, &self.spec.name).await?);
         servers.check()?;
         let (down, budget) = (check(&all)?, workers.map_or(0, |pool| pool.budget(pool.count)));
-        ensure!(down <= budget, "{down} workers were down at once, but the pool's budget is {budget}");
+        ensure!(down <= budget, "{down} workers were down at once, but the pool allows only {budget}");
         let count = all.len();
         let message = format!(
             "{count} of {count} run {TARGET_VERSION} after {seconds:.1} s; {down} of at most {budget} workers were down at once"

@@ -250,7 +250,7 @@ async fn handshake<A>(
 async fn next(requests: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<RequestMessage, EnrolError> {
     let message = timeout(deadline.saturating_duration_since(Instant::now()), requests.message()).await;
     match message {
-        Err(_) => Err(EnrolError::Failed(Status::deadline_exceeded("the machine took too long to answer"))),
+        Err(_) => Err(EnrolError::Failed(Status::deadline_exceeded("the enrolling machine took too long to answer"))),
         Ok(Err(status)) => Err(EnrolError::Failed(status)),
         Ok(Ok(None)) => Err(EnrolError::Disconnected),
         Ok(Ok(Some(EnrolRequest { message: None }))) => {

@@ -145,7 +145,7 @@ async fn report_copies(server: &Server) -> anyhow::Result<()> {
 
 /// Copies a snapshot from the first server that has an intact copy.
 async fn fetch(server: &Server, snapshot: &Snapshot) -> anyhow::Result<()> {
-    let mut outcome = Err(anyhow!("no other server has snapshot {}", snapshot.number));
+    let mut outcome = Err(anyhow!("no other server has etcd snapshot {}", snapshot.number));
     for holder in other_holders(server, snapshot) {
         outcome = copy(server, &snapshot.key.id, Source::at(server, snapshot, holder)).await;
         if outcome.is_ok() {

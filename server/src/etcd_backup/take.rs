@@ -58,7 +58,7 @@ fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
 /// # Errors
 /// Returns an error if this server has no data keys, or the state machine rejects the request.
 pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result<String, OperationError> {
-    let private = SealingPrivateKey::generate().context("generating the snapshot's key")?;
+    let private = SealingPrivateKey::generate().context("generating the etcd snapshot's encryption key")?;
     let id = hex::encode(private.public().as_bytes());
     let secret = Secret::SnapshotKey(cluster, &id).seal(&server.keys()?.sealer, 1, private.to_bytes().as_slice())?;
     let key = SnapshotKey { id: id.clone(), secret };

@@ -41,7 +41,7 @@ type Run<'a> = &'a dyn Fn(&[&str], &[u8]) -> Result<String, String>;
 /// missing, or the service does not become ready.
 pub fn run(args: &InitServerArgs) -> Result<(), Failure> {
     if !rustix::process::geteuid().is_root() {
-        return Err(Failure::new(Exit::NotAllowed, "only root can set up the service")
+        return Err(Failure::new(Exit::NotAllowed, "only root can set up muster.service")
             .with_next("run this command again with sudo"));
     }
     // Not `Config::load`: the service does not see this shell's environment variables.

@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marker_round_trips_and_can_be_replaced() {
+    fn membership_marker_file_can_be_read_back_and_overwritten() {
         let temp_dir = tempfile::tempdir().unwrap();
         let path = temp_dir.path().join("data-seal/member");
         assert_eq!(Marker::read(&path), None);
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_marker_reads_as_none() {
+    fn malformed_membership_marker_file_is_ignored() {
         let temp_dir = tempfile::tempdir().unwrap();
         let path = temp_dir.path().join("member");
         for text in ["", "server", "server x of fleet f", "server 1 fleet f", &"server 1 of fleet f".repeat(100)] {
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn marker_path_does_not_depend_on_the_seal_key_location() {
+    fn path_of_the_membership_marker_file_does_not_depend_on_the_seal_key_path() {
         let mut config = Config::default();
         config.server.data_dir = PathBuf::from("/var/lib/muster");
         config.seal.path = Some(PathBuf::from("/run/credentials/key"));

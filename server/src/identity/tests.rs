@@ -18,7 +18,7 @@ fn mk_membership() -> Membership {
 }
 
 #[test]
-fn identity_round_trips_and_requires_its_seal_key() {
+fn stored_identity_can_be_decrypted_only_with_the_original_seal_key() {
     let temp_dir = tempfile::tempdir().unwrap();
     assert!(Identity::read(temp_dir.path()).unwrap().is_none());
     let (mut identity, private) =
@@ -50,7 +50,7 @@ fn identity_file_is_private_and_has_no_plaintext_keys() {
 }
 
 #[test]
-fn wrapped_key_from_another_server_is_rejected() {
+fn encrypted_key_copied_from_the_identity_file_of_another_server_is_rejected() {
     let (temp_dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (mut identity, _) = Identity::create(temp_dir.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
     let (other_identity, _) = Identity::create(other.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();

@@ -83,7 +83,7 @@ pub(crate) async fn release_lock(
     let (command, before) = server.store.read(|state| {
         let cluster = resolve::cluster(state, "cluster", &cluster).map_err(operation_status)?;
         let holder = if dry_run { state.lock(cluster, kind).holder } else { Some(NodeId::from(holder)) };
-        let holder = holder.ok_or_else(|| invalid("kind", "no node holds the cluster's lock of this kind"))?;
+        let holder = holder.ok_or_else(|| invalid("kind", "no node in the cluster holds this lock"))?;
         let command = ReleaseLock { cluster: cluster.id.clone(), kind, holder, reason };
         if dry_run {
             command.check(state).map_err(|refusal| propose_status(refusal.into()))?;

@@ -68,7 +68,7 @@ impl JoinService for Join {
             state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key))
         };
         if !server.store.read(&is_allowed) {
-            return Err(Status::failed_precondition("only a joined, unlocked control plane may offer a tunnel"));
+            return Err(Status::failed_precondition("only a joined, unlocked control plane node may open a tunnel"));
         }
         let revoked = async move {
             let allowed = async { while server.store.read(&is_allowed) && watch.changed().await.is_ok() {} };
@@ -101,7 +101,7 @@ impl JoinService for Join {
         // Run in a separate task, because this future is cancelled when the client disconnects.
         // Once a connection is recorded, its end must be recorded too.
         tokio::spawn(stream::run(line, hello, from_agent, attached_tx));
-        attached_rx.await.map_err(|_| Status::internal("the agent's stream ended while it was being set up"))??;
+        attached_rx.await.map_err(|_| Status::internal("the server failed to record the agent's connection"))??;
         Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
     }
 
@@ -139,7 +139,7 @@ impl JoinService for Join {
 fn identity_status(error: SignError) -> Status {
     match error {
         SignError::Refused(Refusal::NotFound { .. }) => {
-            Status::permission_denied("this identity is no longer accepted: the node was removed")
+            Status::permission_denied("this node certificate is no longer accepted: the node was removed")
         }
         error => status::signing_status(error),
     }

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn owner_token_has_stable_id_and_no_usages() {
+    fn token_that_owns_the_kubeadm_certs_secret_cannot_be_used_to_authenticate() {
         let (one, other) = (ClusterId::from("c1"), ClusterId::from("c2"));
         assert_eq!(owner_id(&one), owner_id(&one));
         assert_ne!(owner_id(&one), owner_id(&other));

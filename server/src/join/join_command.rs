@@ -233,7 +233,7 @@ fn render(
         .certificates
         .iter()
         .find(|ca| ca.name == "ca.crt")
-        .ok_or_else(|| anyhow!("the cluster has no ca.crt"))?;
+        .ok_or_else(|| anyhow!("the cluster's stored PKI has no ca.crt"))?;
     let pins = pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?;
     let endpoint =
         cluster.spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("invalid cluster endpoint: {err}"))?;
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn join_command_for_a_listed_node_uses_its_role_from_the_cluster_file() {
+    fn join_command_uses_the_role_that_the_cluster_spec_assigns_to_the_node() {
         let mut cluster = mk_state().clusters[&ClusterId::from(CLUSTER)].clone();
         let pool = cluster.spec.pools.iter_mut().find(|pool| pool.role == Role::ControlPlane).unwrap();
         pool.nodes.push(muster_cluster::NamedNode::new(NodeName::parse("control-2").unwrap()));

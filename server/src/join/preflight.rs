@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn server_reports_a_missing_kubeadm_version_unless_the_agent_already_reported_it_as_fatal() {
+    fn missing_kubeadm_is_not_reported_again_if_the_agent_already_reported_it_as_fatal() {
         let mut spec = ClusterSpec::default();
         spec.kubernetes.version = "v1.36.2".into();
         let mut report = Preflight { kubelet_version: "v1.36.2".into(), ..Preflight::default() };

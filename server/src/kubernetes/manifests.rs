@@ -154,7 +154,7 @@ mod tests {
     use super::redact;
 
     #[test]
-    fn truncated_secret_is_redacted() {
+    fn secret_is_redacted_from_an_error_message_even_if_it_is_truncated() {
         assert_eq!(redact("403 not hunter2, sorry", "hunter2"), "403 not [redacted], sorry");
         assert_eq!(redact("403 not correct horse bat…", "correct horse battery staple"), "403 not [redacted]");
     }

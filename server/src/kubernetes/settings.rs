@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn addon_counts_as_installed_by_an_upgrade_only_if_kubeadm_just_created_it_and_nobody_edited_it() {
+    fn addon_is_attributed_to_an_upgrade_only_if_kubeadm_just_created_it_and_nobody_edited_it() {
         let written = json!({ "manager": "kubeadm", "time": "2026-12-01T10:05:00Z" });
         let config = json!({ "metadata": { "managedFields": [written] } });
         let is_its = |created: &str, managers: &[&str]| {

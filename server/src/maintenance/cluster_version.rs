@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn spec_version_cannot_be_ahead_of_control_planes() {
+    fn spec_version_cannot_be_newer_than_the_version_that_the_control_planes_run() {
         let before = mk_running(&["v1.36.2", "v1.37.0"], &["v1.36.2"]);
         let refused = changed(&before, "v1.37.0").unwrap_err();
         assert!(refused.starts_with("spec.kubernetes.version: the cluster runs v1.36.2"), "{refused}");
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_version_tracks_oldest_api_server_not_workers() {
+    fn cluster_version_follows_the_oldest_api_server_and_ignores_workers() {
         assert_eq!(followed(&["v1.37.0", "v1.36.2"], &[]), None);
         assert_eq!(followed(&["v1.37.1", "v1.37.0_fips"], &["v1.36.2", "v1.36.2"]).unwrap(), "v1.37.0");
         assert_eq!(followed(&["v1.37.0"], &["v1.37.0", "v1.36.2"]), None, "one is not Muster's");
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn spec_version_may_advance_only_one_minor_when_the_running_version_is_unknown() {
+    fn spec_version_cannot_skip_a_minor_release_even_if_the_running_version_is_unknown() {
         let state = mk_running(&[], &[]);
         assert!(changed(&state, "v1.37.1").is_ok() && changed(&state, "v1.36.9").is_ok());
         let unconfirmed = change(&state, &state.clusters[&CLUSTER.into()], "v1.36.9", false).unwrap_err();

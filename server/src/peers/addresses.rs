@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn announced_address_overrides_the_one_in_the_raft_log_until_that_one_is_updated() {
+    fn address_announced_by_a_peer_is_used_until_the_raft_log_records_a_newer_address() {
         let addresses = PeerAddresses::default();
         assert_eq!(addresses.resolve(2, &at("old")), at("old"));
         addresses.clone().confirm(2, Some(&at("old")), &at("new"));
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn unconfirmed_addresses_are_limited_per_server_and_in_the_number_of_servers() {
+    fn number_of_unconfirmed_peer_addresses_kept_in_memory_is_limited() {
         let addresses = PeerAddresses::default();
         (0..1_000).for_each(|number| addresses.hint(2, at(&number.to_string())));
         (0..1_000).for_each(|server| addresses.hint(server, at("there")));

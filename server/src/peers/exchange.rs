@@ -86,7 +86,7 @@ impl<Q, A> StreamPool<Q, A> {
             }
         };
         let answer = exchange.answers.message().await?;
-        let answer = answer.ok_or_else(|| Status::unavailable("the server closed the stream without answering"))?;
+        let answer = answer.ok_or_else(|| Status::unavailable("the peer closed the gRPC stream without answering"))?;
         self.0.lock().push(exchange);
         Ok(Response::new(answer))
     }

@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_voters_forward_agent_and_user_commands() {
+    fn only_voters_may_forward_commands_from_agents_and_users_to_the_leader() {
         let (node, stream) = (NodeId::from("n"), Attachment { server: 2, start: 1, stream: 1 });
         for command in [
             Command::from(mk_enrol("n", None)),

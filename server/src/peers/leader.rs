@@ -89,7 +89,7 @@ mod tests {
     use crate::store::testing::{mk_member, mk_status};
 
     #[test]
-    fn leader_progress_is_merged_into_follower_status() {
+    fn follower_status_includes_the_replication_progress_reported_by_the_leader() {
         let leader = mk_status(1, [mk_member(1, true, None, Some(0)), mk_member(2, true, Some(4), Some(90))]);
         let mut own = mk_status(2, [mk_member(1, true, None, None), mk_member(2, true, None, None)]);
         (own.role, own.last_log_index, own.leader) = (Role::Follower, Some(96), Some(1));

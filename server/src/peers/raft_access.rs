@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn raft_messages_are_blocked_until_enabled_and_the_peer_has_checked_this_server_for_data_loss() {
+    fn raft_messages_to_a_peer_are_blocked_until_it_has_checked_this_server_for_data_loss() {
         let access = RaftAccess::default();
         access.require([2, 3]);
         access.accepted_by(2);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn peer_that_calls_during_startup_must_be_contacted_before_raft_messages_are_enabled() {
+    fn starting_server_must_contact_every_peer_that_called_it_before_it_sends_raft_messages() {
         let access = RaftAccess::default();
         access.require([2]);
         access.accepted_by(2);

@@ -91,7 +91,7 @@ impl<M: Machine> PeerService for PeerServer<M> {
             return Err(Status::permission_denied("only a voter may use an agent's tunnel"));
         }
         let idle = self.sessions.claim_tunnel(&tunnel_request.node.as_str().into()).await;
-        let idle = idle.ok_or_else(|| Status::not_found("the node has no idle tunnel to this server"))?;
+        let idle = idle.ok_or_else(|| Status::not_found("the node's agent has no unused tunnel to this server"))?;
         let (sender, frames) = tunnel::channel();
         tokio::spawn(
             self.stop.clone().run_until_cancelled_owned(idle.splice(Tunnel::new(sender, request.into_inner()))),
@@ -225,7 +225,7 @@ impl<M: Machine> PeerServer<M> {
         // Only users trigger these requests, and a learner serves no users.
         if !votes && matches!(peer_request, MemberRequest::HandOver(_) | MemberRequest::ReadLog(_)) {
             return Err(Status::permission_denied(format!(
-                "server {from} does not vote, so it cannot send requests on behalf of users"
+                "server {from} is not a voter, so it cannot send requests on behalf of users"
             )));
         }
         match peer_request {
@@ -322,10 +322,11 @@ impl<M: Machine> PeerServer<M> {
     fn sender(&self, caller: Option<&Caller>, envelope: Option<&Envelope>) -> Result<ServerId, Status> {
         let caller = caller.filter(|caller| caller.0.spiffe.role() == Role::Server);
         let caller = &caller.ok_or_else(|| Status::unauthenticated("this call needs a server's certificate"))?.0.spiffe;
-        let envelope = envelope.ok_or_else(|| Status::invalid_argument("the message has no envelope"))?;
+        let envelope =
+            envelope.ok_or_else(|| Status::invalid_argument("the peer's message has no `envelope` field"))?;
         let Envelope { fleet, from, to, .. } = envelope;
         if *fleet != self.fleet || caller.fleet() != self.fleet {
-            return Err(Status::permission_denied("the message is for another fleet"));
+            return Err(Status::permission_denied("the peer's message is for another fleet"));
         }
         if caller.id() != from.to_string() {
             let why = format!(

@@ -18,14 +18,14 @@ fn url_scheme_and_port_are_optional() {
 }
 
 #[test]
-fn pending_message_shows_approve_command_or_warns_of_key_mismatch() {
+fn server_awaiting_approval_shows_the_approve_command_only_if_its_fingerprint_matches() {
     let seen = Pending { server: 4, fingerprint: "sha256:aa".into() };
     assert!(pending_message(&seen, "sha256:aa").contains("muster server approve 4 --fingerprint sha256:aa"));
     assert!(pending_message(&seen, "sha256:bb").contains("do not approve it"));
 }
 
 #[test]
-fn joining_server_requires_fixed_ports() {
+fn server_cannot_join_if_its_peer_port_is_zero() {
     let mut config = Config::default();
     check_ports(&config).unwrap();
     assert_eq!(config.server.peer_address().rsplit_once(':').unwrap().1, "9446");

@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn only_voter_cannot_be_removed() {
+    fn last_remaining_voter_cannot_be_removed() {
         let status = mk_status(1, [mk_member(1, true, Some(0), Some(0)), mk_member(2, false, Some(0), Some(0))]);
         let why = refused(&status, 1).unwrap();
         assert!(why.contains("server 1 is the only voter: promote another"), "{why}");

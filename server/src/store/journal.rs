@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn watch_can_resume_from_a_revision_on_any_server_that_has_applied_that_log_entry() {
+    fn watch_can_resume_on_another_server_that_has_reached_the_same_revision() {
         let (one, other) = (Journal::default(), Journal::default());
         let (start, first) = (one.since(None).0, add(&one, 3, 1));
         assert_eq!(entries_since(&other, first), None, "the other server has not applied the entry yet");
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn watch_cannot_resume_when_the_journal_has_evicted_or_missed_a_later_change() {
+    fn watch_cannot_resume_if_the_changes_since_its_revision_are_no_longer_stored() {
         let journal = Journal::default();
         let (first, second) = (add(&journal, 1, 1), add(&journal, 2, 1));
         let third = add(&journal, 3, CHANGES_MAX);

@@ -62,7 +62,7 @@ pub async fn issue(
     let request = CertificateRequest::parse(&csr).map_err(|error| OperationError::invalid("csr_der", error))?;
     request
         .check_nameless()
-        .map_err(|_| OperationError::invalid("csr_der", "must not contain a common name or URI name"))?;
+        .map_err(|_| OperationError::invalid("csr_der", "must not contain a common name or URI SAN"))?;
     let (kubernetes_user, group) = (user_rbac::user(&user), user_rbac::group(role).name);
     let now_ms = server.store.clock_ms();
     let until_ms = now_ms.saturating_add(u64::from(ttl_seconds) * 1000);

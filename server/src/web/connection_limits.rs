@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slots_are_limited_per_network_and_in_total() {
+    fn connections_are_limited_per_client_network_and_in_total() {
         let slots = ConnectionSlots::<()>::new(3, 2);
         let (a, b) = (IpAddr::from([127, 0, 0, 1]), IpAddr::from([127, 0, 0, 2]));
         let first = slots.take(a);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn busy_networks_cannot_take_reserved_slots() {
+    fn some_connection_capacity_is_reserved_for_networks_that_have_few_connections() {
         let slots = ConnectionSlots::<()>::new(100, 50).with_reserve(40);
         let all_of = |last| std::iter::from_fn(|| slots.take(IpAddr::from([192, 0, 2, last]))).collect::<Vec<_>>();
         assert_eq!([1, 2, 3, 4].map(all_of).map(|held| held.len()), [50, 10, SLOTS_PER_CLIENT, SLOTS_PER_CLIENT]);

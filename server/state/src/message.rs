@@ -250,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn message_is_stored_as_code_and_rendered_after_decoding() {
+    fn message_is_serialized_as_a_code_with_arguments_instead_of_as_text() {
         let message = msg::detail(&"w1", &Message::user_reason_or("bad disk", msg::removed_by_user()));
         let stored = serde_json::to_string(&message).unwrap();
         assert_eq!(stored, r#"["detail",["w1",["user_reason",["bad disk"]]]]"#);

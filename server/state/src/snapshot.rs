@@ -37,7 +37,7 @@ pub enum SnapshotError {
     #[error(transparent)]
     Version(#[from] UnsupportedVersion),
     /// The data is corrupt, or is not a snapshot.
-    #[error("snapshot can't be read: {0}")]
+    #[error("the Raft snapshot can't be read: {0}")]
     Damaged(String),
 }
 

@@ -19,7 +19,7 @@ fn approval(world: &World, node: &NodeId) -> ApproveNode {
 }
 
 #[test]
-fn suggested_name_of_a_pending_machine_follows_cluster_spec_changes() {
+fn name_suggested_for_a_pending_machine_is_cleared_when_the_spec_no_longer_lists_it() {
     let mut world = World::new();
     let mut machine = enrol(1, None);
     machine.facts.serial = "rack-7".into();
@@ -55,7 +55,7 @@ fn approval_without_a_name_takes_the_name_from_the_current_cluster_spec() {
 }
 
 #[test]
-fn pending_machine_gets_a_suggested_name_from_a_cluster_created_later() {
+fn name_is_suggested_for_a_pending_machine_when_a_new_cluster_lists_its_serial_number() {
     let mut world = World::new();
     let mut machine = enrol(1, None);
     machine.facts.serial = "rack-9".into();
@@ -68,7 +68,7 @@ fn pending_machine_gets_a_suggested_name_from_a_cluster_created_later() {
 }
 
 #[test]
-fn approval_is_rejected_if_the_machine_key_or_facts_changed_since_the_user_saw_them() {
+fn approval_is_rejected_if_the_machine_changed_its_key_or_details_after_the_user_saw_them() {
     let mut world = World::new();
     let node = world.pending(1);
     let seen = approval(&world, &node);
@@ -90,7 +90,7 @@ fn approval_is_rejected_if_the_machine_key_or_facts_changed_since_the_user_saw_t
 }
 
 #[test]
-fn locked_or_denied_machine_cannot_be_approved() {
+fn quarantined_or_denied_machine_cannot_be_approved() {
     let mut world = World::new();
     let node = world.pending(1);
     let seen = approval(&world, &node);
@@ -102,7 +102,7 @@ fn locked_or_denied_machine_cannot_be_approved() {
 }
 
 #[test]
-fn node_name_must_be_unique_and_used_in_the_pool_that_declares_it() {
+fn approval_is_rejected_if_the_node_name_is_taken_or_belongs_to_another_pool() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let node = world.pending(2);
@@ -135,7 +135,7 @@ fn invalid_kubernetes_names_are_rejected() {
 }
 
 #[test]
-fn same_hardware_with_new_keys_requires_explicit_replace() {
+fn approving_a_machine_with_the_hardware_of_an_existing_node_requires_the_replace_option() {
     let mut world = World::new();
     let old = world.worker(1);
     let mut again = enrol(2, None);
@@ -263,7 +263,7 @@ fn reusing_an_old_key_quarantines_the_node_and_revokes_its_token() {
 }
 
 #[test]
-fn connecting_activates_a_renewed_key_and_data_sent_with_the_old_key_is_ignored() {
+fn renewed_key_replaces_the_old_key_when_the_agent_connects_with_it() {
     let mut world = World::new();
     let node = world.worker(2);
     world.done(renewal(&node, 2, 1, 101));
@@ -290,7 +290,7 @@ fn identity_key_cannot_belong_to_two_nodes() {
 }
 
 #[test]
-fn locking_an_already_locked_node_keeps_the_original_reason() {
+fn quarantining_a_node_a_second_time_keeps_the_original_reason() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(LockNode { node: node.clone(), reason: "the key was copied".into() });
@@ -299,7 +299,7 @@ fn locking_an_already_locked_node_keeps_the_original_reason() {
 }
 
 #[test]
-fn secrets_are_sent_only_for_the_current_node_key_and_an_unfinished_join_step() {
+fn secrets_are_sent_only_to_a_node_that_is_joining_and_presents_its_current_key() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     world.advance_to(&node, JobKind::Init);
@@ -348,7 +348,7 @@ fn unapproved_machine_gets_no_certificate_no_jobs_and_no_secrets() {
 }
 
 #[test]
-fn pending_machine_expires_unless_locked() {
+fn machine_awaiting_approval_is_eventually_deleted_unless_it_is_quarantined() {
     let mut world = World::new();
     let (gone, kept) = (world.pending(1), world.pending(2));
     world.done(LockNode { node: kept.clone(), reason: "looked at".into() });
@@ -359,7 +359,7 @@ fn pending_machine_expires_unless_locked() {
 }
 
 #[test]
-fn reboot_emits_an_event_and_preflight_is_rechecked_only_after_the_running_join_ends() {
+fn preflight_failure_during_a_join_takes_effect_only_after_the_join_attempt_ends() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     world.advance_to(&node, JobKind::Init);

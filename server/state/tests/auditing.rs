@@ -60,7 +60,7 @@ fn audit_records_form_hash_chain() {
 }
 
 #[test]
-fn audit_export_has_readable_text_and_a_hash_chain_that_reveals_edits() {
+fn editing_a_stored_audit_record_breaks_the_hash_chain_of_the_export() {
     let stored = Vec::from(World::busy().state.audit.latest);
     let export = |records: &[AuditRecord]| {
         let mut export = AuditExport::default();

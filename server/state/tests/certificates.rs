@@ -83,7 +83,7 @@ fn certificate_renewals_run_one_at_a_time_and_never_during_an_etcd_join() {
 }
 
 #[test]
-fn renewal_waits_for_a_down_control_plane_unless_forced_or_the_certificates_have_expired() {
+fn certificate_renewal_is_postponed_while_another_control_plane_is_down() {
     let (mut world, [one, two, three]) = (formed(), planes());
     report_certificates(&mut world, &three, 80, &["kube-apiserver"]);
     assert_eq!(
@@ -102,7 +102,7 @@ fn renewal_waits_for_a_down_control_plane_unless_forced_or_the_certificates_have
 }
 
 #[test]
-fn failed_renewal_backs_off_and_one_that_extends_no_expiry_is_retried_only_on_request() {
+fn failed_certificate_renewal_is_retried_with_increasing_delays() {
     let (mut world, [one, ..]) = (formed(), planes());
     let failure = || failed("no restart");
     for (days_left, outcome, pause_ms) in
@@ -122,7 +122,7 @@ fn failed_renewal_backs_off_and_one_that_extends_no_expiry_is_retried_only_on_re
 }
 
 #[test]
-fn disconnected_node_keeps_the_renewal_lock_until_a_user_releases_it() {
+fn node_that_disconnects_during_certificate_renewal_blocks_others_until_a_user_intervenes() {
     let free =
         |holder| ReleaseLock { cluster: "c1".into(), kind: LockKind::ControlPlane, holder, reason: "off".into() };
     for by_force in [false, true] {

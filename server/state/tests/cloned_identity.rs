@@ -38,7 +38,7 @@ fn enrolling_with_a_renewed_key_makes_it_the_current_key() {
 }
 
 #[test]
-fn key_on_other_hardware_is_rejected_if_its_node_is_connected_and_else_quarantines_it() {
+fn node_is_quarantined_if_other_hardware_uses_its_key_while_it_is_disconnected() {
     let mut world = World::new();
     let node = world.worker(2);
     let shown = |machine, instance: u64, stream| RecordHello {

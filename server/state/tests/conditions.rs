@@ -48,7 +48,7 @@ fn cluster(world: &World) -> &Cluster {
 }
 
 #[test]
-fn cluster_health_is_recorded_only_when_more_than_its_message_or_timestamp_changes() {
+fn health_report_is_not_stored_if_only_its_message_or_timestamp_changed() {
     let mut world = World::new();
     assert_eq!(cluster(&world).condition(ApiServersReady).status, Unknown);
     let first = observed(ApiServersReady, False, "NotReady", &["cp1"]);
@@ -93,7 +93,7 @@ fn condition_timestamp_is_the_time_of_the_last_status_change() {
 }
 
 #[test]
-fn failure_and_recovery_emit_events_but_an_unknown_status_does_not() {
+fn condition_emits_an_event_when_it_fails_or_recovers_but_not_when_it_becomes_unknown() {
     let mut world = World::new();
     for (status, reason, expected) in [
         (True, "Ready", None),
@@ -115,7 +115,7 @@ fn failure_and_recovery_emit_events_but_an_unknown_status_does_not() {
 }
 
 #[test]
-fn oversized_health_report_is_truncated_and_repeating_it_changes_nothing() {
+fn oversized_health_report_is_truncated_before_it_is_stored() {
     let mut world = World::new();
     let names = || (0..100).map(|number| format!("{number:03}{}", "x".repeat(1_000)));
     let long = "y".repeat(100_000);
@@ -135,7 +135,7 @@ fn oversized_health_report_is_truncated_and_repeating_it_changes_nothing() {
 }
 
 #[test]
-fn changed_route_to_the_cluster_api_is_recorded_but_a_reworded_error_is_not() {
+fn switch_from_a_direct_api_server_connection_to_a_tunnel_is_recorded() {
     let mut world = World::new();
     let (direct, tunnel) = ("connected directly to c1.example:6443", "connected through the agent of cp1");
     let connected = |route| link(LinkCondition::Connected, route);
@@ -183,7 +183,7 @@ fn node_condition(world: &World, id: &str, kind: NodeCondition) -> String {
 }
 
 #[test]
-fn node_ready_condition_follows_the_cluster_api_and_is_unknown_if_it_is_unreachable() {
+fn node_ready_condition_mirrors_the_kubernetes_node_while_the_api_server_is_reachable() {
     let mut world = formed();
     let count = |id: &str| world.state.node_conditions(world.node(&id.into())).len();
     assert_eq!(["01node", "04node", "06node"].map(count), [5, 2, 0]);
@@ -226,7 +226,7 @@ fn static_pod_status_is_unknown_while_the_agent_is_disconnected() {
 }
 
 #[test]
-fn node_api_server_and_etcd_conditions_are_true_only_if_observed_to_be_healthy() {
+fn api_server_and_etcd_member_of_a_node_are_reported_ready_only_if_seen_to_be_healthy() {
     let mut world = formed();
     let members = ["cp1", "cp2"].map(|name| driver::member(name, false)).into();
     world.done(driver::observe_etcd(&world.state, &"c1".into(), members));

@@ -45,7 +45,7 @@ fn replica_that_differs_from_the_majority_is_flagged_regardless_of_report_order(
 }
 
 #[test]
-fn state_comparison_is_marked_disputed_when_no_quorum_agrees_on_a_digest() {
+fn consistency_check_is_marked_disputed_if_no_majority_reports_the_same_state_hash() {
     let mut world = voters(3);
     world.done(report_digest(1, 1));
     world.done(report_digest(2, 2));
@@ -61,7 +61,7 @@ fn state_comparison_is_marked_disputed_when_no_quorum_agrees_on_a_digest() {
 }
 
 #[test]
-fn only_voters_can_report_digests_and_only_the_latest_comparisons_are_kept() {
+fn only_voters_may_report_state_hashes() {
     let mut world = voters(2);
     world.learner(3);
     assert_eq!(world.apply(report_digest(3, 7)).unwrap_err().reason_code(), "ServerStatus");
@@ -84,7 +84,7 @@ fn sampled(state: &State) -> Vec<[u8; 32]> {
 }
 
 #[test]
-fn any_difference_in_the_state_changes_the_hash_of_at_least_one_part() {
+fn changing_any_kind_of_record_changes_the_state_hash() {
     let world = voters(3);
     let before = sampled(&world.state);
     assert_eq!(sampled(&world.state.clone()), before);
@@ -104,7 +104,7 @@ fn any_difference_in_the_state_changes_the_hash_of_at_least_one_part() {
 }
 
 #[test]
-fn hash_of_state_changes_differs_between_replicas_if_a_changed_record_differs() {
+fn replicas_compute_different_hashes_if_they_update_a_record_differently() {
     let world = voters(1);
     let node = world.state.nodes.keys().next().unwrap().clone();
     let traced = |state: &State| {

@@ -59,7 +59,7 @@ fn deleting_cluster_with_connected_agents_requires_force() {
 }
 
 #[test]
-fn deleting_a_cluster_clears_the_placements_suggested_for_pending_machines() {
+fn deleted_cluster_is_no_longer_suggested_for_machines_that_await_approval() {
     let mut world = World::busy();
     world.settle();
     // One machine has a worker's hardware but new keys; another is queued for the cluster by its

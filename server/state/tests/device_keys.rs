@@ -83,7 +83,7 @@ fn renewal(world: &World, id: &NodeId, device_key: Option<VerifiedDeviceKey>) ->
 }
 
 #[test]
-fn rebooted_worker_keeps_its_record_then_rejoins_and_resumes_its_jobs() {
+fn rebooted_worker_rejoins_as_the_same_node_using_its_tpm_key() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     let (place, order) = (world.node(&id).placement().cloned(), world.done(crate::jobs::inspect(&id)));
     lose_power(&mut world, &id);
@@ -131,7 +131,7 @@ fn rebooted_worker_is_readmitted_even_when_the_approval_queue_is_full() {
 }
 
 #[test]
-fn rebooted_worker_is_readmitted_only_after_the_disconnect_grace_period() {
+fn rebooted_worker_is_readmitted_only_after_its_old_connection_has_been_down_long_enough() {
     for (how, after_ms) in
         [(StreamEnd::Silent, limits::RETURN_AFTER_MS), (StreamEnd::Unseen, limits::RETURN_UNSEEN_AFTER_MS)]
     {
@@ -148,7 +148,7 @@ fn rebooted_worker_is_readmitted_only_after_the_disconnect_grace_period() {
 }
 
 #[test]
-fn device_key_copied_from_running_node_is_invalidated() {
+fn device_key_is_no_longer_trusted_if_a_second_machine_uses_it_while_its_node_is_running() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     let copy = world.done(boot(20, Some(TPM))).node;
     attach(&mut world, &id);
@@ -184,7 +184,7 @@ fn node_is_quarantined_when_the_original_machine_returns_after_a_clone_replaced_
 }
 
 #[test]
-fn two_running_machines_with_the_same_device_key_both_stay_pending() {
+fn neither_machine_is_admitted_if_two_running_machines_present_the_same_device_key() {
     for answers in [true, false] {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         world.done(boot(20, Some(TPM)));
@@ -199,7 +199,7 @@ fn two_running_machines_with_the_same_device_key_both_stay_pending() {
 }
 
 #[test]
-fn device_key_used_on_other_hardware_is_no_longer_trusted_for_either_machine() {
+fn device_key_is_no_longer_trusted_after_it_is_used_on_different_hardware() {
     for token in [None, Some(world::token_proof("t-pool"))] {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         lose_power(&mut world, &id);
@@ -228,7 +228,7 @@ fn rebooted_worker_is_not_readmitted_while_its_kubernetes_node_is_ready() {
 }
 
 #[test]
-fn device_key_does_not_readmit_after_a_lock_or_removal_or_restore_or_if_the_node_may_be_up() {
+fn device_key_does_not_readmit_a_node_that_is_quarantined_or_removed_or_may_still_be_up() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     let disconnected = || World { state: world.state.clone(), now_ms: world.now_ms };
@@ -258,7 +258,7 @@ fn device_key_does_not_readmit_after_a_lock_or_removal_or_restore_or_if_the_node
 }
 
 #[test]
-fn control_plane_gets_no_device_key_and_needs_approval() {
+fn control_plane_cannot_use_a_device_key_to_rejoin_without_approval() {
     let mut world = World::new();
     let token = Some(world.token("t-cp", "control", Some("cp1"), 1));
     let id = world.done(Enrol { token, ..boot(9, Some(TPM)) }).node;
@@ -268,7 +268,7 @@ fn control_plane_gets_no_device_key_and_needs_approval() {
 }
 
 #[test]
-fn new_certificate_requires_device_key_signature() {
+fn node_with_a_device_key_must_sign_with_it_to_get_a_new_certificate() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     for other in [None, Some(VerifiedDeviceKey { key: digest(201), ..TPM })] {
         assert!(world.apply(renewal(&world, &id, other)).unwrap_err().to_string().contains("device key"));
@@ -281,7 +281,7 @@ fn new_certificate_requires_device_key_signature() {
 }
 
 #[test]
-fn firmware_key_can_be_registered_for_a_node_only_once_and_only_if_its_pool_allows_it() {
+fn node_can_register_a_device_key_stored_in_uefi_only_if_its_pool_allows_it() {
     let (mut world, id) = with_worker(World::new(), Some(FIRMWARE));
     world.done(renewal(&world, &id, Some(FIRMWARE)));
     world.done(world.confirmation(&id, digest(101)));
@@ -309,7 +309,7 @@ fn firmware_key_can_be_registered_for_a_node_only_once_and_only_if_its_pool_allo
 }
 
 #[test]
-fn rejoin_blocked_by_the_old_node_object_is_retried_until_a_timeout_and_then_fails() {
+fn rebooted_worker_retries_its_join_for_a_limited_time_while_its_old_node_object_exists() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     world.done(boot(20, Some(TPM)));
@@ -327,7 +327,7 @@ fn rejoin_blocked_by_the_old_node_object_is_retried_until_a_timeout_and_then_fai
 }
 
 #[test]
-fn labels_of_a_readmitted_node_are_checked_only_after_it_is_ready() {
+fn labels_of_a_rejoining_node_are_reconciled_only_after_it_becomes_ready() {
     let mut world = World::new();
     world.state.clusters.get_mut(&"c1".into()).unwrap().spec.pools[1].labels.insert("rack".into(), "7".into());
     let (mut world, id) = with_worker(world, Some(TPM));

@@ -100,7 +100,7 @@ fn control_plane_settings_are_reapplied_one_node_at_a_time_after_an_upgrade() {
 }
 
 #[test]
-fn labels_are_checked_daily_on_labelled_nodes() {
+fn node_labels_are_checked_for_drift_once_a_day() {
     let mut world = formed();
     world.state.nodes.get_mut(&WORKER.into()).unwrap().labelling.labels.insert("rack".into(), "7".into());
     let due = |world: &World| world.state.labels_due(cluster(world), world.now_ms);
@@ -113,7 +113,7 @@ fn labels_are_checked_daily_on_labelled_nodes() {
 }
 
 #[test]
-fn failed_drift_check_of_a_machine_backs_off_and_a_correction_emits_an_event() {
+fn failed_attempt_to_correct_drift_on_a_machine_is_retried_after_a_delay() {
     let mut world = formed();
     let keep = || ReconcileMachine { node: WORKER.into() };
     runs(&mut world, WORKER, "v1.37.0");

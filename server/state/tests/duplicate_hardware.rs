@@ -36,7 +36,7 @@ fn same_serial(machine: u8) -> Facts {
 }
 
 #[test]
-fn new_machine_with_the_hardware_ids_of_a_disconnected_node_counts_as_that_node() {
+fn new_machine_is_identified_as_a_disconnected_node_if_their_hardware_ids_match() {
     let mut world = World::new();
     let node = world.worker(1);
     send_hello(&mut world, &node);
@@ -49,7 +49,7 @@ fn new_machine_with_the_hardware_ids_of_a_disconnected_node_counts_as_that_node(
 }
 
 #[test]
-fn machine_with_the_hardware_ids_of_a_node_counts_as_distinct_if_that_node_responds() {
+fn new_machine_is_not_mistaken_for_a_running_node_that_has_the_same_hardware_ids() {
     let mut world = World::new();
     let node = world.worker(1);
     send_hello(&mut world, &node);
@@ -67,7 +67,7 @@ fn machine_with_the_hardware_ids_of_a_node_counts_as_distinct_if_that_node_respo
 }
 
 #[test]
-fn hardware_id_shared_by_two_nodes_identifies_neither() {
+fn serial_number_shared_by_two_nodes_is_not_used_to_identify_a_machine() {
     let mut world = World::new();
     let first = world.worker(1);
     let second = enrol_with_facts(&mut world, 2, same_serial(2));
@@ -81,7 +81,7 @@ fn hardware_id_shared_by_two_nodes_identifies_neither() {
 }
 
 #[test]
-fn replacing_two_nodes_requires_force() {
+fn replacing_two_nodes_with_one_machine_requires_the_force_option() {
     let mut world = World::new();
     let _nodes = [world.worker(1), world.worker(2)];
     let both =
@@ -103,7 +103,7 @@ fn pending_machine_with_spoofed_hardware_ids_does_not_block_or_evict_the_real_on
 }
 
 #[test]
-fn removed_node_can_be_restored_only_by_its_own_machine_and_does_not_block_similar_ones() {
+fn removal_of_a_node_can_be_undone_only_for_the_machine_that_has_its_key() {
     let mut world = World::busy();
     world.settle();
     world.done(RemoveNode { node: "04node".into(), reason: String::new(), force: false });
@@ -149,7 +149,7 @@ fn disconnected_worker_is_not_replaced_while_its_kubernetes_node_is_ready() {
 }
 
 #[test]
-fn pending_duplicate_still_counts_as_another_machine_after_the_original_is_approved() {
+fn two_running_machines_with_the_same_hardware_ids_stay_distinct_after_one_is_approved() {
     let mut world = World::new();
     let (first, duplicate) = (world.pending(1), enrol_with_facts(&mut world, 2, facts(1)));
     assert_eq!(world.pending(1), first, "it answers the probe");

@@ -157,7 +157,7 @@ fn worker_token_cannot_enrol_control_plane() {
 }
 
 #[test]
-fn control_plane_pool_cannot_use_token_admission() {
+fn control_plane_pool_cannot_be_configured_to_admit_any_machine_that_has_a_token() {
     let mut world = World::new();
     let mut spec = world::spec("c1");
     spec.pools[0].admission = Some(Admission::Token);
@@ -169,7 +169,7 @@ fn control_plane_pool_cannot_use_token_admission() {
 }
 
 #[test]
-fn token_bound_to_a_node_requires_the_matching_name_and_hardware() {
+fn token_issued_for_one_node_is_rejected_if_the_name_or_hardware_does_not_match() {
     let mut world = World::new();
     let token = world.token("t", "workers", Some("w-listed"), 1);
     let mut wrong_machine = enrol(1, Some(token.clone()));
@@ -184,7 +184,7 @@ fn token_bound_to_a_node_requires_the_matching_name_and_hardware() {
 }
 
 #[test]
-fn token_is_revoked_when_node_is_removed_from_spec() {
+fn enrolment_token_of_a_node_is_revoked_when_that_node_is_removed_from_the_spec() {
     let mut world = World::new();
     let named = |node: &str| {
         let mut spec = world::spec("c1");
@@ -208,7 +208,7 @@ fn node_tokens(mark: &str, nodes: &[&str]) -> NodeTokens {
 }
 
 #[test]
-fn applying_a_spec_stores_tokens_only_for_nodes_that_need_one() {
+fn applying_a_spec_creates_no_token_for_a_node_that_is_enrolled_or_already_has_one() {
     let mut world = World::new();
     let mut spec = world::spec("c1");
     spec.pools[0].nodes = ["n1", "n2"].map(|node| NamedNode::new(name(node))).into();
@@ -252,7 +252,7 @@ fn invalid_node_token_rejects_the_whole_spec_update() {
 }
 
 #[test]
-fn token_selector_restricts_hardware() {
+fn token_with_a_hardware_selector_admits_only_matching_machines() {
     let mut world = World::new();
     let selector = Selector { uuid: "uuid-2".into(), ..Selector::default() };
     world.done(muster_state::command::CreateEnrolmentToken { selector, ..world::token("t", "c1", "workers", None, 1) });
@@ -341,7 +341,7 @@ fn denied_machine_cannot_enrol_again_and_its_token_stays_used_up() {
 }
 
 #[test]
-fn locked_node_cannot_enrol_or_get_certificate() {
+fn quarantined_node_cannot_enrol_or_get_a_certificate() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(LockNode { node: node.clone(), reason: String::new() });
@@ -373,7 +373,7 @@ fn repeated_enrolment_causes_no_change() {
 }
 
 #[test]
-fn reuse_of_a_spent_token_emits_a_limited_number_of_events_for_the_node_that_spent_it() {
+fn repeated_reuse_of_a_single_use_token_emits_only_a_limited_number_of_events() {
     let mut world = World::new();
     let (id, key_sha256) = world.token("t", "workers", None, 1);
     let misuse = RecordTokenMisuse { token: id.clone(), key_sha256, key: world::digest(2), from: "192.0.2.66".into() };

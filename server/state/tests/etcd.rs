@@ -127,7 +127,7 @@ fn quorum_is_more_than_half() {
 }
 
 #[test]
-fn peer_url_matches_a_node_only_if_it_has_https_the_node_ip_address_and_port_2380() {
+fn peer_url_matches_a_node_only_if_scheme_ip_address_and_port_all_match() {
     for (url, address, belongs) in [
         ("https://192.0.2.2:2380", "192.0.2.2", true),
         ("https://192.0.2.2:2380/", "192.0.2.2", true),
@@ -245,7 +245,7 @@ fn member_list_is_kept_while_etcd_is_unreachable() {
 }
 
 #[test]
-fn etcd_join_lock_is_released_once_the_member_list_shows_no_learner() {
+fn etcd_join_lock_is_released_after_a_failed_join_only_when_etcd_has_no_learner() {
     let (mut world, holder) = one_at_etcd();
     let early = world.state.last_event;
     world.report(&holder, failure("Timeout", true));
@@ -260,7 +260,7 @@ fn etcd_join_lock_is_released_once_the_member_list_shows_no_learner() {
 }
 
 #[test]
-fn joining_node_keeps_the_etcd_join_lock_whatever_the_member_list_shows() {
+fn node_keeps_the_etcd_join_lock_while_its_join_is_still_running() {
     let (mut world, holder) = one_at_etcd();
     observe(&mut world, &[voter("a", 1)]);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
@@ -270,7 +270,7 @@ fn joining_node_keeps_the_etcd_join_lock_whatever_the_member_list_shows() {
 }
 
 #[test]
-fn learner_left_by_a_failed_join_is_removed_before_the_lock_is_released() {
+fn etcd_learner_left_by_a_failed_join_is_removed_before_the_join_lock_is_released() {
     let (mut world, holder) = failed(true);
     let left = [voter("a", 1), unstarted("f", 2)];
     assert_eq!(refusal_code(world.apply(drop_learner("f", 2))), "Etcd", "it has not been seen");
@@ -393,7 +393,7 @@ fn reinstalled_machine_cannot_join_etcd_until_its_old_member_is_removed() {
 }
 
 #[test]
-fn machine_can_retry_its_etcd_join_despite_its_own_unstarted_learner() {
+fn node_can_retry_joining_etcd_even_if_its_previous_attempt_left_a_learner_behind() {
     let (mut world, holder) = failed(true);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     world.advance_to(&holder, JobKind::JoinEtcd);

@@ -86,7 +86,7 @@ mod regression_tests {
     }
 
     #[test]
-    fn different_uuid_and_serial_mean_different_machine() {
+    fn machines_with_the_same_mac_address_are_distinct_if_their_uuids_and_serials_differ() {
         let mut world = World::new();
         let (first, _) = enrol_with_token(&mut world, 1, with_shared_mac(1));
         assert!(enrol_with_token(&mut world, 2, with_shared_mac(2)).1);
@@ -102,7 +102,7 @@ mod regression_tests {
     /// Tries all combinations of UUID, serial number and MAC address being equal to the node's,
     /// different, or missing.
     #[test]
-    fn ambiguous_hardware_match_never_replaces_connected_node() {
+    fn machine_that_shares_hardware_ids_with_a_connected_node_never_replaces_that_node() {
         for choice in 0..27 {
             let [uuid, serial, mac] =
                 [1, 3, 9].map(|digit| [facts(1), facts(2), Facts::default()][choice / digit % 3].clone());

@@ -19,7 +19,7 @@ fn refused(world: &mut World, create: CreateCluster) -> String {
 }
 
 #[test]
-fn only_imported_cluster_accepts_kubeconfig() {
+fn kubeconfig_can_be_supplied_only_for_an_imported_cluster() {
     let mut world = World::new();
     let made = CreateCluster { origin: Origin::Created, ..world::import_cluster("c7") };
     assert!(refused(&mut world, made).contains("only allowed for an imported cluster"));
@@ -29,7 +29,7 @@ fn only_imported_cluster_accepts_kubeconfig() {
 }
 
 #[test]
-fn workers_only_cluster_rejects_control_plane_pools() {
+fn cluster_imported_for_adding_workers_only_cannot_have_a_control_plane_pool() {
     let mut world = World::new();
     let workers_only = "its keys are not here";
     let with = CreateCluster {
@@ -47,7 +47,7 @@ fn workers_only_cluster_rejects_control_plane_pools() {
 }
 
 #[test]
-fn new_credentials_must_have_the_next_revision_and_be_valid() {
+fn updating_cluster_credentials_fails_if_they_are_invalid_or_have_the_wrong_revision() {
     let mut world = World::new();
     world.done(world::import_cluster("c7"));
     let set = |revision| SetCredentials { cluster: id(), credentials: world::credentials(revision) };

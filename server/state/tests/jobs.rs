@@ -118,7 +118,7 @@ fn failed_job_leaves_node_unchanged() {
 }
 
 #[test]
-fn job_request_is_rejected_for_wrong_node_phase_job_kind_or_user_role() {
+fn invalid_or_unauthorised_job_requests_are_rejected() {
     let (mut world, worker) = formed();
     let by_approver = |node: &str| SubmitJob { by_administrator: false, ..inspect(&node.into()) };
     for (word, order) in [
@@ -155,7 +155,7 @@ fn chained_jobs_run_in_order_and_a_failure_cancels_the_rest() {
 }
 
 #[test]
-fn numbers_of_unfinished_and_finished_jobs_per_node_are_limited() {
+fn number_of_jobs_stored_for_each_node_is_limited() {
     let (mut world, worker) = formed();
     for _ in 0..=limits::ENDED_JOBS_KEPT {
         let number = world.done(inspect(&worker));
@@ -234,7 +234,7 @@ fn lock_cannot_be_freed_while_holder_is_connected() {
 }
 
 #[test]
-fn new_node_is_relabelled_only_with_labels_that_its_kubelet_cannot_set() {
+fn muster_labels_a_new_node_only_if_its_kubelet_cannot_set_all_the_labels_itself() {
     let mut world = World::busy();
     let mut spec = world::spec("c1");
     spec.pools[0].labels.insert("rack".into(), "7".into());

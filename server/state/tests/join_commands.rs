@@ -99,7 +99,7 @@ fn second_csr_with_a_join_command_token_is_denied_and_the_token_is_revoked() {
 }
 
 #[test]
-fn unexpected_csr_with_join_command_token_is_denied() {
+fn csr_is_denied_if_it_does_not_match_the_join_command_whose_token_it_uses() {
     let with = |change: &dyn Fn(&mut CsrContent)| {
         let mut claim = valid_csr();
         change(claim.content.as_mut().unwrap());
@@ -126,7 +126,7 @@ fn unexpected_csr_with_join_command_token_is_denied() {
 }
 
 #[test]
-fn csr_from_an_inactive_or_expired_join_command_is_not_approved() {
+fn csr_is_denied_if_the_token_of_its_join_command_is_inactive_or_expired() {
     for state in [BootstrapTokenState::Minted, BootstrapTokenState::Ending, BootstrapTokenState::Deleted] {
         let mut world = mk_printed();
         world.state.bootstrap_tokens.get_mut(&TokenId::from("line")).unwrap().state = state;

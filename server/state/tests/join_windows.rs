@@ -39,7 +39,7 @@ fn mk_initialised() -> World {
 }
 
 #[test]
-fn joining_control_plane_needs_kubeadm_certs_and_blocks_certificate_key_rotation() {
+fn certificate_key_cannot_be_rotated_while_a_control_plane_is_joining() {
     let mut world = mk_initialised();
     assert!(!is_open(&world), "the first control plane needs no uploaded certificates");
     assert_eq!(uploaded_ms(&world.state), 0);
@@ -63,7 +63,7 @@ fn joining_control_plane_needs_kubeadm_certs_and_blocks_certificate_key_rotation
 }
 
 #[test]
-fn kubeadm_certs_is_not_needed_for_workers_or_for_directly_delivered_certificates() {
+fn kubeadm_certs_secret_is_not_needed_for_workers_or_if_muster_sends_the_certificates() {
     let mut world = mk_initialised();
     let worker = world.worker(3);
     world.advance_to(&worker, JobKind::JoinWorker);
@@ -75,7 +75,7 @@ fn kubeadm_certs_is_not_needed_for_workers_or_for_directly_delivered_certificate
 }
 
 #[test]
-fn kubeadm_certs_is_kept_until_a_control_plane_join_command_expires() {
+fn kubeadm_certs_secret_is_kept_until_the_control_plane_join_command_expires() {
     let mut world = mk_initialised();
     let to_make = |world: &World| {
         let cluster = &world.state.clusters[&"c1".into()];

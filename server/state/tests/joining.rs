@@ -55,7 +55,7 @@ fn list(world: &mut World, members: Vec<EtcdMember>) {
 }
 
 #[test]
-fn held_lock_is_not_granted_again() {
+fn cluster_lock_cannot_be_acquired_while_a_node_holds_it() {
     let (mut world, holder, waiting) = two_at_etcd();
     let refused = world.apply(grant(LockKind::EtcdJoin, &waiting)).unwrap_err();
     assert_eq!(refused, Refusal::LockHeld { kind: "etcd-join".into(), holder: holder.to_string() });
@@ -75,7 +75,7 @@ fn etcd_join_lock_is_released_as_soon_as_the_new_member_is_a_voter() {
 }
 
 #[test]
-fn etcd_join_lock_is_kept_until_etcd_lists_no_learner_if_promotion_was_not_confirmed() {
+fn etcd_join_lock_is_not_released_while_etcd_may_still_have_a_learner() {
     for outcome in [
         done(None),
         done(Some(vec![member("cp2", true)])),
@@ -95,7 +95,7 @@ fn etcd_join_lock_is_kept_until_etcd_lists_no_learner_if_promotion_was_not_confi
 }
 
 #[test]
-fn etcd_join_lock_of_a_removed_node_is_kept_until_etcd_members_are_listed() {
+fn etcd_join_lock_held_by_a_removed_node_is_released_only_after_checking_etcd_membership() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.done(RemoveNode { node: holder.clone(), reason: String::new(), force: false });
     assert!(world.node(&waiting).message.to_string().contains(holder.as_str()));
@@ -107,7 +107,7 @@ fn etcd_join_lock_of_a_removed_node_is_kept_until_etcd_members_are_listed() {
 }
 
 #[test]
-fn etcd_member_list_taken_before_the_join_ended_does_not_release_the_lock() {
+fn outdated_etcd_member_list_does_not_release_the_etcd_join_lock() {
     let (mut world, holder, _) = two_at_etcd();
     let early = observe_etcd(&world.state, &c1(), vec![member("cp1", false)]);
     world.report(&holder, failure("Timeout", false));
@@ -140,7 +140,7 @@ fn former_lock_holder_can_report_its_join_result_without_affecting_the_new_holde
 }
 
 #[test]
-fn init_lock_is_released_only_after_the_failed_holder_reports_a_reset() {
+fn node_that_fails_kubeadm_init_keeps_the_init_lock_until_it_has_been_reset() {
     let mut world = World::new();
     let (one, two) = (world.control_plane(1, "cp1"), world.control_plane(2, "cp2"));
     world.advance_to(&one, JobKind::Init);
@@ -157,7 +157,7 @@ fn init_lock_is_released_only_after_the_failed_holder_reports_a_reset() {
 }
 
 #[test]
-fn report_for_a_join_step_that_is_not_active_is_rejected() {
+fn node_cannot_report_a_result_for_a_join_step_that_it_has_not_reached() {
     let (mut world, holder, waiting) = two_at_etcd();
     let early = Report {
         node: waiting.clone(),
@@ -201,7 +201,7 @@ fn failed_join_is_retried_with_backoff_up_to_limit() {
 }
 
 #[test]
-fn failure_after_kubeadm_join_keeps_the_completed_join_steps() {
+fn node_that_fails_while_waiting_to_become_ready_retries_only_that_step() {
     let (step, kind) = ("ready", JobKind::WaitReady);
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
@@ -297,7 +297,7 @@ fn three() -> World {
 }
 
 #[test]
-fn worker_progress_does_not_change_other_workers() {
+fn join_progress_of_one_worker_does_not_modify_the_record_of_another_worker() {
     let mut world = three();
     let (one, two) = (world.worker(4), world.worker(5));
     world.advance_to(&one, JobKind::JoinWorker);
@@ -309,7 +309,7 @@ fn worker_progress_does_not_change_other_workers() {
 }
 
 #[test]
-fn preflight_evaluation_needs_the_current_report_and_is_idempotent() {
+fn preflight_checks_cannot_be_evaluated_before_the_agent_has_reported_their_results() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     let verdict = EvaluatePreflight { node: node.clone(), revision: 1, problem: "kubelet v1.40 is too new".into() };
@@ -325,7 +325,7 @@ fn preflight_evaluation_needs_the_current_report_and_is_idempotent() {
 }
 
 #[test]
-fn configuration_error_fails_each_node_but_emits_one_event() {
+fn configuration_error_that_fails_several_nodes_emits_only_one_event() {
     let (mut world, _, _) = two_at_etcd();
     let workers = [world.worker(7), world.worker(8)];
     for worker in &workers {

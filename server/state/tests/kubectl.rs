@@ -106,7 +106,7 @@ fn client_certificate_is_issued_only_for_the_current_key_and_role_of_the_user() 
 }
 
 #[test]
-fn installing_muster_rbac_and_installing_user_role_bindings_are_tracked_separately() {
+fn installing_the_rbac_rules_for_muster_does_not_mark_user_role_bindings_as_installed() {
     let mut world = formed();
     let flags = |world: &World| (cluster(world).rbac_installed, cluster(world).users_bound);
     assert_eq!(flags(&world), (false, false));

@@ -77,7 +77,7 @@ pub(crate) fn has_event(world: &World, reason: &str) -> bool {
 }
 
 #[test]
-fn joining_kubelet_csr_is_approved_idempotently() {
+fn csr_of_a_joining_kubelet_is_approved_every_time_it_is_evaluated() {
     let (mut world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -129,7 +129,7 @@ pub(crate) fn attacks(claim: &CsrClaim) -> Vec<(&'static str, CsrClaim)> {
 }
 
 #[test]
-fn unexpected_csr_with_the_token_of_a_node_is_denied_and_emits_an_event() {
+fn csr_is_denied_if_it_does_not_match_the_node_whose_token_it_uses() {
     let (world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     for (what, attack) in attacks(&claim) {
@@ -144,7 +144,7 @@ fn unexpected_csr_with_the_token_of_a_node_is_denied_and_emits_an_event() {
 }
 
 #[test]
-fn csrs_are_denied_when_muster_issues_kubelet_certificate() {
+fn kubelet_csr_is_denied_if_muster_issues_the_kubelet_certificate_directly() {
     let (mut world, id, token) = mk_joining();
     let (steps, claim) = (vec![JobKind::JoinWorker], valid_csr(&node_name(&world, &id), &token));
     world.state.nodes.get_mut(&id).unwrap().steps.clear();
@@ -165,7 +165,7 @@ fn node_token_cannot_request_another_nodes_certificate() {
 }
 
 #[test]
-fn second_csr_revokes_the_token_but_does_not_quarantine_the_node() {
+fn bootstrap_token_is_revoked_when_it_is_used_for_a_second_csr() {
     let (mut world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -214,7 +214,7 @@ fn csr_with_an_inactive_expired_or_orphaned_token_is_not_approved() {
 }
 
 #[test]
-fn csr_is_ignored_if_its_user_is_unknown_and_needs_approval_if_its_token_names_no_node() {
+fn csr_is_ignored_unless_it_was_submitted_with_a_token_that_muster_created() {
     let (mut world, id, token) = mk_joining();
     let name = node_name(&world, &id);
     let claim = valid_csr(&name, &token);
@@ -236,7 +236,7 @@ fn muster_ignores_csrs_when_the_cluster_approves_them_itself() {
 }
 
 #[test]
-fn approved_csr_is_denied_once_its_node_is_locked_removed_or_failed_or_its_token_revoked() {
+fn csr_approval_is_withdrawn_when_the_node_is_no_longer_allowed_to_join() {
     let (mut world, id, token) = mk_joining();
     let claim = valid_csr(&node_name(&world, &id), &token);
     assert_eq!(decide_csr(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -254,7 +254,7 @@ fn approved_csr_is_denied_once_its_node_is_locked_removed_or_failed_or_its_token
 }
 
 #[test]
-fn events_about_csrs_not_made_with_a_node_token_are_rate_limited() {
+fn events_about_csrs_that_await_manual_approval_are_rate_limited() {
     let (mut world, _, _) = mk_joining();
     let (claim, before) = (valid_csr("w9", &"first-c1".into()), world.state.last_event);
     for number in 0..3 * limits::CSR_EVENTS_MAX {
@@ -269,7 +269,7 @@ fn events_about_csrs_not_made_with_a_node_token_are_rate_limited() {
 }
 
 #[test]
-fn api_connection_event_is_emitted_only_when_the_condition_changes() {
+fn event_about_api_server_reachability_is_emitted_only_when_reachability_changes() {
     let mut world = World::with_approval();
     let mut record = |condition, message: &str| {
         world.done(RecordApiAccess {
@@ -286,7 +286,7 @@ fn api_connection_event_is_emitted_only_when_the_condition_changes() {
 }
 
 #[test]
-fn readiness_of_a_joined_node_follows_its_node_object() {
+fn phase_of_a_joined_node_reflects_the_readiness_that_kubernetes_reports() {
     let (mut world, id, _) = mk_joining();
     let name = world.node(&id).placement().unwrap().name.clone();
     for _ in 0..20 {

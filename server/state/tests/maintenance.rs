@@ -231,7 +231,7 @@ impl Fleet {
 }
 
 #[test]
-fn two_minor_versions_are_rolled_out_in_order_with_one_kubeadm_upgrade_apply_each() {
+fn upgrade_across_two_minor_versions_finishes_the_first_before_starting_the_second() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW, "v1.38.1"]));
     assert!(matches!(fleet.world.apply(upgrade(&[NEW])), Err(Refusal::Exists { .. })));
@@ -266,7 +266,7 @@ fn control_plane_upgrade_is_blocked_until_all_etcd_members_run_at_least_3_5_26()
 }
 
 #[test]
-fn failed_job_halts_the_upgrade_and_retrying_it_does_not_reset_the_node() {
+fn upgrade_halts_at_a_failed_job_until_a_user_retries_it() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_until(|job| job.kind == JobKind::UpgradeKubelet && job.node > id(3)).unwrap();
@@ -324,7 +324,7 @@ fn control_plane_upgrade_never_overlaps_with_joins_renewals_or_drift_checks() {
 }
 
 #[test]
-fn etcd_version_is_rechecked_after_member_joins() {
+fn upgrade_checks_etcd_versions_again_after_a_new_control_plane_joins() {
     let mut fleet = Fleet::new();
     let fourth = fleet.world.control_plane(7, "cp4");
     fleet.world.advance_to(&fourth, JobKind::JoinPrepare);
@@ -341,7 +341,7 @@ fn etcd_version_is_rechecked_after_member_joins() {
 }
 
 #[test]
-fn dead_worker_can_be_skipped_but_control_plane_cannot() {
+fn user_can_exclude_a_disconnected_worker_from_an_upgrade_but_not_a_control_plane() {
     let mut fleet = Fleet::new();
     fleet.disconnect(&id(5));
     fleet.world.done(upgrade(&[NEW]));
@@ -377,7 +377,7 @@ fn upgrade_respects_maintenance_window_and_pause() {
 }
 
 #[test]
-fn cancelling_an_upgrade_lets_the_running_job_finish_and_keeps_a_failed_node_cordoned() {
+fn node_stays_cordoned_if_its_upgrade_job_fails_after_the_upgrade_was_cancelled() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_to(&id(1), JobKind::UpgradeKubelet);
@@ -392,7 +392,7 @@ fn cancelling_an_upgrade_lets_the_running_job_finish_and_keeps_a_failed_node_cor
 }
 
 #[test]
-fn upgrade_warns_that_rollback_needs_an_older_snapshot_if_the_new_version_already_runs() {
+fn upgrade_emits_a_rollback_warning_if_an_api_server_already_runs_the_target_version() {
     for (runs, is_said) in [(OLD, false), (NEW, true)] {
         let mut fleet = Fleet::new();
         fleet.send_hello(&id(1), OLD, |hello| hello.preflight.api_server_version = runs.into());

@@ -107,7 +107,7 @@ fn name_of_a_removed_node_stays_reserved_after_its_machine_enrols_again() {
 }
 
 #[test]
-fn naming_a_node_by_hostname_needs_approval_once_the_list_of_past_names_is_full() {
+fn new_machine_needs_approval_to_use_its_hostname_if_the_list_of_past_node_names_is_full() {
     let mut world = named();
     let node = enrol_with_hostname(&mut world, 1, "a1").node;
     let past = &mut world.state.clusters.get_mut(&"c1".into()).unwrap().past_names;
@@ -127,7 +127,7 @@ fn naming_a_node_by_hostname_needs_approval_in_an_imported_cluster() {
 }
 
 #[test]
-fn approval_names_the_node_after_its_hostname_only_if_the_pool_allows_it() {
+fn approved_machine_is_named_after_its_hostname_only_if_its_pool_uses_hostnames() {
     for (names, hostname, given) in [("hostname", "a1", "a1"), ("hostname", "localhost", ""), ("", "a1", "")] {
         let mut world = World::new();
         world.done(update(&world, names));
@@ -138,7 +138,7 @@ fn approval_names_the_node_after_its_hostname_only_if_the_pool_allows_it() {
 }
 
 #[test]
-fn wrong_clock_report_of_a_machine_is_updated_when_it_enrols_again() {
+fn recorded_clock_error_of_a_machine_is_updated_when_the_machine_enrols_again() {
     let mut world = named();
     let node = enrol_with_hostname(&mut world, 1, "a1").node;
     for day in ["1970-01-01", ""] {

@@ -48,7 +48,7 @@ fn may_start(world: &World) -> [bool; 4] {
 }
 
 #[test]
-fn restore_pauses_drift_correction_until_spec_is_applied() {
+fn restoring_a_backup_pauses_maintenance_until_the_cluster_spec_is_applied_again() {
     let mut world = with_work_due();
     crate::restoring::restore(&mut world);
     assert_eq!(may_start(&world), [false; 4]);
@@ -57,7 +57,7 @@ fn restore_pauses_drift_correction_until_spec_is_applied() {
 }
 
 #[test]
-fn data_rollback_pauses_maintenance_until_resumed_and_only_new_evidence_pauses_it_again() {
+fn maintenance_is_paused_when_the_server_data_is_found_to_have_been_rolled_back() {
     let mut world = with_work_due();
     let order = world.done(certificates::renew(&"01node".into()));
     let proof = RecordLostEntries { node: "04node".into(), issued_ms: world.now_ms };
@@ -71,7 +71,7 @@ fn data_rollback_pauses_maintenance_until_resumed_and_only_new_evidence_pauses_i
 }
 
 #[test]
-fn backward_clock_jump_pauses_the_cluster_until_the_clock_catches_up_or_a_user_resumes() {
+fn maintenance_is_paused_when_the_server_clock_jumps_backwards() {
     let mut world = with_work_due();
     assert_eq!(RecordClock::due(&world.state, world.now_ms, world.now_ms - 59_000), None);
     world.done(RecordClock::due(&world.state, world.now_ms, world.now_ms - DAY_MS).unwrap());
@@ -87,7 +87,7 @@ fn backward_clock_jump_pauses_the_cluster_until_the_clock_catches_up_or_a_user_r
 }
 
 #[test]
-fn clock_mismatch_pauses_the_cluster_only_if_most_control_planes_report_it() {
+fn maintenance_is_paused_if_most_control_planes_disagree_with_the_server_clock() {
     let mut world = with_work_due();
     [1, 4, 5].into_iter().for_each(|machine| report(&mut world, machine, -3_600_000));
     assert_eq!(cluster(&world).safety_pause(), None);
@@ -109,7 +109,7 @@ fn paused_cluster_renews_certificates_only_on_request_or_once_they_have_expired(
 }
 
 #[test]
-fn kubeadm_init_stays_blocked_and_cannot_be_resumed_if_a_machine_has_already_joined() {
+fn kubeadm_init_is_refused_if_one_of_the_machines_already_belongs_to_a_cluster() {
     let (mut world, second) = (World::busy(), NodeId::from("02node"));
     let mut hello: RecordHello = world::hello(&second, world::facts(2));
     hello.preflight.joined = true;
@@ -125,7 +125,7 @@ fn kubeadm_init_stays_blocked_and_cannot_be_resumed_if_a_machine_has_already_joi
 }
 
 #[test]
-fn kubeadm_init_is_paused_until_resumed_if_an_agent_finds_an_existing_cluster() {
+fn kubeadm_init_is_paused_if_an_agent_finds_that_the_cluster_already_exists() {
     let (mut world, first) = (World::busy(), NodeId::from("01node"));
     world.advance_to(&first, JobKind::Init);
     world.report(&first, driver::failure("ClusterExists", true));

@@ -361,7 +361,7 @@ proptest! {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn fleet_converges_after_any_history(choices in choices(120)) {
+    fn every_eligible_node_eventually_joins_after_any_sequence_of_commands(choices in choices(120)) {
         let mut world = World::busy();
         play(&mut world, &choices);
         world.now_ms = world.state.now_ms + HOUR_MS;

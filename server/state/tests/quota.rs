@@ -76,7 +76,7 @@ fn state_at_its_size_limit_rejects_additions_but_allows_deletions() {
 }
 
 #[test]
-fn oversized_facts_are_truncated() {
+fn oversized_machine_details_in_an_enrolment_request_are_truncated() {
     let mut world = World::new();
     let mut huge = enrol(1, None);
     huge.facts.hostname = "h".repeat(100_000);
@@ -90,7 +90,7 @@ fn oversized_facts_are_truncated() {
 }
 
 #[test]
-fn event_message_keeps_its_suggested_command_when_the_reason_from_the_user_is_too_long() {
+fn long_reason_given_by_a_user_does_not_push_the_suggested_command_out_of_an_event() {
     let events = |locks| {
         let mut world = World::new();
         let (node, reason) = (world.done(enrol(1, None)).node, "too long ".repeat(limits::TEXT_MAX));

@@ -10,7 +10,7 @@ use crate::world::{World, digest, enrol, facts};
 /// The machine is recognized by its old key or its hardware. A thief may have either, and a pool
 /// token is readable in `/proc/cmdline`.
 #[test]
-fn removed_machine_is_readmitted_only_by_a_node_specific_token_created_after_removal() {
+fn removed_machine_cannot_rejoin_with_a_token_unless_it_is_a_new_token_for_that_node() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 9);
     let early = world.token("early", "workers", Some("w1"), 1);
@@ -39,7 +39,7 @@ fn removed_machine_is_readmitted_only_by_a_node_specific_token_created_after_rem
 }
 
 #[test]
-fn denied_machine_with_new_key_and_token_needs_approval() {
+fn denied_machine_still_needs_approval_if_it_returns_with_a_new_key_and_a_valid_token() {
     let mut world = World::new();
     let node = world.enrol(1, None).unwrap().node;
     world.done(DenyNode { node, reason: "not ours".into() });

@@ -58,7 +58,7 @@ fn count_sealed(value: &serde_json::Value) -> usize {
 }
 
 #[test]
-fn restore_reseals_every_secret() {
+fn restoring_a_backup_reencrypts_every_secret_with_a_new_data_key() {
     let state = samples::rich();
     let mut world = World { now_ms: state.now_ms, state };
     world.done(world::import_cluster("c9"));
@@ -83,7 +83,7 @@ fn restore_reseals_every_secret() {
 }
 
 #[test]
-fn restore_drops_servers_and_never_reuses_their_ids() {
+fn server_ids_from_a_backup_are_not_reused_after_it_is_restored() {
     let state = samples::rich();
     let last = state.last_server;
     assert!(last > 1 && !state.server_tokens.is_empty());
@@ -104,7 +104,7 @@ fn restore_keeps_root_ca_and_replaces_intermediates() {
 }
 
 #[test]
-fn restore_fails_if_the_backup_is_empty_or_the_key_version_is_taken_or_reencryption_fails() {
+fn restoring_a_backup_fails_if_it_is_empty_or_its_secrets_cannot_be_reencrypted() {
     let reseal = |_: &SecretName, secret: &SealedSecret| Ok::<_, ()>(secret.clone());
     assert!(matches!(State::default().restore_as_new(mk_new_fleet(), reseal), Err(RestoreError::NotInitialised)));
     let same = NewFleet { epoch: 1, ..mk_new_fleet() };
@@ -118,7 +118,7 @@ fn restore_fails_if_the_backup_is_empty_or_the_key_version_is_taken_or_reencrypt
 }
 
 #[test]
-fn restore_revokes_live_tokens_and_keeps_spent_ones_spent() {
+fn enrolment_tokens_from_a_backup_cannot_be_used_after_it_is_restored() {
     let mut world = World::new();
     let spent = world.token("t-spent", "workers", None, 1);
     world.enrol(1, Some(spent.clone())).expect("admitted");
@@ -183,7 +183,7 @@ impl World {
 }
 
 #[test]
-fn reapproved_machine_resumes_without_rejoining() {
+fn machine_approved_again_after_a_restore_becomes_ready_without_rejoining_the_cluster() {
     let mut world = World::busy();
     world.settle();
     let before = world.node(&"01node".into()).clone();
@@ -265,7 +265,7 @@ fn restore_keeps_quarantines_and_denials_but_clears_the_approval_queue() {
 }
 
 #[test]
-fn machine_without_hardware_ids_is_matched_by_the_node_name_in_its_token() {
+fn machine_without_hardware_ids_is_recognised_after_a_restore_by_its_node_name() {
     let mut world = World::new();
     world.token("t-cp1", "control", Some("cp1"), 1);
     let bare = |id: &str, key: u8, token: &str| muster_state::command::Enrol {
@@ -297,7 +297,7 @@ fn machine_enrolling_with_a_pool_token_after_restore_is_offered_its_previous_nam
 }
 
 #[test]
-fn restore_ends_open_agent_tasks_and_drops_stored_replies() {
+fn restoring_a_backup_ends_the_agent_jobs_that_were_unfinished_in_it() {
     let state = samples::rich();
     assert!(state.tasks(&"c1".into()).any(|(job, _)| job.is_open()));
     assert!(serde_json::to_value(&state).unwrap()["replies"].as_object().is_some_and(|replies| !replies.is_empty()));

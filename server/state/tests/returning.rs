@@ -32,7 +32,7 @@ fn previous_name(world: &World, id: &NodeId) -> Option<String> {
 }
 
 #[test]
-fn worker_with_new_keys_is_matched_to_previous_node() {
+fn worker_that_enrols_again_with_a_new_key_is_recognised_as_the_same_node() {
     let mut world = World::busy();
     world.settle();
     let was = world.node(&"04node".into()).placement().expect("a worker").clone();
@@ -46,7 +46,7 @@ fn worker_with_new_keys_is_matched_to_previous_node() {
 }
 
 #[test]
-fn new_machine_is_not_matched_to_a_control_plane_or_a_connected_or_quarantined_node() {
+fn new_machine_is_never_offered_the_name_of_a_control_plane_or_a_connected_or_locked_node() {
     let mut world = World::busy();
     world.settle();
     let control_plane = world.done(back(2, 20, None)).node;
@@ -154,7 +154,7 @@ fn pending_machine_with_revoked_token_is_not_admitted() {
 }
 
 #[test]
-fn control_plane_token_does_not_readmit_machine() {
+fn control_plane_needs_approval_to_enrol_again_even_with_a_token_for_its_node_name() {
     let mut world = World::new();
     let token = world.token("t-cp", "control", Some("cp9"), 3);
     assert!(world.done(back(9, 1, Some(token.clone()))).admitted);
@@ -162,7 +162,7 @@ fn control_plane_token_does_not_readmit_machine() {
 }
 
 #[test]
-fn control_plane_that_has_not_joined_etcd_yet_can_be_replaced_by_its_reenrolled_machine() {
+fn control_plane_that_lost_its_state_before_joining_etcd_can_enrol_again_under_its_name() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
@@ -175,7 +175,7 @@ fn control_plane_that_has_not_joined_etcd_yet_can_be_replaced_by_its_reenrolled_
 }
 
 #[test]
-fn control_plane_rebooted_during_etcd_join_reuses_its_learner() {
+fn control_plane_that_reboots_while_joining_etcd_reuses_its_existing_learner_member() {
     for (name, address, is_free) in [("", "192.0.2.2", true), ("", "192.0.2.3", false), ("cp2", "192.0.2.2", false)] {
         let mut world = World::new();
         world.control_plane(1, "cp1");

@@ -41,7 +41,7 @@ fn all_resealed(state: &State, epoch: u32) -> Vec<Resealed> {
 fn old_data_key_is_deleted_only_after_all_secrets_are_reencrypted() {
     let mut world = mk_world();
     let refused = world.apply(EndEpoch { epoch: 1 }).unwrap_err();
-    assert!(refused.to_string().contains("secrets are still sealed with data key 1"), "{refused}");
+    assert!(refused.to_string().contains("secrets are still encrypted with data key 1"), "{refused}");
     let secrets = all_resealed(&world.state, 2);
     let count = secrets.len();
     assert!(count > 3);
@@ -113,7 +113,7 @@ fn secret_encrypted_with_a_deleted_data_key_is_rejected() {
 }
 
 #[test]
-fn data_key_copies_of_a_server_can_be_replaced_only_for_all_key_versions_at_once() {
+fn replacing_the_data_keys_of_a_server_fails_unless_every_key_version_is_supplied() {
     let mut world = mk_world();
     let copies = |epochs: &[u32]| epochs.iter().map(|epoch| (*epoch, Bytes(vec![2, 5]))).collect::<BTreeMap<_, _>>();
     let replace = |server, epochs: &[u32]| ReplaceDataKeyCopies { server, keys: copies(epochs) };

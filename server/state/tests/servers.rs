@@ -46,7 +46,7 @@ fn only_the_first_server_can_register_itself_as_a_voter() {
 }
 
 #[test]
-fn server_token_is_single_use_but_a_join_request_can_be_repeated() {
+fn server_join_token_can_be_used_by_only_one_server() {
     let mut world = founded();
     world.done(server_token("s2"));
     let first = world.done(request_server(2, Some("s2")));
@@ -63,7 +63,7 @@ fn server_token_is_single_use_but_a_join_request_can_be_repeated() {
 }
 
 #[test]
-fn pending_server_can_change_address_but_not_sealing_key() {
+fn server_awaiting_approval_can_change_its_address_but_not_its_encryption_key() {
     let mut world = founded();
     world.applicant(2);
     world.done(RequestServer { address: "10.9.9.9:9446".into(), ..request_server(2, None) });
@@ -100,7 +100,7 @@ fn server_approval_requires_matching_fingerprint() {
 }
 
 #[test]
-fn only_voters_get_data_keys_and_they_always_get_all_key_versions() {
+fn data_keys_are_given_to_voters_but_not_to_learners() {
     let mut world = founded();
     world.learner(2);
     let keys = hand_over(&world.state, 2);
@@ -190,7 +190,7 @@ fn removing_a_voter_requires_a_new_data_key_for_the_remaining_voters() {
 }
 
 #[test]
-fn data_keys_given_to_a_new_voter_must_include_a_newly_added_key_version() {
+fn new_voter_must_also_receive_a_data_key_that_was_created_after_its_promotion() {
     let mut world = founded();
     world.voter(2);
     world.learner(3);
@@ -283,7 +283,7 @@ fn numbers_of_server_tokens_pending_servers_and_voters_are_limited() {
 }
 
 #[test]
-fn oldest_server_tombstones_are_pruned_without_id_reuse() {
+fn ids_of_removed_servers_are_not_reused_even_after_their_records_are_pruned() {
     let mut state = founded().state;
     let mut now_ms = world::START_MS;
     let rounds = u64::try_from(limits::REMOVED_SERVERS_KEPT).unwrap() + 3;
@@ -306,7 +306,7 @@ fn oldest_server_tombstones_are_pruned_without_id_reuse() {
 }
 
 #[test]
-fn server_token_is_revocable_and_misuse_emits_event() {
+fn reusing_a_server_join_token_emits_a_warning_event() {
     let mut world = founded();
     world.applicant(2);
     let misuse = RecordTokenMisuse {

@@ -77,7 +77,7 @@ fn snapshot_is_taken_hourly_and_a_failed_one_is_retried_on_another_control_plane
 }
 
 #[test]
-fn snapshots_rotate_among_control_planes() {
+fn control_planes_take_etcd_snapshots_in_round_robin_order() {
     let mut world = formed();
     let takers = [1, 2, 3, 4].map(|number| {
         let node = world.state.snapshot_taker(cluster(&world)).unwrap().id.clone();
@@ -115,7 +115,7 @@ fn hourly_snapshots_are_kept_for_a_day_and_daily_snapshots_for_a_week() {
 }
 
 #[test]
-fn size_limit_evicts_the_oldest_snapshots_but_keeps_the_newest_replicated_one() {
+fn newest_replicated_etcd_snapshot_is_kept_when_snapshots_are_deleted_to_free_space() {
     let mut world = formed();
     take(&mut world, 1, 400);
     world.done(RecordSnapshotCopies { server: 2, copies: [(id(1), true)].into() });

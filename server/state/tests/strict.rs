@@ -124,7 +124,7 @@ fn reevaluating_a_csr_whose_approval_is_delayed_changes_nothing() {
 }
 
 #[test]
-fn second_csr_with_the_same_token_gets_both_denied_and_the_token_revoked() {
+fn both_csrs_are_denied_if_two_are_submitted_with_the_same_token() {
     for wait_ms in [0, CSR_GRACE_PERIOD_MS, CSR_GRACE_PERIOD_MS + 9_000] {
         let (mut world, id, token, claim) = mk_asking();
         assert!(is_held(&decide_csr(&mut world, "first", &claim)));
@@ -162,7 +162,7 @@ fn csr_submitted_before_the_kubelet_starts_stays_pending_and_the_token_stays_val
 }
 
 #[test]
-fn grace_period_for_a_control_plane_csr_starts_when_the_node_begins_joining_etcd() {
+fn approval_delay_for_a_control_plane_csr_starts_when_the_node_begins_joining_etcd() {
     let (mut world, _, _) = mk_joining();
     let id = world.control_plane(3, "cp2");
     world.advance_to(&id, JobKind::JoinEtcd);
@@ -195,7 +195,7 @@ fn invalid_csr_is_denied_immediately_and_its_token_is_revoked() {
 }
 
 #[test]
-fn pending_csr_is_denied_if_its_node_or_token_changes() {
+fn pending_csr_is_denied_when_its_node_is_no_longer_allowed_to_join() {
     let denied = |what: &str, change: &dyn Fn(&mut World, &NodeId, &TokenId)| {
         for almost in [false, true] {
             let (mut world, id, token, claim) = if almost { mk_almost() } else { mk_asking() };
@@ -254,7 +254,7 @@ fn with(world: &World, csr_approval: CsrApproval) -> UpdateCluster {
 }
 
 #[test]
-fn strict_mode_can_be_toggled_but_csr_approval_cannot_be_handed_back_to_kubernetes() {
+fn csr_approval_mode_can_change_between_strict_and_muster_but_not_back_to_auto() {
     let (mut world, _, _, claim) = mk_asking();
     assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     assert_eq!(world.apply(with(&world, CsrApproval::Auto)).unwrap_err().reason_code(), "Invalid");
@@ -289,7 +289,7 @@ fn mk_line() -> (World, CsrClaim) {
 }
 
 #[test]
-fn approval_is_also_delayed_for_a_csr_from_a_node_specific_join_command() {
+fn strict_mode_delays_the_approval_of_a_csr_submitted_with_a_join_command_token() {
     let (mut world, claim) = mk_line();
     let line: TokenId = "line".into();
     assert!(is_held(&decide_csr(&mut world, "u1", &claim)));

@@ -48,7 +48,7 @@ fn mint_join_command_token(world: &mut World) -> TokenId {
 }
 
 #[test]
-fn missing_token_is_replaced_unless_join_has_started() {
+fn bootstrap_token_missing_from_the_cluster_is_replaced_unless_its_node_is_already_joining() {
     for word in [TokenDifference::Missing, TokenDifference::Foreign] {
         let (mut world, id, token) = mk_waiting();
         report_drift(&mut world, &token, Some(word));
@@ -83,7 +83,7 @@ fn outdated_reports_of_a_changed_token_secret_are_ignored() {
 }
 
 #[test]
-fn node_status_reports_a_missing_cluster_info_signature_until_the_token_is_revoked() {
+fn node_status_reports_when_cluster_info_has_no_signature_for_its_bootstrap_token() {
     let (mut world, id, token) = mk_waiting();
     world.state.bootstrap_tokens.get_mut(&token).unwrap().state = BootstrapTokenState::Minted;
     report_drift(&mut world, &token, Some(TokenDifference::Unsigned));
@@ -105,7 +105,7 @@ fn event_is_emitted_each_time_the_secret_of_a_deleted_token_is_found_again() {
 }
 
 #[test]
-fn expired_token_is_no_longer_marked_as_drifted_and_its_deletion_time_is_recorded() {
+fn bootstrap_token_is_no_longer_reported_as_missing_after_it_expires() {
     let (mut world, id, token) = mk_waiting();
     world.advance_to(&id, JobKind::JoinWorker);
     report_drift(&mut world, &token, Some(TokenDifference::Missing));

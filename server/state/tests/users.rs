@@ -51,7 +51,7 @@ fn user_key_is_valid_until_revoked() {
 }
 
 #[test]
-fn last_admin_cannot_be_revoked_and_the_host_of_a_voter_can_register_a_new_admin() {
+fn last_administrator_cannot_be_revoked() {
     let mut world = World::new();
     world.done(of_host(1, 1));
     world.done(add("ann", 2, Approver));
@@ -80,7 +80,7 @@ fn invalid_reserved_or_duplicate_user_names_are_rejected() {
 }
 
 #[test]
-fn removing_a_server_revokes_the_user_of_its_host_unless_that_is_the_last_admin() {
+fn removing_a_server_revokes_its_local_admin_user_unless_no_other_admin_exists() {
     let mut world = World::new();
     let remove = |server| RemoveServer { server, force: false, reason: String::new() };
     world.done(record_server(1));
@@ -115,7 +115,7 @@ fn with_grants(name: &str, asker: &str) -> RevokeUser {
 }
 
 #[test]
-fn cascading_user_revocation_handles_cycles_and_does_not_revoke_the_caller() {
+fn revoking_a_user_and_all_users_they_created_does_not_revoke_the_caller() {
     let mut world = World::new();
     world.done(add("ann", 1, Admin));
     by(&mut world, "ann", add("bob", 2, Admin));

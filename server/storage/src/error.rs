@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Another running process has locked the data directory.
-    #[error("data directory {} is in use by {holder}: only one server may run on it", directory.display())]
+    #[error("data directory {} is in use by {holder}: servers cannot share a data directory", directory.display())]
     Locked {
         /// The data directory.
         directory: PathBuf,
@@ -80,10 +80,10 @@ pub enum Error {
         limit: usize,
     },
     /// The caller violated an invariant of the log, for example by leaving a gap.
-    #[error("invalid log operation: {0}")]
+    #[error("invalid Raft log operation: {0}")]
     Rule(String),
     /// The storage thread has stopped.
-    #[error("storage is closed")]
+    #[error("the Raft storage thread has stopped")]
     Closed,
 }
 

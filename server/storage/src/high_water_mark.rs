@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn log_behind_high_water_mark_is_rejected() {
+    fn log_is_rejected_if_it_ends_before_the_last_acknowledged_batch() {
         let temp_dir = tempfile::tempdir().unwrap();
         let path = temp_dir.path().join("WITNESS");
         opened(&path, 3).unwrap().note(7).unwrap();

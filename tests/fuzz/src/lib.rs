@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seeds_parse_unless_named_bad_and_truncated_seeds_never_panic() {
+    fn fuzz_corpus_files_parse_successfully_unless_their_name_starts_with_bad() {
         let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");
         assert_eq!(fs::read_dir(&corpus).unwrap().count(), TARGETS.len());
         let mut wrong = Vec::new();

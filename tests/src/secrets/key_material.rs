@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn p256_scalar_is_extracted_and_absent_from_public_key() {
+    fn private_scalar_is_extracted_from_a_p256_key_in_pem_or_der_format() {
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         for form in [key.serialize_pem().into_bytes(), key.serialized_der().to_vec()] {
             let found = private_components(&form).unwrap();

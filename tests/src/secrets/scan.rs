@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn scan_ignores_public_data_and_fails_on_missing_path() {
+    fn secret_scan_does_not_report_certificates_or_token_ids() {
         let (inventory, key) = mk_inventory();
         let directory = tempfile::tempdir().unwrap();
         let certificate = rcgen::CertificateParams::default().self_signed(&key).unwrap();

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn every_fault_plan_has_at_least_six_kinds_of_fault_and_some_faults_overlap() {
+    fn every_fault_plan_contains_at_least_six_kinds_of_fault() {
         for seed in 0..500 {
             let plan = Plan::of(seed);
             assert!(plan.kinds().len() >= 6, "seed {seed}: {:?}", plan.kinds());

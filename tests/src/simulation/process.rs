@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn exited_process_records_reason_and_stops() {
+    async fn simulated_process_stops_running_its_tasks_when_it_exits() {
         let process = mk_process();
         let count = counting(&process);
         let ending = spawn_in(process.clone(), async { process::end("enough") });

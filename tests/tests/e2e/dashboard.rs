@@ -43,7 +43,7 @@ async fn check_accessibility(browser: &Browser, page: &str) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
-async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()> {
+async fn user_can_approve_a_machine_in_the_dashboard_after_a_leader_failover() -> Result<()> {
     // This server is never started. It only provides a directory and a CLI, which is later pointed
     // at the simulated fleet.
     let mut host = Server::prepared("info")?;
@@ -204,7 +204,7 @@ async fn wait_for_text_in(browser: &Browser, selector: &str, words: &[&str]) -> 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
-async fn cluster_page_tracks_conditions_and_hides_actions_from_viewers() -> Result<()> {
+async fn dashboard_shows_the_current_health_conditions_of_a_cluster() -> Result<()> {
     let server = Server::bootstrap()?;
     let browser = Browser::start(server.home()).await?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);

@@ -86,7 +86,7 @@ fn field_contains(node: &Value, field: &str, words: &str) -> bool {
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn tpm_key_readmits_its_machine_but_not_a_clone_or_one_with_the_same_hardware_ids() -> Result<()> {
+fn machine_is_readmitted_after_a_reboot_by_its_tpm_key_but_a_copy_of_the_machine_is_not() -> Result<()> {
     let fixture = Fixture::new()?;
     let (mut own, mut other) = (Swtpm::new()?, Swtpm::new()?);
     let machine = fixture.power_on("first", Board::Tpm(&mut own))?;
@@ -111,7 +111,7 @@ fn tpm_key_readmits_its_machine_but_not_a_clone_or_one_with_the_same_hardware_id
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn key_stored_in_firmware_readmits_a_machine_without_a_tpm_if_its_pool_allows_that() -> Result<()> {
+fn diskless_machine_rejoins_after_a_reboot_using_a_key_stored_in_uefi() -> Result<()> {
     let fixture = Fixture::new()?;
     let variables = fixture.server.home().join("variables.fd");
     let name: Vec<u8> = "MusterDeviceKey".encode_utf16().flat_map(u16::to_le_bytes).collect();

@@ -54,12 +54,12 @@ fn check_network_boot(firmware: Firmware) -> Result<()> {
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn bios_network_boot_reaches_pending_approval() -> Result<()> {
+fn machine_booted_over_the_network_with_bios_enrols_and_waits_for_approval() -> Result<()> {
     check_network_boot(Firmware::Bios)
 }
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn uefi_network_boot_reaches_pending_approval() -> Result<()> {
+fn machine_booted_over_the_network_with_uefi_enrols_and_waits_for_approval() -> Result<()> {
     check_network_boot(Firmware::Uefi)
 }

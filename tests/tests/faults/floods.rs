@@ -47,7 +47,7 @@ fn number_in(path: &str, before: &str, after: &str) -> Result<u64> {
 }
 
 #[test]
-fn sum_of_internal_memory_limits_is_within_the_systemd_and_statefulset_limits() -> Result<()> {
+fn memory_budgets_of_the_server_add_up_to_less_than_its_deployment_memory_limit() -> Result<()> {
     let ceiling = number_in("deploy/systemd/muster.service", "MemoryMax=", "G")?;
     assert_eq!(number_in("deploy/kubernetes/fleet/servers.yaml", "limits: {memory:", "Gi}")?, ceiling);
     shares().iter().for_each(|(what, bytes)| println!("{:6} MiB  {what}", bytes >> 20));
@@ -226,7 +226,7 @@ fn applicant_with_large_facts(name: &str) -> Result<Applicant> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn enrolments_without_a_valid_token_are_rate_limited_but_those_with_one_are_not() -> Result<()> {
+async fn enrolment_is_rate_limited_only_for_machines_without_a_valid_token() -> Result<()> {
     let (server, token) = server_with_token()?;
     // The token ID is not secret.
     let guessed = format!("{}{}", &token[..13], "a".repeat(32));

@@ -22,7 +22,7 @@ const ENROL_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs root and nftables"]
-async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Result<()> {
+async fn server_cut_off_from_the_majority_acknowledges_no_writes() -> Result<()> {
     let network = Network::new(3)?;
     let mut harness = FaultHarness::new(Fleet::on(&network, 3)?)?;
     let leader = harness.leader()?;

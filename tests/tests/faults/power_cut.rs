@@ -23,19 +23,19 @@ const PROCESS_COUNT: usize = 3;
 
 #[test]
 #[ignore = "e2e: slow"]
-fn nothing_acknowledged_is_lost_when_only_synced_data_survives() {
+fn acknowledged_writes_survive_a_power_cut_that_discards_all_unsynced_data() {
     run_power_cuts(Cut::Strict).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn nothing_acknowledged_is_lost_when_random_unsynced_pages_survive() {
+fn acknowledged_writes_survive_a_power_cut_that_discards_random_unsynced_pages() {
     run_power_cuts(Cut::Torn).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn server_restarts_after_a_power_cut_at_any_of_its_first_fsyncs() {
+fn server_can_restart_after_losing_power_during_any_of_its_first_40_fsyncs() {
     cut_at_each_fsync(40).unwrap();
 }
 

@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn blanking_comments_and_literals_preserves_line_breaks() {
+    fn stripping_comments_and_literals_from_source_code_preserves_line_numbers() {
         let text = "a // x {\nb /* /* \n} */ */ c\n\"q\\\"{\" 'd' '\\'' '{' r#\"\"}\"# br\"}\" e<'f> r#g";
         let code = code(text);
         assert_eq!(code.matches('\n').count(), text.matches('\n').count());
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn cfg_test_code_is_ignored() {
+    fn dependency_check_ignores_test_only_code() {
         let text =
             "use crate::a;\n#[cfg(test)]\nmod tests {\n  use crate::b;\n}\n#[cfg(test)]\nmod more;\nuse crate::c;";
         let paths: Vec<String> = paths_used(&without_tests(&code(text)), "crate").into_iter().collect();

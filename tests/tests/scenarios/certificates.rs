@@ -21,7 +21,7 @@ fn renewals(server: &Server) -> Result<Vec<Value>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn control_planes_renew_certificates_one_at_a_time_and_report_what_blocks_a_renewal() -> Result<()> {
+fn control_planes_renew_their_certificates_one_at_a_time() -> Result<()> {
     let server = Server::bootstrap()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]);
     let lines = file.apply(&server)?;

@@ -23,7 +23,7 @@ fn wait_for_write(server: &Server, name: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn fleet_created_in_1970_survives_clock_correction() -> Result<()> {
+fn servers_set_up_with_the_clock_at_1970_keep_working_after_the_clock_is_corrected() -> Result<()> {
     let clock = Clock::new()?;
     clock.set(DAY - now_s()?)?;
     let mut server = Server::prepared_with(&settings_with_clock(&clock))?;
@@ -47,7 +47,7 @@ fn fleet_created_in_1970_survives_clock_correction() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn voter_learner_and_user_all_recover_after_400_days_offline() -> Result<()> {
+fn servers_and_user_credentials_still_work_after_400_days_offline() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::with(1, &settings_with_clock(&clock))?;
     let learner = fleet.add_learner(&settings_with_clock(&clock))?;
@@ -95,7 +95,7 @@ fn wrong_machine_clock_is_reported_until_corrected() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn server_with_its_clock_one_hour_ahead_works_as_a_follower_and_is_reported() -> Result<()> {
+fn follower_whose_clock_is_one_hour_ahead_is_reported_but_keeps_working() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::of(2)?;
     let third = fleet.add_learner(&settings_with_clock(&clock))?;

@@ -27,7 +27,7 @@ fn bash_completions(server: &Server, line: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn new_server_prints_next_steps_and_supports_node_lookup_and_shell_completion() -> Result<()> {
+fn new_server_prints_the_next_steps_for_a_first_time_user() -> Result<()> {
     let mut server = Server::bootstrap()?;
     let (log, key) = (server.log(), server.seal_key());
     ensure!(log.contains("Next: leave it running") && log.contains("\n  muster cluster create NAME"), "{log}");

@@ -111,7 +111,7 @@ fn connected_agents(server: &Server) -> Result<u64, String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn removed_voter_that_runs_on_its_own_cannot_take_over_machines_or_access_the_fleet() -> Result<()> {
+fn compromised_voter_cannot_control_machines_or_other_servers_after_it_is_removed() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&fleet.servers[0])?;
     let mut machine = fleet.servers[0].machine("cp-1")?;

@@ -42,7 +42,7 @@ fn wait_for_metric(fleet: &Fleet, status: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn dns_failure_is_reported_and_blocks_drains_across_a_leader_failover_until_dns_recovers() -> Result<()> {
+fn dns_failure_keeps_blocking_drains_after_a_leader_failover() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;
     [DNS, QUORUM].into_iter().try_for_each(|kind| wait_until_healthy(&fleet, kind))?;
@@ -77,7 +77,7 @@ fn dns_failure_is_reported_and_blocks_drains_across_a_leader_failover_until_dns_
 
 #[test]
 #[ignore = "e2e: slow"]
-fn conditions_are_unknown_after_full_restart_until_observed() -> Result<()> {
+fn cluster_health_is_unknown_after_all_servers_restart_until_it_is_checked_again() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let (machines, _) = form_cluster(&fleet, &["cp1"], &[], 0)?;
     [DNS, QUORUM].into_iter().try_for_each(|kind| wait_until_healthy(&fleet, kind))?;

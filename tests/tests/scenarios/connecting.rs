@@ -13,7 +13,7 @@ mod regression_tests {
 
     #[tokio::test]
     #[ignore = "e2e: needs user namespaces"]
-    async fn clients_fall_back_from_unreachable_address_and_log_it() -> Result<()> {
+    async fn clients_try_the_next_address_of_a_server_if_the_first_is_unreachable() -> Result<()> {
         let server = Server::bootstrap()?;
         // The resolver prefers the address that is closer to 127.0.0.1.
         let [.., third, fourth] = server.address().octets();

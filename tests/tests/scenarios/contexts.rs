@@ -20,7 +20,7 @@ fn copy_context(server: &Server) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn cli_context_works_when_copied_and_the_local_context_is_updated_when_the_port_changes() -> Result<()> {
+fn cli_context_keeps_working_after_it_is_copied_or_the_server_port_changes() -> Result<()> {
     let mut server = Server::bootstrap()?;
     let config = copy_context(&server)?;
     let text = fs::read_to_string(&config)?;
@@ -75,7 +75,7 @@ fn forget_all_but(config: impl AsRef<Path>, learned: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn second_context_is_imported_and_must_be_selected_explicitly() -> Result<()> {
+fn user_must_select_a_cli_context_after_adding_a_second_one() -> Result<()> {
     let (test, prod) = (Server::bootstrap()?, Server::bootstrap()?);
     let home = test.home().join(".config/muster").display().to_string();
     // `cp -r` would put the second fleet's directory here.

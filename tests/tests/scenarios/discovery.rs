@@ -27,7 +27,7 @@ fn fetch(server: &Server, ca_pem: &str, name: &str) -> Result<(u16, String)> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn fleet_certificate_verifies_against_root_ca_alone() -> Result<()> {
+fn client_can_verify_the_https_discovery_endpoint_with_only_the_root_ca() -> Result<()> {
     let mut server = Server::prepared("info")?;
     configure(&server, "")?;
     server.start()?;
@@ -54,7 +54,7 @@ fn fleet_certificate_verifies_against_root_ca_alone() -> Result<()> {
 }
 
 #[test]
-fn server_fails_to_start_without_its_configured_web_certificate_and_serves_it_once_present() -> Result<()> {
+fn server_fails_to_start_if_its_configured_https_certificate_is_missing() -> Result<()> {
     let mut server = Server::prepared("info")?;
     let (certificate, key) = (server.home().join("web.crt"), server.home().join("web.key"));
     let files = format!("certificate = {certificate:?}\nkey = {key:?}\n");

@@ -20,7 +20,7 @@ fn findings(output: &muster_tests::Output, about: &str) -> Result<Vec<Value>> {
 }
 
 #[test]
-fn doctor_reports_used_port_and_bad_setting_before_first_start() -> Result<()> {
+fn doctor_detects_a_port_conflict_or_invalid_setting_before_the_server_first_starts() -> Result<()> {
     let server = Server::prepared("info")?;
     let settings = server.settings_file().display().to_string();
     let doctor = ["doctor", "--settings", &settings, "-o", "json"];
@@ -151,7 +151,7 @@ async fn inventory(fixture: &Fixture) -> Result<Inventory> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn doctor_reports_stopped_server_and_support_bundle_has_no_secrets() -> Result<()> {
+async fn support_bundle_contains_no_secrets() -> Result<()> {
     let mut fixture = tokio::task::spawn_blocking(collect).await??;
     fixture.fleet.servers[0].kill()?;
     let inventory = inventory(&fixture).await?;

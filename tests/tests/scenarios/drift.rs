@@ -16,7 +16,7 @@ fn wait_for_output(server: &Server, command: &[&str], text: &str) -> Result<Stri
 
 #[test]
 #[ignore = "e2e: slow"]
-fn drift_from_a_manual_upgrade_is_corrected_and_an_orphaned_etcd_member_is_reported() -> Result<()> {
+fn muster_detects_and_adapts_to_a_cluster_that_was_upgraded_manually() -> Result<()> {
     let server = Server::bootstrap()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]);
     let file = file.pool("w", "worker", "bound", &["w1"]);

@@ -237,7 +237,7 @@ impl MonitoredFleet {
 
 #[test]
 #[ignore = "e2e: needs root and Chromium"]
-fn failures_show_cause_and_fix_in_dashboards_status_and_doctor() -> Result<()> {
+fn dashboards_and_cli_show_the_cause_of_each_failure_and_how_to_fix_it() -> Result<()> {
     let network = Network::new(CUT_HOST + 1)?;
     let fleet = Fleet::on(&network, 3)?;
     let (first, runtime) = (&fleet.servers[0], Runtime::new()?);

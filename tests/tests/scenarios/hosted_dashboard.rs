@@ -20,7 +20,7 @@ fn field(page: &str, name: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
+fn dashboard_session_has_the_permissions_of_its_user_until_it_is_revoked() -> Result<()> {
     let (mut server, ca) = (Server::prepared("info")?, WebCa::new()?);
     server.enable_dashboard(&ca)?;
     server.start()?;
@@ -89,7 +89,7 @@ fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
 }
 
 #[test]
-fn disabled_dashboard_and_missing_tls_key_are_reported() -> Result<()> {
+fn error_explains_when_the_dashboard_is_disabled_or_its_tls_key_is_missing() -> Result<()> {
     let (mut server, ca) = (Server::prepared("info")?, WebCa::new()?);
     server.start()?;
     server.wait_ready()?;

@@ -104,7 +104,7 @@ async fn csr_that_requests_extra_names_or_rights_is_rejected_without_consuming_t
 }
 
 #[tokio::test]
-async fn signed_enrolment_request_is_valid_only_for_its_own_stream_and_key_and_fleet() -> Result<()> {
+async fn signed_enrolment_request_is_rejected_if_it_is_replayed_or_modified() -> Result<()> {
     let server = prod()?;
     let token = token(&server, &["--pool", "worker", "--uses", "9"])?;
     let (machine, attacker) = (Applicant::new("honest")?, Applicant::new("thief")?);
@@ -166,7 +166,7 @@ async fn repeated_enrolment_with_same_key_returns_same_certificate() -> Result<(
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn each_rpc_is_served_only_to_its_intended_role_and_only_on_that_roles_listener() -> Result<()> {
+async fn each_rpc_is_available_only_to_its_intended_callers_on_its_intended_port() -> Result<()> {
     let (server, foreign) = (prod()?, prod()?);
     let (_, node) = worker(&server, "a-node").await?;
     let (_, foreign_node) = worker(&foreign, "a-node").await?;

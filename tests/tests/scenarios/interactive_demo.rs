@@ -62,7 +62,7 @@ fn http_request(host: &str, request: &str, cookie: &str, body: &str) -> Result<S
 
 #[test]
 #[ignore = "e2e: slow"]
-fn interactive_demo_starts_on_page_open_and_runs_until_ctrl_c() -> Result<()> {
+fn interactive_demo_starts_when_the_user_opens_the_dashboard() -> Result<()> {
     let mut watched = InteractiveDemo::start("--nodes 2 --control-planes 1")?;
     let link = watched.word_after("Watch it: http://", WAITING_MESSAGE)?;
     let (host, query) = link.split_once("/sign-in?").context("a link to sign in")?;

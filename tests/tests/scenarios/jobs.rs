@@ -29,7 +29,7 @@ fn add_user(server: &Server, name: &str, role: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
+fn worker_runs_its_queued_jobs_after_reconnecting_unless_they_were_cancelled() -> Result<()> {
     let server = Server::bootstrap()?;
     let file =
         ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "bound", &["w1"]);

@@ -35,7 +35,7 @@ fn write_plugin(path: &Path) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn manifests_are_applied_when_changed_and_survive_key_rotation_and_are_never_leaked() -> Result<()> {
+fn manifests_are_applied_to_the_cluster_whenever_they_change() -> Result<()> {
     let server = Server::bootstrap()?;
     let (plugin, describe) = (server.home().join("cni.yaml"), ["describe", "cluster", "prod"]);
     let named = plugin.display().to_string();
@@ -116,7 +116,7 @@ fn cache_in(directory: &Path) -> Result<PathBuf> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn kubectl_certificate_matches_the_user_role_is_cached_and_is_not_renewed_after_revocation() -> Result<()> {
+fn user_gets_a_kubectl_certificate_for_their_role_until_their_access_is_revoked() -> Result<()> {
     let mut server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
     refuses(&server, &["kubeconfig"], "has no control plane yet")?;

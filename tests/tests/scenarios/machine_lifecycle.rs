@@ -56,7 +56,7 @@ fn has_event(server: &Server, reason: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn machine_offline_for_days_authenticates_with_its_key_and_resumes_without_rejoining() -> Result<()> {
+fn machine_that_was_offline_for_days_reconnects_without_rejoining_the_cluster() -> Result<()> {
     let clock = Clock::new()?;
     let (server, mut machine) =
         with_control_plane(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
@@ -118,7 +118,7 @@ fn removed_machine_resets_and_rejoins_under_new_name() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn quarantined_machine_waits_after_a_reboot_and_resumes_when_the_quarantine_is_lifted() -> Result<()> {
+fn agent_of_a_quarantined_machine_keeps_retrying_until_the_quarantine_is_lifted() -> Result<()> {
     let (server, mut machine) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &machine, "Ready")?;
     server.done(&["node", "lock", "cp-1", "--reason", "new memory"])?;
@@ -180,7 +180,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn agent_survives_closed_terminal_and_remembers_join_settings() -> Result<()> {
+fn agent_keeps_running_after_the_terminal_that_started_it_is_closed() -> Result<()> {
     let (server, control_plane) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &control_plane, "Ready")?;
     let mut machine = server.machine("w1")?;

@@ -96,7 +96,7 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
 
 #[test]
 #[ignore = "e2e: slow"]
-fn upgrade_plan_lists_all_blockers_and_reboots_respect_max_unavailable() -> Result<()> {
+fn refused_upgrade_lists_every_problem_that_blocks_it() -> Result<()> {
     let fleet = Fleet::of(1)?;
     let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1", "w2"], 0)?;
     machines[0].report_fault(&fleet.servers[0], "Etcd=3.4.16 Unavailable=cp1")?;

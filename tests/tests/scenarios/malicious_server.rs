@@ -65,7 +65,7 @@ fn malicious_learner_receives_no_requests_and_cannot_redirect_clients() -> Resul
 
 #[test]
 #[ignore = "e2e: slow"]
-fn malicious_voter_cannot_change_the_ca_pin_and_clients_skip_it_once_it_is_removed() -> Result<()> {
+fn malicious_voter_cannot_put_its_own_ca_fingerprint_into_a_join_command() -> Result<()> {
     let mut fleet = with_cluster(3)?;
     let malicious = CompromisedServer::impersonate(&mut fleet.servers[2])?;
     let line = fleet.run_ok(&[TOKEN, &[&malicious_first(&fleet, &malicious)]].concat())?;

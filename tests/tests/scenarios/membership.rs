@@ -64,7 +64,7 @@ fn list_servers_via(fleet: &Fleet, number: usize) -> Result<Vec<Value>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn followers_forward_requests_to_the_leader_and_removing_a_server_cannot_break_quorum() -> Result<()> {
+fn removing_a_server_is_refused_if_it_would_break_quorum() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     for number in 0..3 {
         for server in list_servers_via(&fleet, number)? {

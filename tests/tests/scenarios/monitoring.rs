@@ -33,7 +33,7 @@ fn metrics(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 #[ignore = "e2e: needs Prometheus"]
-fn every_panel_has_data_and_every_alert_metric_exists() -> Result<()> {
+fn grafana_panels_and_prometheus_alerts_use_only_metrics_that_the_servers_export() -> Result<()> {
     let fleet = Fleet::of(3)?;
     let home = tempfile::tempdir()?;
     let prometheus = Prometheus::start(home.path(), &fleet.servers)?;

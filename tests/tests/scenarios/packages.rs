@@ -25,7 +25,7 @@ fn packaging_scripts_have_valid_shell_syntax() {
 }
 
 #[test]
-fn packages_never_start_or_restart_server_or_delete_data() {
+fn package_scripts_never_start_the_server_or_delete_its_data() {
     let mut scripts = files_under("deploy/packages/deb/muster/");
     scripts.extend(files_under("deploy/packages/muster.spec"));
     for file in &scripts {

@@ -98,7 +98,7 @@ fn restart_at(server: &mut Server, clock: &Clock, seconds: i64) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn agents_with_postdated_certificates_reconnect_after_clock_fix() -> Result<()> {
+fn agents_reconnect_after_a_server_clock_that_was_30_days_ahead_is_corrected() -> Result<()> {
     let (mut server, clock) = server_with("")?;
     let _machines = join(&server, &["cp1", "w1"])?;
     restart_at(&mut server, &clock, 30 * DAY)?;
@@ -132,7 +132,7 @@ fn forward_clock_jump_does_not_trigger_renewal_of_control_plane_certificates() -
 
 #[test]
 #[ignore = "e2e: slow"]
-fn maintenance_window_uses_the_real_time_despite_a_clock_jump() -> Result<()> {
+fn server_clock_jumping_into_the_maintenance_window_does_not_start_maintenance() -> Result<()> {
     let hours = |from: i64, to: i64| {
         let [from, to] = [from, to].map(|hours| (now_s() / HOUR + hours) % 24);
         format!("      reboot: when-required\n  maintenance: [\"{from:02}:00-{to:02}:00\"]\n")

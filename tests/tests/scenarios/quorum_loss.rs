@@ -26,7 +26,7 @@ fn storage(server: &Server, args: &[&str]) -> Result<Output> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn last_server_after_quorum_loss_can_take_a_backup_and_continue_alone() -> Result<()> {
+fn only_surviving_server_can_be_forced_to_continue_alone_after_quorum_is_lost() -> Result<()> {
     let (mut fleet, machine) = survivor_of_three()?;
     let before = machine.simulated_steps();
     let path = |name: &str| fleet.servers[0].home().join(name).display().to_string();

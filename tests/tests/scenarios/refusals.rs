@@ -247,7 +247,7 @@ fn denied_machine_cannot_enrol_and_approval_with_a_wrong_fingerprint_fails() -> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn quarantined_node_waits_until_the_quarantine_is_lifted_and_removed_node_needs_approval() -> Result<()> {
+fn quarantined_node_runs_no_join_steps_until_the_quarantine_is_lifted() -> Result<()> {
     let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
     let endpoint = server.endpoint()?;

@@ -29,7 +29,7 @@ fn node(server: &Server, id: &str) -> Result<Value> {
 }
 
 #[tokio::test]
-async fn old_key_works_until_the_new_key_is_used_and_using_it_later_quarantines_the_node() -> Result<()> {
+async fn node_is_quarantined_if_its_old_key_is_used_after_it_has_switched_to_a_new_key() -> Result<()> {
     let server = server()?;
     let (machine, old) = worker(&server).await?;
     let next = Applicant::new("next")?;

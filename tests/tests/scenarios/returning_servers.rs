@@ -12,7 +12,7 @@ fn commit_write(fleet: &Fleet) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn sole_voter_leads_after_restart_with_or_without_learner() -> Result<()> {
+fn single_voter_becomes_leader_after_a_restart_even_if_its_learner_is_down() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let second = fleet.add_approved(&ServerSettings::default())?;
     fleet.servers[0].kill_and_restart()?;
@@ -153,7 +153,7 @@ fn server_that_accidentally_created_its_own_fleet_can_discard_it_and_join_anothe
 
 #[test]
 #[ignore = "e2e: slow"]
-fn sole_voter_detects_from_its_learner_that_its_data_was_rolled_back() -> Result<()> {
+fn single_voter_exits_if_a_learner_has_log_entries_that_the_voter_has_lost() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let learner = fleet.add_learner(&ServerSettings::default())?;
     let (data, snapshot) = (fleet.servers[0].data_dir(), fleet.servers[0].home().join("snapshot"));

@@ -51,7 +51,7 @@ fn data_keys(seal: &Value) -> Vec<(u64, u64)> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn data_key_rotation_reseals_all_secrets_and_drops_old_key() -> Result<()> {
+fn rotating_the_data_key_reencrypts_all_secrets_and_deletes_the_old_key() -> Result<()> {
     let (mut fleet, _machine) = fleet_with_control_plane()?;
     let before = data_keys(&fleet.json(&["seal", "status"])?);
     ensure!(before.len() == 1 && before[0].0 == 1 && before[0].1 > 5, "{before:?}");
@@ -169,7 +169,7 @@ async fn wrong_seal_key_leaves_identity_file_unchanged() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn user_certificate_renewal_keeps_key_and_access() -> Result<()> {
+fn user_keeps_the_same_private_key_after_renewing_their_certificate() -> Result<()> {
     let (fleet, _machine) = fleet_with_control_plane()?;
     let user = fleet.servers[0].home().join("user");
     let read = |end: &str| -> Result<Vec<(PathBuf, Vec<u8>)>> {

@@ -66,7 +66,7 @@ async fn expect_sealed(server: &mut Server, words: &[&str]) -> Result<()> {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn wrong_seal_key_keeps_server_sealed_and_state_unchanged() -> Result<()> {
+async fn server_started_with_the_wrong_seal_key_stays_sealed_and_does_not_modify_its_data() -> Result<()> {
     let mut server = stopped_server()?;
     let (before, own) = (secrets_of(state_of(&server.data_dir(), 1).await?)?, fs::read_to_string(server.seal_key())?);
     write_key(&server.seal_key(), &format!("{}\n", "5a".repeat(32)))?;
@@ -86,7 +86,7 @@ async fn wrong_seal_key_keeps_server_sealed_and_state_unchanged() -> Result<()> 
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn missing_seal_key_is_not_regenerated_and_the_server_unseals_once_it_is_restored() -> Result<()> {
+async fn server_waits_for_a_missing_seal_key_instead_of_generating_a_new_one() -> Result<()> {
     let mut server = stopped_server()?;
     let (before, own) = (secrets_of(state_of(&server.data_dir(), 1).await?)?, fs::read_to_string(server.seal_key())?);
     fs::remove_file(server.seal_key())?;
@@ -133,7 +133,7 @@ fn second_server_on_same_data_directory_exits_with_error() -> Result<()> {
 }
 
 #[test]
-fn settings_meant_for_the_systemd_service_are_rejected_when_run_outside_it() -> Result<()> {
+fn commands_run_outside_systemd_reject_settings_that_need_a_systemd_credential() -> Result<()> {
     let host = Server::prepared("info")?;
     let (settings, data_dir) = (host.home().join("packaged.toml"), host.home().join("packaged-data"));
     fs::write(&settings, format!("[server]\ndata_dir = {data_dir:?}\n[seal]\nkind = \"credential\"\n"))?;

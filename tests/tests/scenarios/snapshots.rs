@@ -51,7 +51,7 @@ fn export_and_check(server: &Server, name: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn etcd_snapshot_survives_a_corrupt_copy_and_a_lost_server_and_a_fleet_restore() -> Result<()> {
+fn etcd_snapshot_remains_available_when_one_of_its_copies_is_corrupted_or_lost() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let lines = cluster_file().apply(&fleet.servers[0])?;
     let refused = fleet.muster(&["cluster", "snapshot", "take", "prod"])?;
@@ -146,7 +146,7 @@ fn backups_and_etcd_snapshots_can_be_extracted_with_the_standard_age_and_tar_too
 
 #[test]
 #[ignore = "e2e: slow"]
-fn hourly_etcd_snapshots_are_copied_to_a_learner_and_status_reports_when_they_are_stale() -> Result<()> {
+fn status_reports_a_cluster_that_has_had_no_etcd_snapshot_for_hours() -> Result<()> {
     let clock = Clock::new()?;
     let settings = ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() };
     let mut fleet = Fleet::with(1, &settings)?;

@@ -19,7 +19,7 @@ fn add(server: &Server, name: &str, role: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
+fn revoking_a_user_closes_their_open_watch_streams() -> Result<()> {
     let server = Server::bootstrap()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let ann = add(&server, "ann", "viewer")?;
@@ -49,7 +49,7 @@ fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn root_on_a_server_host_can_recreate_an_administrator_and_an_event_is_recorded() -> Result<()> {
+fn root_on_a_server_host_can_regain_admin_access_after_it_was_revoked() -> Result<()> {
     let server = Server::bootstrap()?;
     let last = server.muster(&["user", "revoke", "server-1", "--yes"])?;
     ensure!(last.code != 0 && last.stderr.contains("last administrator"), "{last:?}");

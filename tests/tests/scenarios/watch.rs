@@ -26,7 +26,7 @@ async fn clusters(server: &Server, revision: &str) -> Result<(Vec<Change>, Strin
 
 #[test]
 #[ignore = "e2e: slow"]
-fn watch_resumes_on_another_server_and_reports_a_deletion_made_while_disconnected() -> Result<()> {
+fn watch_that_reconnects_to_another_server_reports_the_deletion_that_it_missed() -> Result<()> {
     let (mut fleet, runtime) = (Fleet::of(3)?, tokio::runtime::Runtime::new()?);
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
     let (list, revision) = runtime.block_on(clusters(&fleet.servers[0], ""))?;

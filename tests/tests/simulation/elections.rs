@@ -165,7 +165,7 @@ fn pre_vote_prevents_elections_when_partitioned_follower_returns() {
 }
 
 #[test]
-fn partitioned_leader_is_replaced_and_returns_without_election() {
+fn old_leader_does_not_trigger_an_election_when_it_returns_from_a_partition() {
     run_with_voters(3, async |group| {
         for cut in [|id| Rule::Split(vec![id]), Rule::DropOutgoing] {
             let (old, others) = (leader(group), followers(group));
@@ -180,7 +180,7 @@ fn partitioned_leader_is_replaced_and_returns_without_election() {
 }
 
 #[test]
-fn voter_without_quorum_reports_no_leader_and_keeps_term() {
+fn isolated_voter_does_not_increase_its_raft_term() {
     run_with_voters(3, async |group| {
         let (term, alone) = (settled_term(group).await, followers(group).remove(0));
         group.network.set(0, Rule::Split(vec![alone.id]));
@@ -196,7 +196,7 @@ fn voter_without_quorum_reports_no_leader_and_keeps_term() {
 }
 
 #[test]
-fn leader_is_elected_although_a_voter_without_pre_vote_has_a_higher_term_and_shorter_log() {
+fn outdated_voter_that_does_not_use_pre_vote_cannot_block_a_leader_election() {
     run_with_voters(3, async |group| {
         let (first, others) = (leader(group), followers(group));
         let (old, new) = (&others[0], &others[1]);

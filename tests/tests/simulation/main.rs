@@ -46,7 +46,7 @@ fn describe(failed: &[Outcome]) -> String {
 }
 
 #[test]
-fn nothing_is_lost_duplicated_or_stale_under_seeded_faults() {
+fn replicated_state_stays_consistent_under_randomly_generated_faults() {
     check_seeds(setting("SIMULATION_FIRST", 0), setting("SIMULATION_SEEDS", SEEDS));
 }
 

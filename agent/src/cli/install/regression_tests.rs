@@ -85,7 +85,7 @@ fn install_either_succeeds_or_writes_nothing_on_each_linux_distribution() {
 }
 
 #[test]
-fn image_for_other_architecture_is_rejected() {
+fn install_rejects_an_os_image_built_for_another_cpu_architecture() {
     let (root, program) = (tempfile::tempdir().unwrap(), std::env::current_exe().unwrap());
     let system = System { root: root.path(), program: &program, volume: &crate::host::volume };
     let mut head = [0; 20];

@@ -42,7 +42,7 @@ fn settings_precedence_is_flags_then_environment_then_kernel_command_line_then_f
 }
 
 #[test]
-fn tpm_and_firmware_are_searched_for_a_device_key_by_default_only_on_a_diskless_machine() {
+fn by_default_only_a_diskless_machine_looks_for_a_key_in_the_tpm_or_uefi() {
     let root = tempfile::tempdir().unwrap();
     let [tpm, variables] = ["dev/tpmrm0", "sys/firmware/efi/efivars"].map(|path| root.path().join(path));
     let locations = |line: &str, kernel: &str, is_ephemeral: fn(&Path) -> bool| {
@@ -76,7 +76,7 @@ fn kernel_command_line_overrides_systemd_credential() {
 }
 
 #[test]
-fn server_address_in_a_systemd_credential_store_counts_as_configured() {
+fn agent_detects_a_server_address_that_is_provided_as_a_systemd_credential() {
     let (store, state) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let sources = SettingsSources { credential_stores: vec![store.path().to_owned()], ..SettingsSources::default() };
     assert!(!sources.has_server(state.path()));
@@ -91,7 +91,7 @@ fn server_list_is_comma_separated() {
 }
 
 #[test]
-fn token_argument_is_rejected_with_hint() {
+fn passing_the_token_as_a_command_line_argument_is_rejected_with_a_hint() {
     let sources = mk_sources(&[("ca_hash", PIN_A), ("server", "a")], "", "");
     let error = settings(&mk_args("--token secret-token"), &sources).unwrap_err();
     assert!(matches!(error, SettingsError::TokenArgument));
@@ -142,7 +142,7 @@ fn missing_or_invalid_settings_map_to_exit_codes() {
 }
 
 #[test]
-fn connect_timeout_defaults_to_10_minutes_only_with_the_once_flag() {
+fn agent_has_no_default_connect_timeout_unless_it_is_run_with_the_once_flag() {
     let sources = mk_sources(&[("ca_hash", PIN_A), ("server", "a")], "", "");
     let limit = |line: &str| settings(&mk_args(line), &sources).unwrap().connect_timeout;
     assert_eq!(limit(""), None);
@@ -151,7 +151,7 @@ fn connect_timeout_defaults_to_10_minutes_only_with_the_once_flag() {
 }
 
 #[test]
-fn no_etcd_tunnel_setting_is_read_from_every_source_and_persisted() {
+fn etcd_tunnel_can_be_disabled_by_flag_environment_kernel_parameter_or_config_file() {
     let dir = tempfile::tempdir().unwrap();
     let read = |flags: &str, sources: SettingsSources| {
         settings(&mk_args(&format!("--state-dir {} {flags}", dir.path().display())), &sources)

@@ -35,7 +35,7 @@ fn reported_macs(interfaces: &str, boot_mac: &str) -> Vec<String> {
 }
 
 #[test]
-fn physical_ports_are_reported_without_virtual_functions() {
+fn physical_network_interfaces_are_reported_but_sriov_virtual_functions_are_not() {
     let boot = |seed: u8, port: &str, function: &str| {
         let line = |n| {
             format!(
@@ -86,7 +86,7 @@ fn mac_addresses_are_ignored_if_they_may_change_or_be_shared_with_other_machines
 }
 
 #[test]
-fn every_kind_of_physical_port_is_reported() {
+fn every_kind_of_physical_network_interface_is_reported() {
     let guid = "00:02:c9:03:00:31:78:f2";
     let infiniband = format!("ib0 80:00:02:08:fe:80:00:00:00:00:00:00:{guid} driver:mlx5_core");
     for (interfaces, boot_mac, macs) in [

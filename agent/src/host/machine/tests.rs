@@ -31,7 +31,7 @@ fn mk_tagged(tag: &str) -> std::process::Child {
 }
 
 #[tokio::test]
-async fn output_is_streamed_and_stdout_captured_separately() {
+async fn both_stdout_and_stderr_are_streamed_but_only_stdout_is_returned() {
     let mut live = Vec::new();
     let call = mk_call("echo one; echo two >&2; echo three; exit 4", Duration::from_secs(60));
     let output = mk_machine().run(call, &mut |line| live.push(line.to_owned())).await.unwrap();
@@ -101,7 +101,7 @@ fn kubeadm_and_package_managers_are_classified_as_unsafe_to_kill() {
 }
 
 #[tokio::test]
-async fn orphan_cleanup_kills_only_processes_started_by_this_agent() {
+async fn cleanup_of_orphaned_processes_does_not_kill_those_of_another_agent() {
     let (mut ours, mut theirs) = (mk_tagged("orphan-test"), mk_tagged("another-agent"));
     // The child stays a zombie until it is reaped here, as init would reap an orphan.
     let reaper = std::thread::spawn(move || ours.wait().unwrap());
@@ -113,7 +113,7 @@ async fn orphan_cleanup_kills_only_processes_started_by_this_agent() {
 }
 
 #[tokio::test]
-async fn orphan_cleanup_does_not_kill_daemons() {
+async fn cleanup_of_orphaned_processes_does_not_kill_daemons() {
     let machine = mk_machine();
     let mut daemon = mk_tagged("daemon-test");
     process::terminate_tagged("daemon-test", &["kubeadm", "kubectl"]).await;
@@ -125,7 +125,7 @@ async fn orphan_cleanup_does_not_kill_daemons() {
 
 #[test]
 #[ignore = "e2e: needs root"]
-fn process_counts_as_running_only_if_it_runs_as_root_in_the_host_pid_namespace() {
+fn process_lookup_finds_only_root_processes_in_the_host_pid_namespace() {
     let dir = tempfile::tempdir().unwrap();
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let cases = [("env", true), ("setpriv --reuid=65534", false), ("unshare --pid --kill-child", false)];

@@ -43,7 +43,7 @@ async fn write_archive(dir: &Path, name: &str, architecture: &str) {
 #[tokio::test]
 #[ignore = "e2e: needs root and containerd"]
 #[expect(clippy::disallowed_methods, reason = "the test reads the lab path from the environment")]
-async fn lab_image_state_detects_wrong_architecture() {
+async fn image_for_another_architecture_is_detected_in_a_real_containerd() {
     const NAME: &str = "registry.example/pause:1";
     let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let temp_dir = tempfile::tempdir().unwrap();

@@ -98,7 +98,7 @@ fn only_preflight_failures_count_as_leaving_the_machine_unchanged() {
 }
 
 #[test]
-fn diagnosis_message_omits_stack_trace_and_hint() {
+fn kubeadm_error_is_extracted_without_the_stack_trace_that_follows_it() {
     let runs = recorded();
     let diagnosis = diagnose(runs["fail-control-plane-rejoin-reimaged-with-stale-etcd-member"].lines()).unwrap();
     assert_eq!(diagnosis.phase.as_deref(), Some("etcd-join"));

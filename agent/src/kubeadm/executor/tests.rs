@@ -213,7 +213,7 @@ fn failing(phase: &str, message: &str) -> (&'static str, i32, Vec<String>) {
 }
 
 #[tokio::test]
-async fn join_writes_files_and_reports_phases_and_redacted_output() {
+async fn successful_join_reports_each_kubeadm_phase_and_redacts_secrets_in_the_output() {
     let lines = ["[preflight] Running pre-flight checks", "[kubelet-start] hunter2-hunter2 abcdef.0123456789abcdef"];
     let host = Arc::new(FakeHost {
         answers: vec![("kubeadm join", 0, lines.map(str::to_owned).to_vec())],
@@ -246,7 +246,7 @@ async fn preflight_failure_deletes_the_ca_key_but_does_not_reset_the_machine() {
 }
 
 #[tokio::test]
-async fn failure_after_preflight_triggers_reset() {
+async fn machine_is_reset_if_the_join_fails_after_preflight() {
     let host = Arc::new(FakeHost {
         answers: vec![failing("kubelet-wait-bootstrap", "failed while waiting for TLS bootstrap: hunter2-hunter2")],
         leaves: Some("/etc/kubernetes/bootstrap-kubelet.conf"),
@@ -320,7 +320,7 @@ async fn later_join_step_reuses_the_kubeadm_config_written_by_an_earlier_step() 
 }
 
 #[tokio::test]
-async fn interrupted_join_runs_only_remaining_phases_if_resumed_and_resets_the_machine_if_abandoned() {
+async fn resumed_join_runs_only_the_remaining_kubeadm_phases() {
     let calls = async |kind, mode| {
         let host = Arc::new(FakeHost::default());
         let (outcome, ..) = execute(&host, mk_job(kind, mode, mk_payload())).await;
@@ -351,7 +351,7 @@ async fn command_arguments_never_contain_secrets() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn waiting_for_node_readiness_reports_each_status_change_once_and_can_be_cancelled() {
+async fn unchanged_node_status_is_reported_only_once_while_waiting_for_readiness() {
     let json = r#"{"metadata":{"uid":"u"},"status":{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","message":"cni"}]}}"#;
     let host = Arc::new(FakeHost { api: Some((200, json.to_owned())), missing: "kubectl", ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());

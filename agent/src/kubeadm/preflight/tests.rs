@@ -28,7 +28,7 @@ fn reset_is_not_suggested_if_etcd_data_exists() {
 }
 
 #[test]
-fn join_phases_parses_only_top_level_phases() {
+fn only_top_level_phases_are_parsed_from_the_kubeadm_join_help_text() {
     let help = |phases: &[&str]| {
         let mut lines = vec!["The \"join\" command executes the following phases:".to_owned(), "```".to_owned()];
         lines.extend(phases.iter().map(|phase| format!("{phase}   Does something")));

@@ -63,7 +63,7 @@ async fn configured_cri_socket_is_used_by_preflight_and_reset() {
 }
 
 #[tokio::test]
-async fn non_empty_etcd_directory_is_reported_but_not_as_a_leftover_of_an_earlier_join() {
+async fn control_plane_fails_preflight_if_its_etcd_data_directory_is_not_empty() {
     let host = TestHost::new();
     fs::create_dir_all(host.at("/var/lib/etcd/lost+found")).unwrap();
     let report = host.preflight(&control_plane()).await;
@@ -144,7 +144,7 @@ async fn snap_binaries_are_reported_with_hint_to_install_packages() {
 }
 
 #[tokio::test]
-async fn problems_missed_by_kubeadm_are_reported_with_hints() {
+async fn preflight_reports_problems_that_kubeadm_does_not_check_and_suggests_fixes() {
     type Row = (fn(&TestHost, &mut Requirements), &'static str, &'static str, bool);
     const DROP_IN: &str = "/etc/systemd/system/kubelet.service.d/20-old.conf";
     const SWAPS: &str = "Filename\n/swapfile file\n";

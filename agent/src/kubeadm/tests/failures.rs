@@ -116,7 +116,7 @@ fn listing(host: &TestHost) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn preexisting_files_are_restored_after_automatic_reset() {
+async fn files_that_existed_before_a_failed_join_are_restored_after_the_reset() {
     let host = failing();
     let own = ["/etc/kubernetes/pki/oidc-ca.crt", "/etc/kubernetes/pki/encryption.yaml"];
     own.iter().for_each(|path| host.write(path, "the image's"));
@@ -267,7 +267,7 @@ async fn certificate_renewal_is_refused_while_kubeadm_is_running() {
 }
 
 #[tokio::test]
-async fn adopting_a_restored_control_plane_requires_a_reachable_etcd_without_alarms() {
+async fn restored_control_plane_is_accepted_only_if_its_etcd_responds_and_has_no_alarms() {
     let host = TestHost::new();
     for name in ["admin.conf", "kubelet.conf", "manifests/kube-apiserver.yaml", "manifests/etcd.yaml"] {
         host.write(&format!("/etc/kubernetes/{name}"), "");

@@ -110,7 +110,7 @@ async fn conflicts_between_machine_and_cluster_network_settings_produce_warnings
 }
 
 #[tokio::test]
-async fn unreachable_services_needed_for_the_join_produce_warnings() {
+async fn preflight_warns_if_a_service_that_the_join_needs_is_unreachable() {
     assert_each_warns(&[
         (
             |_, requirements| endpoint(requirements, Stage::Later, CLOSED),
@@ -198,7 +198,7 @@ async fn system_settings_that_break_pods_produce_warnings() {
 }
 
 #[tokio::test]
-async fn bad_mounts_and_boot_time_settings_produce_warnings() {
+async fn preflight_warns_about_unsuitable_mounts_and_settings_that_take_effect_at_the_next_boot() {
     const ZRAM: &str = "/usr/lib/systemd/zram-generator.conf";
     const DPHYS: &str = "/etc/systemd/system/multi-user.target.wants/dphys-swapfile.service";
     assert_each_warns(&[
@@ -244,7 +244,7 @@ async fn correctly_configured_machine_has_no_findings() {
 }
 
 #[tokio::test]
-async fn containerd_mirror_is_recognised_only_if_hosts_toml_is_under_config_path_for_that_registry() {
+async fn preflight_warns_about_an_unreachable_registry_unless_containerd_has_a_mirror_for_it() {
     for (config_path, file, expected) in [
         ("", "certs.d/127.0.0.1:1", Some("config_path")),
         ("/etc/containerd/certs.d", "certs.d/docker.io", Some("HTTPS_PROXY")),

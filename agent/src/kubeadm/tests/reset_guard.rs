@@ -75,7 +75,7 @@ async fn forced_reset_is_refused_while_kubeadm_is_running() {
 }
 
 #[tokio::test]
-async fn failed_init_is_reset_and_etcd_data_is_backed_up() {
+async fn etcd_data_is_backed_up_when_the_machine_is_reset_after_a_failed_kubeadm_init() {
     let host = failing();
     host.stub_with("kubeadm init --config", |host, _| {
         host.write(DATABASE, "data");

@@ -43,7 +43,7 @@ fn api_server_address_is_derived_from_its_bind_address_and_port() {
 }
 
 #[test]
-fn etcd_address_prefers_loopback_listener() {
+fn tunnel_connects_to_etcd_on_loopback_if_etcd_listens_there_with_tls() {
     let (kubeadm, _root) = machine();
     assert_eq!(etcd_address(kubeadm.host.as_ref()), "127.0.0.1:2379");
     for (urls, expected) in [

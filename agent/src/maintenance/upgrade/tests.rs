@@ -87,7 +87,7 @@ fn running(host: &Scripted) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fetch_job_installs_nothing_and_pulls_only_the_required_images() {
+async fn preparing_an_upgrade_pulls_only_the_required_images_and_installs_nothing() {
     let of_worker = vec!["r/kube-proxy:1", "r/pause:3"];
     for (is_control_plane, images) in
         [(false, of_worker.clone()), (true, [vec!["r/etcd:3.5.26-0", "r/etcd:3.6.5-0"], of_worker].concat())]
@@ -125,7 +125,7 @@ async fn file_with_wrong_digest_is_never_run_or_imported() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fetch_job_detects_problems_that_would_block_the_upgrade_and_suggests_a_fix() {
+async fn preparing_an_upgrade_reports_problems_that_would_block_it() {
     type InjectFault = fn(&mut World, &mut Target);
     let cases: [(InjectFault, &str); 7] = [
         (|_, target| target.version = "v1.35.0".to_owned(), "add the v1.35 repository on this machine"),
@@ -151,7 +151,7 @@ async fn fetch_job_detects_problems_that_would_block_the_upgrade_and_suggests_a_
 }
 
 #[tokio::test(start_paused = true)]
-async fn control_plane_upgrade_runs_preflight_then_restarts_pods_once_then_runs_kubeadm() {
+async fn control_plane_upgrade_restarts_the_static_pods_before_it_runs_kubeadm_upgrade_apply() {
     let (host, target) = mk_machine(true);
     execute(&host, UpgradeControlPlane, &target).await.unwrap();
     let expected = [
@@ -244,7 +244,7 @@ async fn etcd_is_never_downgraded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unhealthy_upgrade_is_rolled_back_but_a_working_etcd_keeps_its_new_manifest() {
+async fn failed_control_plane_upgrade_rolls_back_etcd_only_if_etcd_itself_is_broken() {
     for (broken, etcd) in [("r/etcd:3.6.5-0", "3.5.21-0"), ("r/kube-apiserver:v1.34.3", "3.6.5-0")] {
         let (host, target) = mk_machine(true);
         broken.clone_into(&mut host.world().broken);
@@ -259,7 +259,7 @@ async fn unhealthy_upgrade_is_rolled_back_but_a_working_etcd_keeps_its_new_manif
 }
 
 #[tokio::test(start_paused = true)]
-async fn new_etcd_manifest_is_reapplied_if_rollback_fails() {
+async fn etcd_returns_to_the_new_version_if_it_is_still_unhealthy_after_a_rollback() {
     let (host, target) = mk_machine(true);
     host.world().broken = "r/etcd".to_owned();
     let failure = execute(&host, UpgradeControlPlane, &target).await.unwrap_err();
@@ -268,7 +268,7 @@ async fn new_etcd_manifest_is_reapplied_if_rollback_fails() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn broken_kubelet_is_rolled_back_and_retry_succeeds() {
+async fn kubelet_upgrade_is_rolled_back_if_the_new_kubelet_is_broken() {
     for broken in [NEW.to_owned(), format!("{NEW} true")] {
         let (host, target) = mk_machine(true);
         execute(&host, UpgradeControlPlane, &target).await.unwrap();
@@ -298,14 +298,14 @@ async fn crash_when(kind: JobKind, broken: &str, is_so: fn(&World) -> bool) -> (
 }
 
 #[tokio::test(start_paused = true)]
-async fn sole_control_plane_recovers_from_broken_kubelet_after_agent_crash() {
+async fn single_control_plane_node_recovers_if_the_agent_crashes_during_a_failing_kubelet_upgrade() {
     let (host, target) = crash_when(UpgradeKubelet, NEW, |world| world.running.is_empty()).await;
     execute(&host, UpgradeKubelet, &target).await.unwrap_err();
     assert_eq!(host.world().running.len(), 4);
 }
 
 #[tokio::test(start_paused = true)]
-async fn interrupted_pod_restart_is_deferred_to_the_next_upgrade_job_if_the_kubelet_is_running_again() {
+async fn restarted_agent_does_not_restart_static_pods_until_the_upgrade_is_retried() {
     let has_new_file = |world: &World| world.file(&ETCD.manifest()).contains("3.5.26");
     let (host, target) = crash_when(UpgradeEtcd, "", has_new_file).await;
     host.world().start_kubelet();
@@ -374,7 +374,7 @@ async fn upgrade_resumes_after_crash_or_power_loss_at_any_point() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn kubeadm_create_job_preflight_check_is_retried_until_the_controller_manager_recovers() {
+async fn upgrade_retries_kubeadm_preflight_if_its_health_check_job_times_out() {
     let (host, target) = mk_machine(true);
     host.world().refusal = Some(("phase preflight", "[ERROR CreateJob]: Job did not complete in 15s"));
     let leads_again = async {

@@ -274,7 +274,7 @@ proptest! {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn jobs_are_journalled_and_run_once_and_the_join_completes_for_any_sequence_of_events(events in prop::collection::vec(event(), 1..80)) {
+    fn join_eventually_completes_after_any_sequence_of_events(events in prop::collection::vec(event(), 1..80)) {
         let mut world = World::new();
         for event in &events {
             world.act(event);

@@ -42,7 +42,7 @@ fn unreported_results_are_sent_in_batches_that_fit_in_the_send_queue() {
 }
 
 #[test]
-fn result_lost_by_server_is_resent_once_per_stream() {
+fn agent_resends_a_result_only_once_per_connection_if_the_server_has_lost_it() {
     let instruction = mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
     driver.opened();

@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn single_or_empty_server_list_selects_index_zero() {
+    fn index_zero_is_selected_if_there_is_at_most_one_server() {
         assert_eq!(
             [(0, 0), (0, 1), (1, 1), (2, 1)].map(|(named, all)| ServerOrder::new(7, 7).next(5, named, all)),
             [0; 4]

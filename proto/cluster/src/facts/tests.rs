@@ -16,7 +16,7 @@ fn json_uses_camel_case_and_omits_empty_fields() {
 }
 
 #[test]
-fn unknown_json_fields_are_ignored_by_from_newer_but_rejected_by_plain_deserialisation() {
+fn unknown_json_fields_from_a_newer_agent_are_ignored() {
     let reported =
         r#"{"kernel":"6.1","tpm":{"version":[2,0]},"findings":[{"check":"Swap","fatal":true,"lines":["a"]}]}"#;
     let report: Preflight = crate::json::from_newer(reported).unwrap();
@@ -77,7 +77,7 @@ fn all_strings_and_lists_are_truncated_to_their_limits() {
 }
 
 #[test]
-fn normalising_a_preflight_report_keeps_fatal_findings_and_sets_the_clock_offset() {
+fn truncating_an_oversized_preflight_report_keeps_its_fatal_findings() {
     let mut findings = vec![finding("Swap", false); LIST_MAX];
     findings.push(Finding { message: "x".repeat(TEXT_MAX + 1), ..finding("Leftovers", true) });
     let report = Preflight { findings, agent_unix_ms: 400, clock_offset_ms: 7, ..Preflight::default() }.accepted(1000);
@@ -86,7 +86,7 @@ fn normalising_a_preflight_report_keeps_fatal_findings_and_sets_the_clock_offset
 }
 
 #[test]
-fn display_rows_omit_empty_and_unlabelled_fields() {
+fn preflight_report_is_displayed_without_its_empty_and_internal_fields() {
     let report = Preflight {
         agent_unix_ms: 1,
         swap_on: true,
@@ -106,7 +106,7 @@ fn display_rows_omit_empty_and_unlabelled_fields() {
 }
 
 #[test]
-fn each_fact_is_classified_by_whether_it_identifies_the_machine() {
+fn every_machine_fact_is_classified_as_identifying_or_non_identifying() {
     let facts = json!({ "hostname": "n1", "product": "box", "macs": ["a", "b"], "labels": { "site": "rome" } });
     let facts: Facts = serde_json::from_value(facts).unwrap();
     let reported: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();

@@ -100,7 +100,7 @@ pub enum VerifyError {
     },
     /// The path does not have exactly one intermediate between the leaf and the root.
     #[error(
-        "the certificate must be issued by one intermediate under the fleet root, but the chain has {intermediates}"
+        "the certificate chain must have exactly one intermediate CA below the fleet's root, but has {intermediates}"
     )]
     Depth {
         /// The number of certificates between the leaf and the root.
@@ -152,7 +152,7 @@ pub enum VerifyError {
     #[error("the server is a learner: only voters serve agents and users")]
     NotAVoter,
     /// The signature does not match the accompanying certificate.
-    #[error("the signature does not match the server's certificate")]
+    #[error("the audit log signature does not match the server's certificate")]
     Signature,
     /// No trust anchor is configured.
     #[error("cannot verify client certificates: no intermediate CA is configured as a trust anchor")]

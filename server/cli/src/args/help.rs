@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn every_help_page_points_to_global_options_page() {
+    fn help_pages_refer_to_a_separate_page_for_the_global_options() {
         for line in ["muster --help", "muster status --help", "muster server token create -h"] {
             let help = help(line);
             assert!(!help.contains("--no-color") && help.contains("muster help options"), "{help}");

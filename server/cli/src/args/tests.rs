@@ -29,7 +29,7 @@ fn clap_definition_is_valid() {
 }
 
 #[test]
-fn serve_and_storage_parse_config_option_as_the_server_configuration_file() {
+fn config_flag_selects_the_server_config_file_for_the_serve_and_storage_commands() {
     let Command::Serve(args) = command("serve --config /etc/x.toml --print-config") else { panic!() };
     assert_eq!((args.config.unwrap().to_str(), args.print_config), (Some("/etc/x.toml"), true));
     let Command::Serve(args) = command("serve") else { panic!() };
@@ -43,7 +43,7 @@ fn serve_and_storage_parse_config_option_as_the_server_configuration_file() {
 }
 
 #[test]
-fn demo_applies_defaults_and_rejects_conflicting_options() {
+fn demo_command_applies_defaults_and_rejects_conflicting_options() {
     let Command::Demo(args) = command("demo") else { panic!() };
     assert_eq!((args.nodes, args.control_planes, args.servers, args.fault), (11, 3, 3, None));
     let Command::Demo(args) = command("demo --nodes 1000 --on-fleet --fault machines-restart") else { panic!() };
@@ -122,7 +122,7 @@ fn token_subcommands_parse() {
 }
 
 #[test]
-fn get_accepts_singular_and_plural_kinds() {
+fn get_command_accepts_singular_and_plural_resource_names() {
     let kinds = [
         ("nodes", "node", Kind::Nodes),
         ("clusters", "cluster", Kind::Clusters),
@@ -149,7 +149,7 @@ fn get_accepts_singular_and_plural_kinds() {
 }
 
 #[test]
-fn wait_parses_subject_and_condition() {
+fn wait_command_accepts_a_resource_and_a_condition() {
     let Command::Wait(args) = command("wait node/7f3c --for phase=Ready --timeout 30m") else { panic!() };
     assert_eq!((args.subject, args.condition), (Subject::Node("7f3c".into()), Condition::Phase("Ready".into())));
     let cli = parse("wait cluster/prod --for control-planes=3,workers=40 --timeout 45m").unwrap();
@@ -165,7 +165,7 @@ fn wait_parses_subject_and_condition() {
 }
 
 #[test]
-fn events_and_logs_options_parse() {
+fn options_of_the_events_and_logs_commands_are_parsed() {
     let Command::Events(args) = command("events -w --since 1h --node 7f") else { panic!() };
     assert_eq!(
         (args.watch, args.since, args.node.as_deref()),
@@ -237,7 +237,7 @@ fn server_subcommands_parse_and_do_not_conflict_with_the_global_server_option() 
 }
 
 #[test]
-fn pin_status_describe_version_help_completion_manual_and_snippet_commands_parse() {
+fn arguments_of_the_informational_commands_are_parsed() {
     assert!(matches!(command("pin ca.crt"), Command::Pin(args) if args.file.to_str() == Some("ca.crt")));
     assert!(matches!(command("status"), Command::Status));
     assert!(matches!(command("describe node 7f"), Command::Describe(args) if args.id.as_deref() == Some("7f")));
@@ -280,7 +280,7 @@ fn durations_use_kubectl_syntax() {
 }
 
 #[test]
-fn doctor_and_support_options_parse() {
+fn options_of_the_doctor_and_support_commands_are_parsed() {
     let cli = parse("doctor --settings /etc/x.toml --config /c.toml").unwrap();
     assert_eq!(cli.globals.config.unwrap().to_str(), Some("/c.toml"));
     let Command::Doctor(args) = cli.command else { panic!() };

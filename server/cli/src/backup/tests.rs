@@ -170,7 +170,7 @@ async fn incomplete_backup_leaves_no_files() {
 }
 
 #[tokio::test]
-async fn verify_reports_distinct_errors_for_corrupt_truncated_forged_and_unrelated_files() {
+async fn backup_verification_distinguishes_corrupt_truncated_forged_and_unrelated_files() {
     let fixture = BackupFixture::new();
     fixture.run("backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
     let whole = std::fs::read(fixture.backup()).unwrap();

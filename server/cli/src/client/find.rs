@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn lookup_returns_the_only_candidate_or_fails_if_there_is_none() {
+    fn lookup_by_id_prefix_returns_the_single_match_and_fails_if_nothing_matches() {
         assert_eq!(find("7f", &[("7f3c", "n1")]), Ok("7f3c"));
         let failure = find("7f", &[]).unwrap_err();
         assert_eq!(

@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn server_list_is_taken_from_a_response_confirmed_by_quorum() {
+    fn server_addresses_are_read_from_the_response_metadata() {
         let both = metadata_from(&[(SERVERS_KEY, "https://a:9445,https://b:9445")]);
         assert_eq!((both.servers.len(), both.warning()), (2, None));
         assert_eq!(metadata_from(&[]), ResponseMetadata::default());

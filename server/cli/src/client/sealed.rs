@@ -19,7 +19,7 @@ const REASON_MAX: usize = 300;
 /// A server's explanation of why it is sealed. The text is fetched over plain HTTP without sending
 /// credentials, so it is unauthenticated.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the server is sealed: {0} (unauthenticated: reported without TLS)")]
+#[error("the server is sealed: {0} (this reason was received without TLS, so it is unverified)")]
 pub(super) struct Sealed(pub(super) String);
 
 /// Fetches the reason why a server is sealed. Returns `None` if the endpoint is not a sealed
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seal_reason_is_parsed_only_from_the_health_page_of_a_sealed_server() {
+    fn reason_why_a_server_is_sealed_is_read_from_its_health_page() {
         let page =
             "HTTP/1.1 503 Service Unavailable\r\n\r\n[+]main-loop ok\n[-]seal failed: no key\nreadyz check failed\n";
         assert_eq!(reason(page), Some(Sealed("no key".to_owned())));

@@ -297,7 +297,7 @@ impl Session {
 
     async fn channel(&self, within: Duration) -> Result<Channel, Failure> {
         let Some(server) = self.servers.get(self.current.get()) else {
-            return Err(Failure::new(Exit::Invalid, "the context lists no servers"));
+            return Err(Failure::new(Exit::Invalid, "the selected Muster context lists no servers"));
         };
         let connecting = async {
             match &self.tls {

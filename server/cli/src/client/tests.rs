@@ -128,7 +128,7 @@ async fn node_certificate_is_rejected_by_admin_api() {
 }
 
 #[tokio::test]
-async fn probe_detects_rejected_client_certificate() {
+async fn client_detects_that_the_server_rejects_its_certificate() {
     let fleet = mk_fleet("f1");
     let url = serve(&fleet, mk_fake()).await;
     for (role, refused) in [(Role::Node, Some(Exit::NotAllowed)), (Role::User, None)] {
@@ -150,7 +150,7 @@ async fn unreachable_server_is_skipped() {
 }
 
 #[tokio::test]
-async fn untrusted_server_is_skipped_and_is_reported_only_if_no_other_server_works() {
+async fn untrusted_server_causes_an_error_only_if_no_other_server_works() {
     let (directory, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let (foreign, live) = (serve(&mk_fleet("f2"), mk_fake()).await, serve(&fleet, mk_fake()).await);
     let session = mk_session(directory.path(), &[&foreign, &live], &fleet, Role::User).unwrap();

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn completion_uses_context_and_cluster_from_command_line() {
+    fn shell_completion_uses_the_context_and_cluster_flags_already_typed() {
         let wanted = NameCompletion::at_end_of("muster --context=lab node lock --cluster prod n").unwrap();
         assert_eq!((wanted.globals.context.as_deref(), wanted.globals.cluster.as_deref()), (Some("lab"), Some("prod")));
     }

@@ -158,7 +158,7 @@ pub(crate) fn print_token(
 /// Returns [`Exit::Usage`] for that format.
 pub(crate) fn reject_name_format(console: &Console) -> Result<(), Failure> {
     match console.format {
-        Format::Name => Err(Failure::new(Exit::Usage, "-o name would lose the token, which is shown only once")),
+        Format::Name => Err(Failure::new(Exit::Usage, "-o name would omit the token, which is shown only once")),
         Format::Json | Format::Yaml | Format::Table | Format::Wide => Ok(()),
     }
 }
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn agent_parses_enrolment_command() {
+    fn generated_enrolment_command_is_a_valid_agent_command_line() {
         use clap::Parser as _;
         let line = mk_endpoint(&["https://192.0.2.1:9443", "https://192.0.2.2:9443"]).line(&mk_token());
         let (_, command) = line.split_once(" | ").unwrap();

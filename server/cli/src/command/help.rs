@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn manual_writes_pages_for_both_binaries() {
+    fn man_pages_are_generated_for_both_muster_and_the_agent() {
         let directory = tempfile::tempdir().unwrap();
         let args = ManualArgs { directory: directory.path().join("man1") };
         manual(&args, <muster_agent::cli::Cli as clap::CommandFactory>::command()).unwrap();
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn help_resolves_commands_subcommands_and_topics() {
+    fn help_command_finds_the_page_for_a_command_subcommand_or_topic() {
         assert!(help(&[]).unwrap().contains("join-command"));
         assert!(help(&["node", "approve"]).unwrap().contains("--fingerprint"));
         assert!(help(&["options"]).unwrap().contains("--context"));

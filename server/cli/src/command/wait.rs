@@ -87,7 +87,7 @@ fn check(all: &[muster_proto::admin::v1::Condition], kind: &'static str) -> Resu
     match show::find_condition(all, kind) {
         Some(condition) if show::is_healthy(condition) => Ok(show::condition_summary(condition)),
         Some(condition) => Err(show::condition_summary(condition)),
-        None => Err(format!("{kind} is not reported yet")),
+        None => Err(format!("condition {kind} is not reported yet")),
     }
 }
 

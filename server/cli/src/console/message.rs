@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_canonical_and_starts_with_version_and_kind() {
+    fn json_output_starts_with_the_api_version_and_kind() {
         assert_eq!(
             json_line(&Document::new("LockList", &mk_locks())).unwrap(),
             concat!(

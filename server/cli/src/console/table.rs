@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn colour_applies_to_correct_cell_when_text_repeats() {
+    fn only_the_highlighted_cell_is_coloured_when_another_cell_has_the_same_text() {
         let mut table = Table::new(["NAME", "PHASE"]);
         table.row(["Ready".to_owned(), "Ready".to_owned()]).highlight("PHASE", Some(CellColour::Good));
         assert_eq!(table.render_rows(true), "Ready   \u{1b}[32mReady\u{1b}[0m\n");

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn new_configuration_file_is_private_and_makes_the_context_current() {
+    fn new_configuration_file_is_readable_only_by_its_owner() {
         let (_directory, path) = mk_path();
         assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::Written);
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn writing_same_context_is_idempotent() {
+    fn writing_the_same_context_again_leaves_the_file_unchanged() {
         let (_directory, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let before = fs::read(&path).unwrap();
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn context_pin_is_replaced_only_if_it_matches_the_previous_root_ca() {
+    fn saved_ca_hash_is_updated_only_if_it_is_the_hash_of_the_previous_root_ca() {
         let (_directory, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let next = Context { ca_hash: "sha256:11".into(), ..mk_context("a") };

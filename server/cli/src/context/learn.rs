@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn reported_servers_are_saved_only_in_the_selected_context() {
+    fn server_addresses_from_a_response_are_saved_only_in_the_current_context() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("config.toml");
         let context = "ca_hash = \"x\"\ncertificate = \"c\"\nkey = \"k\"\n";

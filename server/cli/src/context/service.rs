@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn root_uses_a_private_copy_of_the_service_context_and_ignores_the_paths_in_it() {
+    fn root_user_reads_credentials_from_a_private_copy_of_the_muster_service_config() {
         let (_top, service, root) = server_host();
         assert!(config_exists(&Globals::default(), &root));
         let context = choose(&Globals::default(), &root).unwrap();
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn service_context_is_used_only_by_root_and_only_if_root_has_no_config_of_its_own() {
+    fn root_user_falls_back_to_the_muster_service_config_only_if_it_has_no_config_of_its_own() {
         let (top, service, root) = server_host();
         let user = Environment { service: None, ..root.clone() };
         assert!(choose(&Globals::default(), &user).unwrap_err().next.unwrap().contains("as root"));
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn kubeconfig_that_refers_to_the_copied_service_context_works_after_a_reboot() {
+    fn copy_of_the_muster_service_config_is_recreated_after_it_is_deleted() {
         let (_top, service, root) = server_host();
         let kubectl = Globals { config: Some(service.path()), context: Some("local".into()), ..Globals::default() };
         choose(&kubectl, &root).unwrap();
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_modify_only_a_copy_of_the_service_context_that_is_refreshed_if_the_original_changes() {
+    fn cli_never_writes_to_the_config_directory_of_the_muster_service() {
         let (_top, service, root) = server_host();
         let globals = Globals::default();
         choose(&globals, &root).unwrap();
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn symlinks_fifos_and_oversized_files_are_rejected() {
+    fn config_file_is_rejected_if_it_is_a_symlink_or_a_fifo_or_is_too_large() {
         let traps: [fn(&Path, &Path); 3] = [
             |path, secret| symlink(secret, path).unwrap(),
             |path, _| rustix::fs::mkfifoat(rustix::fs::CWD, path, rustix::fs::Mode::RWXU).unwrap(),

@@ -69,10 +69,10 @@ pub struct Viewer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SignInError {
     /// The code does not exist, was already used, or has expired.
-    #[error("This link was already used or has expired.")]
+    #[error("This sign-in link was already used or has expired.")]
     Unknown,
     /// Too many invalid codes came from the client's network, which suggests guessing.
-    #[error("Too many invalid codes came from your network. Try again in a minute.")]
+    #[error("Too many invalid sign-in codes came from your network. Try again in a minute.")]
     TooMany,
 }
 

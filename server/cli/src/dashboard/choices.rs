@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn only_administrator_can_approve_or_unlock_control_plane() {
+    fn only_an_administrator_can_approve_or_unlock_a_control_plane_node() {
         let fleet_cache = FleetCache::default();
         let pools =
             vec![Pool::new("cp", muster_cluster::Role::ControlPlane), Pool::new("w", muster_cluster::Role::Worker)];
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn approval_form_suggests_the_host_name_unless_the_machine_has_a_former_or_listed_name() {
+    fn approval_form_suggests_the_previous_name_of_a_returning_machine() {
         let offer = Some(muster_proto::admin::v1::NameSuggestion { name: "a1".into(), ..Default::default() });
         let new = Node { offer, ..mk_node(1, "PendingApproval") };
         let back = Node { has_duplicate_hardware: true, previous_name: "w-1".into(), ..new.clone() };
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn approving_a_removed_machine_requires_choosing_between_undo_and_joining_as_new() {
+    fn approval_form_offers_to_restore_a_removed_machine_or_to_add_it_as_a_new_node() {
         let removed = Node { restorable_name: "w-1".into(), ..mk_node(1, "PendingApproval") };
         assert_eq!(values(duplicate_hardware_options(&removed)), ["", "undo", "anew"]);
     }

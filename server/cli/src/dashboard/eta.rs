@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn control_planes_that_joined_earlier_do_not_skew_the_estimate_for_workers() {
+    fn estimated_time_for_workers_to_join_is_not_skewed_by_earlier_control_plane_joins() {
         let workers = (0..2000).map(|number| (280 + number / 10, 300 + number / 10));
         let machines: Vec<(u64, u64)> = [(0, 20), (20, 40), (40, 60)].into_iter().chain(workers).collect();
         for now in [310, 400, 440, 460, 480, 490, 498] {
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn estimate_for_a_machine_that_started_late_uses_the_join_time_of_the_others() {
+    fn remaining_join_time_of_a_machine_is_estimated_from_how_long_other_machines_took() {
         let machines: Vec<(u64, u64)> =
             (0..39).map(|number| (number / 8, 60 + number / 8)).chain([(55, 115)]).collect();
         assert_eq!([65, 75].map(|now| estimate(&machines, now)), [Some(50), Some(40)]);

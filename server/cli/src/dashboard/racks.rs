@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn tiles_are_grouped_by_rack_or_else_pool() {
+    fn machines_are_grouped_by_rack_and_those_without_a_rack_are_grouped_by_pool() {
         let fleet_cache = FleetCache::default();
         let mut gpu = Pool::new("gpu", Role::Worker);
         gpu.labels.insert("example.org/rack".into(), "r3".into());
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn tiles_follow_inventory_order_if_machines_have_no_rack_unit_labels() {
+    fn machines_without_a_rack_position_are_shown_in_the_order_in_which_their_pool_lists_them() {
         let fleet_cache = FleetCache::default();
         let mut pool = Pool::new("w", Role::Worker);
         pool.nodes = serde_json::from_str(r#"[{"name": "w-000003"}, {"name": "w-000001"}]"#).unwrap();
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn tiles_are_grouped_by_pool_if_there_are_too_many_racks() {
+    fn machines_are_grouped_by_pool_if_there_are_too_many_racks() {
         let fleet_cache = FleetCache::default();
         add(&fleet_cache, (0..=RACKS_MAX).map(|number| mk_racked(number, &format!("r{number}"), 1)));
         assert_eq!(picture(&fleet_cache).len(), 1);

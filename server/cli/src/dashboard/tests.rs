@@ -174,7 +174,7 @@ pub(super) fn add_with(fleet_cache: &FleetCache, pools: Vec<Pool>, nodes: impl I
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn sign_in_link_works_once_and_foreign_origins_are_rejected() {
+async fn sign_in_link_cannot_be_used_twice() {
     let pages = mk_open().await;
     let (status, headers, text) = pages.get("/").await;
     assert!(status == 200 && text.contains(">Fleet</h1>"), "{text}");
@@ -288,7 +288,7 @@ async fn approval_and_token_forms_are_rejected_if_no_pool_is_selected() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn grouped_row_links_to_exactly_its_machines() {
+async fn row_for_a_group_of_machines_links_to_a_list_of_only_those_machines() {
     let pages = mk_open().await;
     let of_pool = |pool: &'static str| move |number| Node { pool: pool.into(), ..mk_node(number, "Ready") };
     add(&pages.fleet_cache, (0..10).map(of_pool("w")).chain((10..30).map(of_pool("w-large"))));
@@ -362,7 +362,7 @@ async fn offered_actions_match_user_role() {
 }
 
 #[tokio::test]
-async fn sign_out_clears_cookie_and_ends_change_stream() {
+async fn signing_out_clears_the_session_cookie() {
     let (pages, over) = mk_seen_by(Role::Viewer);
     let hears = pages.get("/changes");
     let leave = pages.post("/sign-out", "", "https://127.0.0.1:8000");
@@ -387,7 +387,7 @@ async fn machine_page_loads_when_log_request_times_out() {
 }
 
 #[tokio::test]
-async fn cache_drops_a_removed_node_and_adds_it_back_if_the_watch_reports_it_again() {
+async fn removed_node_is_cached_again_if_the_server_reports_it_again() {
     let fleet_cache = FleetCache::default();
     let put = || Update::Put("000001".into(), Box::new(Item::Node(mk_node(1, "Ready"))));
     fleet_cache.change(|records| records.update(put()));
@@ -401,7 +401,7 @@ async fn cache_drops_a_removed_node_and_adds_it_back_if_the_watch_reports_it_aga
 
 #[tokio::test]
 #[ignore = "e2e: needs IPv6"]
-async fn listen_fails_if_ipv6_port_is_taken() {
+async fn dashboard_fails_to_listen_if_its_port_is_in_use_on_the_ipv6_loopback_address() {
     let other = std::net::TcpListener::bind("[::1]:0").unwrap();
     assert!(super::listen(other.local_addr().unwrap().port()).await.is_err());
 }

@@ -154,7 +154,7 @@ fn server_is_reported_if_it_is_sealed_or_has_clock_skew_or_has_not_finished_join
 }
 
 #[test]
-fn lost_quorum_or_total_outage_is_reported_first() {
+fn loss_of_quorum_is_listed_before_other_problems() {
     let cut_off = |fleet: &mut Fleet| fleet.status.as_mut().unwrap().stale = true;
     check(cut_off, "quorum", Problem, "the servers have no quorum", "muster storage force-new-cluster");
     let all_off = |fleet: &mut Fleet| {
@@ -218,7 +218,7 @@ fn expiring_certificates_are_reported_in_advance() {
 }
 
 #[test]
-fn cluster_endpoint_must_resolve_and_must_respond_after_the_cluster_is_initialized() {
+fn unreachable_api_endpoint_causes_a_warning_once_the_cluster_is_initialized() {
     let endpoint = |initialised, connection: Connection, address: &str| {
         let addresses = if address.is_empty() { Vec::new() } else { vec![address.parse().unwrap()] };
         let reached = Reachability { addresses, connection };
@@ -314,7 +314,7 @@ fn missing_recent_backup_produces_warning() {
 }
 
 #[test]
-fn report_shows_cause_and_fix_and_escapes_control_characters() {
+fn report_shows_the_cause_and_the_fix_of_each_problem() {
     let mut diagnosis = Diagnosis {
         this_host: HostRole::NewServer,
         sentence: String::new(),
@@ -332,7 +332,7 @@ fn report_shows_cause_and_fix_and_escapes_control_characters() {
 }
 
 #[test]
-fn missing_client_context_is_reported_as_a_problem_except_on_a_server_host() {
+fn missing_client_config_is_not_a_problem_on_a_server_that_has_never_started() {
     let diagnose = |this_host, is_expected| {
         let failure = Failure::new(Exit::Invalid, "cannot read the contexts").with_next("copy it");
         let mut diagnosis = Diagnosis { this_host, ..Diagnosis::default() };

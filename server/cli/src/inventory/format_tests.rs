@@ -15,7 +15,7 @@ fn listed(text: &str) -> String {
 }
 
 #[test]
-fn separators_mac_formats_and_cidr_addresses_are_accepted() {
+fn common_variations_of_the_inventory_format_are_accepted() {
     for (text, nodes) in [
         ("\u{feff}Name;Pool;MAC;Address\r\nn1;w;52-54-00-12-34-17;192.0.2.27\r\n", "w/n1 MAC 192.0.2.27"),
         (
@@ -169,14 +169,14 @@ const TOOLS: [(&str, &str, &str); 17] = [
 ];
 
 #[test]
-fn third_party_inventories_are_read_and_bmc_addresses_ignored() {
+fn inventories_exported_by_other_tools_are_parsed() {
     for (tool, text, nodes) in TOOLS {
         assert_eq!(listed(text), nodes, "{tool}");
     }
 }
 
 #[test]
-fn mac_formats_parse_with_every_separator_newline_and_encoding() {
+fn mac_addresses_in_any_common_notation_are_parsed_from_any_csv_dialect() {
     let forms = [
         "52:54:00:12:34:17",
         "52-54-00-12-34-17",

@@ -15,7 +15,7 @@ pub(super) fn unquote(cell: &str) -> &str {
 /// Parses a node name, lower-casing it as the kubelet does with a hostname.
 pub(super) fn name(cell: &str) -> Result<NodeName, String> {
     if cell.parse::<IpAddr>().is_ok() {
-        return Err(format!("{cell} is an address; a node needs a name, such as worker-17"));
+        return Err(format!("{cell} is an IP address; a node needs a name, such as worker-17"));
     }
     if cell.contains('[') && cell.contains(':') {
         return Err("a range of hosts must be written out, as `ansible-inventory -i FILE --list` does".to_owned());

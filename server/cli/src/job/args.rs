@@ -34,7 +34,7 @@ pub enum JobCommand {
 
 fn job_kind_parser() -> PossibleValuesParser {
     let value = |kind: &JobKind| {
-        let (value, how) = (PossibleValue::new(<&str>::from(*kind)), kind.orderable()?);
+        let (value, how) = (PossibleValue::new(<&str>::from(*kind)), kind.submission_rules()?);
         let role = if how.needs_administrator { "admin" } else { "approver" };
         Some(value.help(format!("role {role}; argument: {}", how.argument.unwrap_or("none"))))
     };

@@ -93,7 +93,7 @@ fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Resu
     }
     versions.sort_by_key(|version| VersionNumbers::of(version));
     let release = |version: String| match files.map(|files| files.get(&version).filter(|files| !files.is_empty())) {
-        Some(None) => Err(Failure::new(Exit::Invalid, format!("--files lists nothing for {}", plain(&version)))),
+        Some(None) => Err(Failure::new(Exit::Invalid, format!("--files has no entry for {}", plain(&version)))),
         named => {
             let files_json = named.flatten().map(|files| serde_json::json!(files).to_string()).unwrap_or_default();
             Ok(UpgradeRelease { version, files_json })
@@ -111,7 +111,7 @@ async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Cons
     };
     let _over = session.read(responses, &mut each).await?;
     spinner.finish_and_clear();
-    plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server closed the stream without sending a plan"))
+    plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server ended the call without sending an upgrade plan"))
 }
 
 /// An action that applies to all maintenance in a cluster, rather than to one node.
@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wait_ends_only_when_target_version_is_running() {
+    fn waiting_for_an_upgrade_ends_only_when_the_cluster_runs_the_target_version() {
         let mut spec = ClusterSpec::default();
         spec.kubernetes.version = "v1.34.4".into();
         let ended = ClusterUpgrade { to: "v1.34.4".into(), ended: Some(Default::default()), ..Default::default() };
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn upgrade_path_is_derived_from_the_files_option_and_fails_if_it_lacks_the_target_version() {
+    fn upgrade_goes_through_the_newest_available_patch_release_of_each_intermediate_minor_version() {
         let files = ["v1.32.9", "v1.33.4", "v1.33.10", "v1.34.3", "v1.35.0"];
         let files: Files = files.into_iter().map(|it| (it.to_owned(), vec![NamedFile::default()])).collect();
         let versions = |via: &[String], to: &str| {

@@ -89,7 +89,7 @@ pub(super) async fn approve_each(
         }
     }
     if refused > 0 {
-        return Err(Failure::new(Exit::Conflict, format!("{refused} were not approved")).with_next(advice));
+        return Err(Failure::new(Exit::Conflict, format!("machines not approved: {refused}")).with_next(advice));
     }
     console.next("muster get nodes -w");
     Ok(Exit::Done)

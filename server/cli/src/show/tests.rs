@@ -116,7 +116,7 @@ fn pool_table_highlights_pools_with_unsafe_token_discovery_in_red() {
 }
 
 #[test]
-fn token_table_shows_time_left_without_secrets() {
+fn token_table_shows_the_remaining_lifetime_of_each_token() {
     let token = Token {
         id: "abcd1234".into(),
         cluster: "prod".into(),
@@ -167,7 +167,7 @@ fn lock_table_shows_the_holder_and_the_number_of_waiting_nodes() {
 }
 
 #[test]
-fn event_table_shows_node_name_or_id() {
+fn event_table_shows_the_node_id_if_the_node_has_no_name() {
     let event = |name: &str| Event {
         sequence: 7,
         at: at(90),

@@ -102,7 +102,7 @@ fn data(file: &Value) -> String {
 }
 
 #[test]
-fn ignition_config_has_verified_files_and_enabled_unit() {
+fn ignition_config_installs_the_agent_and_enables_its_systemd_unit() {
     let config = json(&text(SnippetKind::Ignition, Some(&mk_token())));
     let files = config["storage"]["files"].as_array().unwrap();
     assert_eq!(files[0]["contents"]["verification"]["hash"], format!("sha256-{}", "b".repeat(64)));
@@ -118,7 +118,7 @@ fn ignition_config_has_verified_files_and_enabled_unit() {
 }
 
 #[test]
-fn ansible_tasks_have_digests_and_hide_token() {
+fn ansible_tasks_keep_the_token_out_of_the_ansible_log() {
     let tasks = yaml(&text(SnippetKind::Ansible, None));
     let get = &tasks[0]["ansible.builtin.get_url"];
     assert_eq!(get["url"], "http://192.0.2.1:9080/boot/0.1.0-3f2a9c1b/muster-agent-{{ ansible_architecture }}");
@@ -136,7 +136,7 @@ fn ansible_tasks_have_digests_and_hide_token() {
 }
 
 #[test]
-fn qemu_credentials_escape_commas() {
+fn commas_are_escaped_in_credentials_passed_as_qemu_options() {
     let options = text(SnippetKind::Credentials, None);
     assert!(
         options.starts_with(
@@ -173,7 +173,7 @@ fn dracut_snippet_verifies_download() {
 }
 
 #[test]
-fn kernel_args_and_credentials_snippets_work_without_boot_files_but_ipxe_does_not() {
+fn ipxe_snippet_cannot_be_generated_unless_the_server_serves_boot_files() {
     let endpoint = mk_endpoint(&["https://192.0.2.1:9443"]);
     let inputs = SnippetInputs { endpoint: &endpoint, token: None, role: None };
     assert!(inputs.text(SnippetKind::KernelArgs).is_ok() && inputs.text(SnippetKind::Credentials).is_ok());

@@ -17,7 +17,7 @@ async fn make(args: &SupportArgs) -> (Result<Exit, Failure>, String, String) {
 }
 
 #[tokio::test]
-async fn bundle_lists_the_missing_parts_when_no_fleet_is_available() {
+async fn support_bundle_lists_what_it_could_not_collect_if_no_server_is_configured() {
     let directory = tempfile::tempdir().unwrap();
     let log = directory.path().join("log");
     std::fs::write(&log, format!("token mst-abcdefgh-{}\n", "k".repeat(43))).unwrap();
@@ -42,7 +42,7 @@ async fn bundle_lists_the_missing_parts_when_no_fleet_is_available() {
 }
 
 #[tokio::test]
-async fn anonymous_bundle_warns_if_the_names_to_hide_could_not_be_fetched() {
+async fn anonymized_bundle_warns_that_it_may_contain_real_names_if_the_servers_cannot_be_queried() {
     let directory = tempfile::tempdir().unwrap();
     let args = SupportArgs { anonymous: true, ..mk_args(directory.path().join("a.tar.gz")) };
     let (outcome, printed, stderr) = make(&args).await;

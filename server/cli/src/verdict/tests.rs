@@ -93,7 +93,7 @@ fn fleet_without_leader_is_not_reported_healthy() {
 }
 
 #[test]
-fn disconnection_of_a_tenth_of_a_pool_is_reported_immediately_as_one_problem() {
+fn problem_is_reported_immediately_if_a_tenth_of_the_machines_in_a_pool_disconnect() {
     assert!(summary(41, &[(DisconnectCause::Silent, 120); 4]).starts_with("No action needed yet, but 4 machines"));
     assert_eq!(
         summary(40, &[(DisconnectCause::Silent, 120); 4]),
@@ -106,7 +106,7 @@ fn disconnection_of_a_tenth_of_a_pool_is_reported_immediately_as_one_problem() {
 }
 
 #[test]
-fn automatically_rejoining_machines_are_reported_separately_from_those_awaiting_approval() {
+fn machines_that_are_rejoining_automatically_do_not_need_attention() {
     let mut nodes = mk_pool(40, &[]);
     let phases = [Phase::PendingApproval, Phase::WaitingForToken, Phase::Joining];
     for (node, phase) in nodes.iter_mut().zip(phases.into_iter().cycle()) {
@@ -132,7 +132,7 @@ fn agents_get_a_grace_period_to_reconnect_after_a_server_restart() {
 }
 
 #[test]
-fn advice_for_a_long_disconnected_machine_suggests_removing_it_first() {
+fn removal_is_suggested_for_a_machine_that_has_been_disconnected_for_months() {
     let next =
         |seconds| evaluate(&mk_pool(1, &[(DisconnectCause::Silent, seconds)]), &mk_status()).problems.remove(0).next;
     assert!(next(300 * 86_400).starts_with("if it is gone for good: muster node remove w0"));
@@ -142,7 +142,7 @@ fn advice_for_a_long_disconnected_machine_suggests_removing_it_first() {
 }
 
 #[test]
-fn missing_network_plugin_gets_a_grace_period_only_if_a_plugin_is_expected_to_start() {
+fn missing_network_plugin_is_tolerated_for_five_minutes_after_the_manifests_are_applied() {
     let summarize = |manifests: Option<Manifests>, seconds| {
         let mut node = Node { phase_since: ago(seconds), ..mk_pool(1, &[]).remove(0) };
         (node.phase, node.health_problem) = (Phase::WaitingForNodeReady.into(), HealthProblem::NoNetworkPlugin.into());
@@ -161,7 +161,7 @@ fn missing_network_plugin_gets_a_grace_period_only_if_a_plugin_is_expected_to_st
 }
 
 #[test]
-fn failed_manifests_need_attention_after_one_minute() {
+fn manifests_that_fail_to_apply_need_attention_after_one_minute() {
     let summarize = |state: Manifests, seconds| {
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
         let manifests = Some(ManifestsStatus { state: state.into(), since: ago(seconds), ..Default::default() });
@@ -178,7 +178,7 @@ fn failed_manifests_need_attention_after_one_minute() {
 }
 
 #[test]
-fn outdated_pki_keys_are_reported_only_for_the_latest_etcd_snapshot() {
+fn outdated_cluster_keys_are_reported_only_if_they_affect_the_latest_etcd_snapshot() {
     use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshots};
     let stale = EtcdSnapshot { stale_pki: vec!["sa.pub".into()], ..EtcdSnapshot::default() };
     let summarize = |items: [&EtcdSnapshot; 2]| {
@@ -200,7 +200,7 @@ fn other_problems_are_not_reported_while_the_fleet_has_no_quorum() {
 }
 
 #[test]
-fn pending_machines_are_reported_as_one_problem_and_denied_machines_are_ignored() {
+fn all_machines_awaiting_approval_are_reported_as_one_problem() {
     let mut nodes = mk_pool(41, &[]);
     nodes.iter_mut().for_each(|node| node.set_phase(Phase::PendingApproval));
     nodes[0].set_phase(Phase::Denied);
@@ -217,7 +217,7 @@ fn host_name_cannot_inject_text_into_summary() {
 }
 
 #[test]
-fn notices_are_marked_and_not_counted_in_summary() {
+fn informational_notices_are_not_counted_as_problems_in_the_summary() {
     let verdict =
         evaluate(&mk_pool(40, &[(DisconnectCause::Closed, 300), (DisconnectCause::Closed, 10)]), &mk_status());
     assert_eq!(verdict.sentence, "1 problem: w0 is disconnected for 5m.");
@@ -226,7 +226,7 @@ fn notices_are_marked_and_not_counted_in_summary() {
 }
 
 #[test]
-fn suggested_command_is_stripped_from_the_end_of_a_problem_reason() {
+fn problem_description_omits_the_cli_command_suggested_in_the_node_message() {
     let mut nodes = mk_pool(1, &[]);
     nodes[0].set_phase(Phase::Locked);
     nodes[0].message = "a new disk; see `muster describe node`, then `muster node unlock id-0`".into();

@@ -30,7 +30,7 @@ impl Table {
 }
 
 #[test]
-fn duplicate_proposal_gets_stored_reply_without_reapplying() {
+fn duplicate_proposal_gets_the_original_reply_and_is_not_applied_again() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 1, 1), Ok(vec![1]));
     assert_eq!(table.take(1, 2, 1), Ok(vec![2]));
@@ -59,7 +59,7 @@ fn proposal_abandoned_by_its_sender_is_not_applied_when_it_arrives_late() {
 }
 
 #[test]
-fn server_restart_resets_sequence_numbers_and_invalidates_its_earlier_proposals() {
+fn proposal_is_rejected_if_it_was_sent_before_its_server_last_restarted() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 1, 1), Ok(vec![1]));
     assert_eq!(table.take(2, 1, 1), Ok(vec![2]));
@@ -81,7 +81,7 @@ fn proposal_restricted_to_a_raft_term_is_applied_only_in_that_term() {
 }
 
 #[test]
-fn removed_member_loses_session_and_is_rejected() {
+fn proposal_from_a_removed_server_is_rejected() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 1, 1), Ok(vec![1]));
     table.sessions.keep_members(|server| server != 2);
@@ -93,7 +93,7 @@ fn removed_member_loses_session_and_is_rejected() {
 }
 
 #[test]
-fn number_of_stored_replies_per_server_is_bounded() {
+fn oldest_stored_replies_are_evicted_when_a_server_has_too_many() {
     let mut table = Table::default();
     for sequence in 1..=3 * WINDOW {
         assert!(table.take(1, sequence, 1).is_ok());

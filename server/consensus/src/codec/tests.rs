@@ -108,7 +108,7 @@ fn stored_records_round_trip() {
 }
 
 #[test]
-fn unknown_data_is_rejected_and_the_error_does_not_leak_its_content() {
+fn error_for_an_undecodable_record_does_not_leak_the_content_of_the_record() {
     let secret = "hunter2";
     let head = |format: u8, kind: u8| [vec![format, kind], vec![0; 8]].concat();
     let unknown_command = format!(r#"{{"now_ms":1,"commands":[{{"brew":"{secret}"}}]}}"#);

@@ -17,7 +17,7 @@ async fn silent_leader_is_reported_as_lost_until_its_next_message_arrives() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn pre_vote_is_granted_only_to_voters_and_does_not_change_the_stored_vote() {
+async fn granting_a_pre_vote_does_not_change_the_stored_vote() {
     let group = Group::with_voters(&[1, 2, 3], 1_000_000).await;
     let (leader, follower) = (group.server(1), group.server(2));
     write(&leader, "before").await.unwrap();

@@ -52,7 +52,7 @@ async fn proposed_command_is_applied_and_readable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn initialize_creates_group_only_once() {
+async fn initializing_a_raft_group_a_second_time_has_no_effect() {
     let home = tempfile::tempdir().unwrap();
     let consensus = Consensus::<TestMachine>::open(Options::new(home.path(), 1), Arc::new(NoPeers)).await.unwrap();
     let peer = Peer { address: "a:1".into() };
@@ -63,7 +63,7 @@ async fn initialize_creates_group_only_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_survive_restart_in_order() {
+async fn writes_keep_their_order_after_a_restart() {
     let home = tempfile::tempdir().unwrap();
     for round in 0..3_usize {
         let consensus = open(&home).await;
@@ -177,7 +177,7 @@ async fn timestamps_are_monotonic_across_restarts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn watcher_receives_changes_and_ends_at_shutdown() {
+async fn watch_delivers_changes_until_the_server_shuts_down() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let mut watch = consensus.watch(|_| true);
@@ -190,7 +190,7 @@ async fn watcher_receives_changes_and_ends_at_shutdown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn corrupt_snapshot_falls_back_to_older_snapshot() {
+async fn server_starts_from_an_older_snapshot_if_the_newest_one_is_corrupt() {
     let home = tempfile::tempdir().unwrap();
     let mut options = Options::new(home.path(), 1);
     options.snapshot_every = 10;

@@ -34,7 +34,7 @@ async fn leader_with_hung_disk_gives_up_leadership() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn leader_acknowledges_only_after_its_own_fsync() {
+async fn leader_acknowledges_a_write_only_after_syncing_it_to_its_own_disk() {
     let disk = Memory::default();
     let group = Group::with_disks(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
     let (leader, others) = (group.server(1), [group.server(2), group.server(3)]);

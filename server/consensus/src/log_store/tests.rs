@@ -95,7 +95,7 @@ async fn indices(log: &mut LogStore<TestMachine>) -> Vec<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn restart_recovers_vote_log_purge_point_and_commit_index() {
+async fn log_entries_and_raft_metadata_survive_a_restart() {
     let home = tempfile::tempdir().unwrap();
     with_log(&home, async |log| {
         log.save_vote(&mk_vote(3)).await.unwrap();
@@ -117,7 +117,7 @@ async fn restart_recovers_vote_log_purge_point_and_commit_index() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn purge_waits_for_durable_snapshot() {
+async fn log_entries_are_not_purged_until_a_snapshot_that_covers_them_is_on_disk() {
     let home = tempfile::tempdir().unwrap();
     let entries = async |log: &mut LogStore<TestMachine>| {
         log.save_vote(&mk_vote(1)).await.unwrap();
@@ -143,7 +143,7 @@ async fn purge_waits_for_durable_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_entries_come_from_disk_and_new_from_cache() {
+async fn entries_that_are_not_cached_are_read_from_disk() {
     let home = tempfile::tempdir().unwrap();
     with_log(&home, async |log| {
         log.save_vote(&mk_vote(2)).await.unwrap();
@@ -196,7 +196,7 @@ async fn log_with_a_later_term_than_the_stored_vote_is_rejected() {
 }
 
 #[tokio::test]
-async fn committed_entries_are_evicted_and_read_from_disk() {
+async fn committed_entries_can_still_be_read_after_they_are_evicted_from_the_cache() {
     with_log(&tempfile::tempdir().unwrap(), async |log| {
         let payload = |index| EntryPayload::Normal(mk_batch(index, &[&"x".repeat(20_000)]));
         let entries: Vec<_> =

@@ -83,7 +83,7 @@ async fn leadership_transfer_loses_no_writes() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn transfer_to_unreachable_voter_fails_without_election() {
+async fn leadership_transfer_to_an_unreachable_voter_fails_and_the_leader_stays_in_place() {
     let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     until(|| (leader.status().members[&2].lag_entries == Some(0)).then_some(())).await;
@@ -116,7 +116,7 @@ async fn old_leader_keeps_acting_as_leader_until_the_transfer_completes() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn leader_shutdown_under_load_is_prompt_and_lossless() {
+async fn no_writes_are_lost_when_the_leader_shuts_down_under_load() {
     let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let done = Arc::new(AtomicBool::new(false));
     let writers: Vec<_> = (0..16)
@@ -221,7 +221,7 @@ async fn until_refused(ask: impl AsyncFn() -> bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn removed_server_is_rejected_and_server_with_empty_log_grants_no_vote() {
+async fn raft_requests_from_a_removed_server_are_rejected() {
     let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.server(1).remove(3).await.unwrap();
     let peer = group.server(2).peer();
@@ -246,7 +246,7 @@ async fn removed_server_is_rejected_and_server_with_empty_log_grants_no_vote() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sender_with_a_voter_certificate_is_accepted_unless_it_is_known_to_have_been_removed() {
+async fn vote_request_from_an_unknown_voter_is_accepted_unless_that_voter_was_removed() {
     let mut group = Group::with_voters(&[1, 2, 9], MANY).await;
     let second = group.server(2).peer();
     let ballot = || VoteRequest::new(openraft::Vote::new(0, 8), None);
@@ -260,7 +260,7 @@ async fn sender_with_a_voter_certificate_is_accepted_unless_it_is_known_to_have_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn uncommitted_membership_change_is_reported_as_busy() {
+async fn membership_change_is_rejected_while_an_earlier_change_is_uncommitted() {
     let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     group.start(4).await;
@@ -282,7 +282,7 @@ async fn uncommitted_membership_change_is_reported_as_busy() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn deposed_leader_does_not_confirm_a_membership_change_from_its_stale_membership() {
+async fn membership_change_times_out_on_a_partitioned_leader_that_has_been_replaced() {
     let mut group = Group::with_voters(&[1, 2, 3], MANY).await;
     let former = group.server(1);
     group.start(4).await;
@@ -340,7 +340,7 @@ async fn until_led_by(group: &Group, id: crate::ServerId) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn follower_reads_are_linearizable_and_need_leader() {
+async fn linearizable_read_on_a_follower_sees_the_latest_write() {
     let group = Group::with_voters(&[1, 2, 3], MANY).await;
     for number in 0..20_u64 {
         write(&group.server(1), &number.to_string()).await.unwrap();

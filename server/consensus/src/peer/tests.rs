@@ -25,7 +25,7 @@ fn mk_append(vote: Vote, previous: LogId, indices: &[u64]) -> AppendRequest<Test
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn entries_with_gap_are_rejected_without_stopping_server() {
+async fn follower_rejects_log_entries_that_would_leave_a_gap_in_its_log() {
     let group = Group::with_voters(&[1, 2, 3], 1_000_000).await;
     let leader = group.server(1);
     write(&leader, "before").await.unwrap();
@@ -46,7 +46,7 @@ async fn entries_with_gap_are_rejected_without_stopping_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn voter_whose_promotion_is_not_in_the_local_log_is_accepted_by_its_certificate() {
+async fn vote_request_from_a_learner_is_accepted_if_its_certificate_says_that_it_is_a_voter() {
     let mut group = Group::with_voters(&[1, 2], 1_000_000).await;
     group.start(3).await;
     group.server(1).add_learner(3, peer(3)).await.unwrap();

@@ -65,7 +65,7 @@ fn command_cancelled_before_sending_is_never_sent() {
 }
 
 #[test]
-fn forwarded_proposal_is_resent_unchanged() {
+fn proposal_is_resent_unchanged_even_if_one_of_its_callers_has_given_up() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let (first, one, cancellation) = mk_waiting("a");
     let (second, mut two, _) = mk_waiting("b");
@@ -97,7 +97,7 @@ fn proposal_with_unknown_outcome_is_resent_while_caller_waits() {
 }
 
 #[test]
-fn oldest_unanswered_proposal_limits_how_many_later_proposals_can_be_created() {
+fn new_proposals_are_blocked_when_they_get_too_far_ahead_of_the_oldest_unanswered_one() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let mut answers = Vec::new();
     while pending.has_room() {
@@ -113,7 +113,7 @@ fn oldest_unanswered_proposal_limits_how_many_later_proposals_can_be_created() {
 }
 
 #[test]
-fn installed_snapshot_completes_pending_proposals() {
+fn pending_proposal_gets_its_reply_from_a_snapshot_that_already_includes_it() {
     let pending = PendingProposals::<TestMachine>::new(1, 4);
     let (first, mut one, _) = mk_waiting("a");
     let (second, mut two, _) = mk_waiting("b");
@@ -159,7 +159,7 @@ fn shutdown_reports_in_flight_proposals_as_timed_out() {
 }
 
 #[test]
-fn proposal_rejected_after_a_resend_is_reported_as_timed_out() {
+fn rejection_of_a_resent_proposal_is_reported_as_a_timeout() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     for (attempts, expected) in [(1, ProposeError::Malformed), (2, ProposeError::TimedOut)] {
         let (waiting, mut answer, _) = mk_waiting("a");

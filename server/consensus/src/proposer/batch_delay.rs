@@ -77,7 +77,7 @@ mod tests {
     use crate::batcher::ENTRY_COMMANDS_MAX;
 
     #[test]
-    fn single_command_is_sent_immediately_and_batches_wait_briefly_for_more() {
+    fn commands_are_delayed_for_batching_only_if_the_previous_batch_was_larger() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         assert_eq!(batch_delay.next_delay(1, false, now), None);
         batch_delay.record_sent(1, now);
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn urgent_commands_skip_the_longer_delay_used_during_bursts() {
+    fn urgent_commands_are_not_delayed_to_form_larger_batches_under_load() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         batch_delay.record_sent(1, now);
         assert_eq!(batch_delay.next_delay(1, true, now), None, "there is no burst");
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn pause_between_batches_in_a_burst_grows_with_batch_size_up_to_a_limit() {
+    fn delay_between_batches_under_load_grows_with_the_size_of_the_previous_batch() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         for (last, interval) in [(20, 20 * BURST_FOR_EACH), (ENTRY_COMMANDS_MAX, BURST_MAX)] {
             batch_delay.record_sent(last, now);

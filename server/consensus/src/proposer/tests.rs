@@ -55,7 +55,7 @@ async fn concurrent_commands_from_all_servers_are_batched_into_shared_log_entrie
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn delayable_commands_create_at_most_40_entries_per_second() {
+async fn low_priority_commands_are_batched_into_at_most_40_log_entries_per_second() {
     let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let leader = group.leader().await;
     let (before, began) = (leader.status().last_log_index.unwrap(), Instant::now());
@@ -75,7 +75,7 @@ async fn delayable_commands_create_at_most_40_entries_per_second() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn command_with_lost_response_is_applied_once() {
+async fn command_is_applied_exactly_once_even_if_its_response_is_lost() {
     let group = Group::with_voters(&[1, 2, 3], MANY).await;
     group.mesh.lose_answers_to(2);
     let sent = tokio::spawn({
@@ -94,7 +94,7 @@ async fn command_with_lost_response_is_applied_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn reply_is_recovered_from_installed_snapshot() {
+async fn follower_recovers_the_lost_reply_to_its_write_from_a_snapshot_sent_by_the_leader() {
     let group = Group::with_voters(&[1, 2, 3], 10).await;
     group.mesh.lose_answers_to(3);
     // Cut only the leader's direction: forwarded proposals arrive, but replicated entries do not.
@@ -180,7 +180,7 @@ async fn command_rejected_for_lack_of_a_leader_is_never_applied() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn partitioned_leader_cannot_apply_a_command_fenced_to_its_term() {
+async fn command_restricted_to_one_raft_term_is_not_applied_after_a_new_leader_is_elected() {
     let group = Group::with_voters(&[1, 2, 3], MANY).await;
     let old = group.server(1);
     let mut leadership = old.leadership();

@@ -5,7 +5,7 @@ use crate::mesh::{Group, LONG, texts, until, write};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn server_forced_to_be_the_only_member_keeps_its_data_and_ignores_former_peers() {
+async fn server_keeps_its_data_when_it_is_forced_to_become_the_only_raft_member() {
     let mut group = Group::with_voters(&[1, 2, 3], 10).await;
     for number in 0..25 {
         write(&group.server(1), &number.to_string()).await.unwrap();
@@ -51,7 +51,7 @@ async fn until_free(options: &impl Fn() -> Options) -> StoppedServer<TestMachine
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn recovery_applies_entries_not_known_to_be_committed() {
+async fn offline_recovery_also_applies_uncommitted_log_entries() {
     let mut group = Group::with_voters(&[1, 2, 3], 1_000_000).await;
     let options = group.options_of(1);
     let cut_off = group.server(1);
@@ -74,7 +74,7 @@ async fn recovery_applies_entries_not_known_to_be_committed() {
 }
 
 #[tokio::test]
-async fn directory_without_log_is_rejected_and_untouched() {
+async fn recovery_fails_if_the_data_directory_has_no_raft_log() {
     let home = tempfile::tempdir().unwrap();
     let options = Options::new(home.path().join("data"), 1);
     let refused = StoppedServer::<TestMachine>::open(options).await.map(|_| ()).unwrap_err();

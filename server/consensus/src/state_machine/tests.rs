@@ -55,7 +55,7 @@ fn state_read_inside_another_state_read_panics_in_debug_builds() {
 }
 
 #[tokio::test]
-async fn all_commands_are_applied_if_their_batch_has_no_proposal_headers() {
+async fn commands_without_a_proposal_id_are_always_applied() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply_entries([mk_entry(1, &["a", "b"]), mk_entry(2, &["c"])]).await;
@@ -81,7 +81,7 @@ async fn duplicate_proposal_is_ignored_even_after_the_state_is_restored_from_a_s
 }
 
 #[tokio::test]
-async fn proposal_is_not_applied_if_its_sender_is_not_a_member_or_it_requires_another_term() {
+async fn proposal_is_ignored_if_it_comes_from_a_non_member_or_is_restricted_to_another_term() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply_entries([mk_members(1, &[1]), mk_sent(2, 1, None, &["stranger"])]).await;
@@ -122,7 +122,7 @@ async fn restart_resumes_from_snapshot() {
 }
 
 #[tokio::test]
-async fn snapshot_reflects_state_when_builder_was_created() {
+async fn snapshot_excludes_entries_applied_after_the_snapshot_was_started() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply_entries([mk_entry(1, &["a"])]).await;
@@ -133,7 +133,7 @@ async fn snapshot_reflects_state_when_builder_was_created() {
 }
 
 #[tokio::test]
-async fn installed_snapshot_replaces_state_and_resyncs_watchers() {
+async fn installing_a_snapshot_replaces_the_existing_state() {
     let (leader_home, home) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut leader = mk_machine(&leader_home);
     leader.apply_entries([mk_entry(1, &["a"]), mk_entry(9, &["b"])]).await;
@@ -149,7 +149,7 @@ async fn installed_snapshot_replaces_state_and_resyncs_watchers() {
 }
 
 #[tokio::test]
-async fn unreadable_snapshot_changes_nothing() {
+async fn installing_a_corrupt_snapshot_fails_and_leaves_the_state_unchanged() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply_entries([mk_entry(1, &["a"])]).await;
@@ -161,7 +161,7 @@ async fn unreadable_snapshot_changes_nothing() {
 }
 
 #[tokio::test]
-async fn watcher_receives_only_matching_entries() {
+async fn watcher_receives_only_the_entries_that_match_its_filter() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     let mut watcher = machine.shared.watch(|change| change == "b");

@@ -42,7 +42,7 @@ fn generated_secret_matches_kubeadm_layout_and_round_trips() {
 }
 
 #[test]
-fn omitted_file_becomes_empty_entry() {
+fn missing_pki_file_is_stored_as_an_empty_value_in_the_secret() {
     let mut files = pki();
     files.remove("ca.key");
     files.insert("front-proxy-ca.key".into(), Zeroizing::new(vec![]));
@@ -54,7 +54,7 @@ fn omitted_file_becomes_empty_entry() {
 }
 
 #[test]
-fn external_etcd_uses_its_own_entry_names() {
+fn external_etcd_files_are_accepted_only_if_the_cluster_uses_external_etcd() {
     let name = "external-etcd.key";
     let files = Files::from([(name.to_owned(), Zeroizing::new(b"k".to_vec()))]);
     let secret = generate_manifest(EtcdTopology::External, &files, &key(), None).unwrap();
@@ -65,7 +65,7 @@ fn external_etcd_uses_its_own_entry_names() {
 }
 
 #[test]
-fn wrong_key_missing_entry_and_garbage_give_distinct_errors() {
+fn decryption_errors_distinguish_a_wrong_key_from_missing_or_malformed_data() {
     let open = |secret: &Value, key: &CertificateKey| open(EtcdTopology::Stacked, secret, key).unwrap_err();
     let mut secret = testing::json("cluster-rsa/secret-kubeadm-certs.json");
     let other = CertificateKey::generate().unwrap();

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn skip_phases_are_returned_to_the_caller_but_left_out_of_v1beta2_files() {
+    fn skip_phases_field_is_omitted_from_v1beta2_config_files() {
         let tree = json!({ "skipPhases": ["preflight"] });
         for (api, kept) in [(ConfigApi::V1Beta2, false), (ConfigApi::V1Beta3, true)] {
             let mut tree = tree.as_object().unwrap().clone();

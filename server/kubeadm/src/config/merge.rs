@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_merged_and_scalars_from_the_cluster_file_take_precedence() {
+    fn values_from_the_cluster_file_override_the_values_that_muster_generates() {
         assert_eq!(
             merged(
                 json!({ "networking": { "podSubnet": "a", "dnsDomain": "b" } }),
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_combined_unless_one_contains_the_keyword_all() {
+    fn ignoring_all_preflight_errors_replaces_the_list_of_individually_ignored_errors() {
         let base =
             json!({ "skipPhases": ["preflight", "addon"], "nodeRegistration": { "ignorePreflightErrors": ["Swap"] } });
         let overrides =
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn arguments_merge_by_name_from_list_or_map() {
+    fn extra_args_are_merged_by_flag_name_whether_they_are_given_as_a_list_or_a_map() {
         let base = json!({ "nodeRegistration": { "kubeletExtraArgs": [
             { "name": "provider-id", "value": "m://1" }, { "name": "node-labels", "value": "a=1,b=2" }, { "name": "v", "value": "1" },
         ] } });
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn arguments_become_maps_and_repeated_flags_are_rejected_before_v1beta4() {
+    fn extra_args_are_converted_to_a_map_for_kubeadm_api_versions_before_v1beta4() {
         let tree = json!({ "etcd": { "local": { "extraArgs": [{ "name": "a", "value": "1" }, { "name": "b", "value": "2" }] } } });
         let mut map = tree.as_object().unwrap().clone();
         convert_to_api_version(&mut map, schema::CLUSTER, ConfigApi::V1Beta4, "cluster").unwrap();

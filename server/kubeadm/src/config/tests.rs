@@ -34,7 +34,7 @@ fn redacted_copy_differs_from_the_real_config_only_in_tokens_and_keys() {
 }
 
 #[test]
-fn skip_phases_combine_muster_and_cluster_file_lists() {
+fn phases_skipped_in_the_cluster_file_are_added_to_the_phases_that_muster_skips() {
     let mut inputs = init("v1.21.14");
     inputs.skip_phases = vec!["addon".into()];
     inputs.extra.init = json!({ "skipPhases": ["mark-control-plane", "addon"] });
@@ -52,7 +52,7 @@ fn default_taints_and_empty_taints_render_differently() {
 }
 
 #[test]
-fn token_discovery_requires_pin_or_explicit_opt_out() {
+fn token_discovery_requires_a_ca_hash_unless_ca_verification_is_disabled() {
     let mut inputs = join_control_plane("v1.36.2");
     let Discovery::Token { pins, .. } = &mut inputs.discovery else { panic!() };
     pins.clear();
@@ -75,7 +75,7 @@ fn all_digit_token_is_rendered_as_string() {
 type Change = fn(&mut InitInputs);
 
 #[test]
-fn invalid_or_overprivileged_inputs_are_rejected() {
+fn config_is_not_rendered_if_an_input_is_invalid() {
     let cases: [(Change, ConfigError); 7] = [
         (|i| i.node.name = "Node_1".into(), ConfigError::NodeName("Node_1".into())),
         (
@@ -104,7 +104,7 @@ fn invalid_or_overprivileged_inputs_are_rejected() {
 }
 
 #[test]
-fn invalid_cluster_file_fields_fail_rendering() {
+fn config_is_not_rendered_if_the_cluster_file_has_an_invalid_kubeadm_field() {
     let mut inputs = join_worker("v1.36.2");
     inputs.extra.cluster = json!({ "clusterName": "x" });
     assert!(matches!(render_join(&inputs), Err(ConfigError::Extra(_))));

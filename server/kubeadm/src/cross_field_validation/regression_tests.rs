@@ -170,7 +170,7 @@ fn settings_that_break_networking_or_joins_are_rejected() {
 }
 
 #[test]
-fn conflicting_settings_cause_only_a_warning_if_they_may_be_intentional() {
+fn questionable_settings_that_may_be_intentional_cause_a_warning_instead_of_an_error() {
     let two = control_planes("{ name: a, address: 192.0.2.11 }, { name: b }");
     for (yaml, expected) in [
         (networks("fd00::/56,10.244.0.0/16", "10.96.0.0/12,fd01::/112"), "same order"),
@@ -211,7 +211,7 @@ fn consistent_settings_produce_no_warnings() {
 }
 
 #[test]
-fn node_specific_addresses_are_rejected_but_addresses_valid_on_every_node_are_accepted() {
+fn address_of_a_single_node_is_rejected_in_settings_shared_by_all_nodes() {
     let locations = [
         ("cluster.apiServer.extraArgs.advertise-address", "HOST"),
         ("cluster.apiServer.extraArgs.bind-address", "HOST"),
@@ -260,7 +260,7 @@ fn ip_family_mismatch_error_names_the_control_plane_address_and_the_service_subn
 }
 
 #[test]
-fn network_plugin_with_different_pod_subnet_warns() {
+fn warning_is_given_if_the_network_plugin_and_the_cluster_use_different_pod_subnets() {
     let flannel = "net-conf.json: |\n  {\n    \"Network\": \"10.244.0.0/16\",\n  }\n";
     let calico = "- name: CALICO_IPV4POOL_CIDR\n  value: \"192.168.0.0/16\"\n";
     let expected = |pods, manifest: &str| pod_subnet_mismatch(&spec(&networks(pods, "")), manifest).unwrap_or_default();
@@ -283,7 +283,7 @@ fn maximum_node_count_is_derived_from_the_node_cidr_flags() {
 }
 
 #[test]
-fn unexpanded_template_placeholder_warns() {
+fn unexpanded_template_placeholder_in_a_flag_causes_a_warning() {
     for (value, is_left) in [("${ISSUER}", true), ("{{ issuer }}", true), ("<your-name>", true), ("$(NAME)", false)] {
         let found = warnings(&spec(&flags("apiServer", &format!("service-account-issuer: '{value}'"))));
         assert_eq!(found.iter().any(|fault| fault.problem.contains("placeholder")), is_left, "{value}");
@@ -310,7 +310,7 @@ fn malformed_flag_values_are_rejected() {
 }
 
 #[test]
-fn settings_that_fail_only_after_startup_cause_a_warning_that_quotes_the_value() {
+fn settings_that_are_valid_but_likely_to_break_a_running_cluster_cause_a_warning() {
     for (yaml, value) in [
         (flags("apiServer", "authorization-mode: RBAC"), "RBAC"),
         (flags("apiServer", "bind-address: 127.0.0.1"), "127.0.0.1"),

@@ -91,7 +91,7 @@ fn non_kubeadm_distribution_is_rejected_and_named_in_the_error() {
 }
 
 #[test]
-fn only_workers_can_be_added_if_new_control_planes_would_not_match_the_running_ones() {
+fn imported_cluster_accepts_only_workers_if_muster_cannot_reproduce_its_control_plane_setup() {
     let cluster_api = json!({ "metadata": { "annotations": { "cluster.x-k8s.io/machine": "m1" } } });
     for (survey, why) in [
         (written("controlPlaneEndpoint", "other"), "no controlPlaneEndpoint"),
@@ -143,7 +143,7 @@ fn missing_node_prerequisites_are_reported() {
 }
 
 #[test]
-fn import_copies_settings_needed_for_joins_without_overwriting_the_cluster_file() {
+fn import_adds_the_settings_of_the_running_cluster_without_overwriting_user_settings() {
     let mut survey = with_flag("--secure-port=8443");
     let more = "controllerManager: { extraArgs: { allocate-node-cidrs: 'false', profiling: 'false' } }
 etcd: { external: { endpoints: ['http://192.0.2.31:2379'], caFile: '', certFile: '', keyFile: '' } }
@@ -180,7 +180,7 @@ fn import_copies_non_default_resolv_conf() {
 }
 
 #[test]
-fn pki_mismatch_with_api_servers_is_detected() {
+fn import_detects_keys_and_certificates_that_the_running_api_servers_do_not_use() {
     let file = |name: &str| (name.to_owned(), testing::bytes(&format!("external-etcd/pki/{name}")));
     let files = BTreeMap::from(["sa.pub", "front-proxy-ca.crt"].map(file));
     let trusts = |name: &str| Survey { front_proxy_ca: testing::text(&format!("external-etcd/pki/{name}")), ..plain() };
@@ -236,7 +236,7 @@ fn problems_that_block_a_join_are_reported_with_a_suggested_fix() {
 }
 
 #[test]
-fn cluster_info_supplies_a_missing_port_and_its_ca_is_compared_with_the_imported_ca() {
+fn endpoint_port_is_taken_from_the_cluster_info_config_map_if_the_kubeadm_config_has_none() {
     let bare = Survey { cluster_info: kubeconfig("k8s.site.example:8443"), ..written(":6443", "") };
     assert_eq!(
         (bare.endpoint().unwrap().as_str(), bare.verdict(true)),

@@ -31,7 +31,7 @@ fn real_world_files_convert_or_give_actionable_error() {
 }
 
 #[test]
-fn node_specific_values_are_dropped_with_reason() {
+fn values_that_apply_to_only_one_node_are_left_out_of_the_converted_config() {
     let ConvertedConfig { spec, excluded, .. } = read(&text("c-one-nodes-addresses")).unwrap();
     assert_eq!(spec.kubeadm, KubeadmFields::default());
     assert_eq!(excluded.len(), 6, "{excluded:#?}");
@@ -40,7 +40,7 @@ fn node_specific_values_are_dropped_with_reason() {
 }
 
 #[test]
-fn config_map_list_from_kubectl_is_converted() {
+fn kubeadm_config_maps_exported_with_kubectl_are_converted_to_a_cluster_spec() {
     let map = |key: &str, text: Value| json!({ "kind": "ConfigMap", "data": { key: text.to_string() } });
     let cluster = json!({ "kind": "ClusterConfiguration", "kubernetesVersion": "v1.34.3+fips.1" });
     let kubelet = json!({ "kind": "KubeletConfiguration", "imageGCHighThresholdPercent": 70 });

@@ -45,7 +45,7 @@ fn malformed_versions_are_rejected() {
 }
 
 #[test]
-fn old_versions_are_rejected_and_untested_ones_warn() {
+fn too_old_versions_are_rejected_and_untested_versions_cause_a_warning() {
     assert_eq!(KubernetesVersion::parse_supported("v1.19.16"), Err(VersionError::TooOld(v("v1.19.16"))));
     for tried in ["v1.29.0", "v1.33.4", "v1.36.9"] {
         assert_eq!(KubernetesVersion::parse_supported(tried).unwrap().1, None);
@@ -93,7 +93,7 @@ fn kubelet_may_be_three_minors_older_than_kubeadm() {
 }
 
 #[test]
-fn cluster_may_be_one_minor_older_than_kubeadm_and_a_newer_cluster_causes_a_warning() {
+fn cluster_may_be_at_most_one_minor_version_older_than_kubeadm() {
     assert_eq!(check_skew(&v("v1.35.0"), &v("v1.36.0"), &v("v1.35.0")), Ok(None));
     let (control_plane, kubeadm) = (v("v1.34.0"), v("v1.36.0"));
     assert_eq!(
@@ -123,7 +123,7 @@ proptest! {
 }
 
 #[test]
-fn tested_versions_match_docs_table() {
+fn list_of_tested_kubernetes_versions_matches_the_documented_support_matrix() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/support-matrix.md"))
         .unwrap();
     let rows = page.lines().skip_while(|line| !line.starts_with("| Kubernetes |")).skip(2);

@@ -62,7 +62,7 @@ fn tampered_or_truncated_export_is_detected() {
 }
 
 #[test]
-fn signature_must_come_from_voter_of_same_fleet() {
+fn audit_export_is_rejected_unless_it_is_signed_by_a_voter_of_the_same_fleet() {
     let other = mk_fleet(&LeafParams::voter("2", Vec::new()));
     let learner = mk_fleet(&LeafParams::server("3", Vec::new()));
     let node = mk_fleet(&LeafParams { votes: true, role: Role::Node, ..LeafParams::node("4") });

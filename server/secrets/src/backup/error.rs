@@ -37,7 +37,7 @@ pub enum BackupError {
     #[error("wrong key: the file was created with another key file or passphrase")]
     WrongKey,
     /// A passphrase was given for a backup that needs a key file, or vice versa.
-    #[error("wrong key: the file was created with the other kind of key (passphrase or key file)")]
+    #[error("wrong key: the backup needs a passphrase but a key file was given, or vice versa")]
     OtherKind,
     /// The signer's public key does not match the expected pin.
     #[error("the backup was not signed by the root CA with the pin {expected}: it is forged, or from another root CA")]

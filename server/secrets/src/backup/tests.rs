@@ -69,7 +69,7 @@ fn backup_round_trips() {
 }
 
 #[test]
-fn wrong_key_and_wrong_key_kind_give_distinct_errors() {
+fn opening_a_backup_with_a_wrong_key_or_a_wrong_type_of_key_gives_different_errors() {
     let bytes = backup(&BackupKey::generate(), 1);
     assert!(matches!(open(&bytes, &BackupKey::generate()), Err(BackupError::WrongKey)));
     assert!(matches!(open(&bytes, &passphrase("correct horse battery")), Err(BackupError::OtherKind)));
@@ -170,7 +170,7 @@ fn files_that_are_not_backups_or_have_a_newer_format_are_rejected() {
 }
 
 #[test]
-fn inconsistent_contents_are_rejected() {
+fn backup_is_rejected_if_its_state_does_not_match_its_header_or_its_data_keys() {
     let (key, state) = (BackupKey::generate(), mk_snapshot(1));
     let check = |input: ArchiveInput<'_>, expected: &str| {
         let file = open(&backup_bytes(key.recipient().unwrap(), input, &[]), &key).unwrap();
@@ -200,7 +200,7 @@ fn backup_file_and_debug_output_contain_no_plaintext() {
 }
 
 #[test]
-fn etcd_snapshots_round_trip_in_any_order() {
+fn etcd_snapshots_can_be_read_from_a_backup_in_any_order() {
     let (key, large) = (BackupKey::generate(), (0..=250).cycle().take(2 * CHUNK_BYTES + 1).collect::<Vec<u8>>());
     let stored: [&[u8]; 3] = [b"first", &large, &[3; 512]];
     let snapshots = open(&backup_with_snapshots(&key, &stored), &key).unwrap().contents().unwrap().snapshots;
@@ -212,7 +212,7 @@ fn etcd_snapshots_round_trip_in_any_order() {
 }
 
 #[test]
-fn snapshot_of_wrong_size_fails_the_backup() {
+fn backup_fails_if_an_etcd_snapshot_does_not_have_its_declared_size() {
     let key = BackupKey::generate();
     for actual in [b"four".as_slice(), b"too long"] {
         let input = ArchiveInput { snapshots: vec![snapshot_input("prod", b"12345")], ..archive_input(b"{}") };
@@ -222,7 +222,7 @@ fn snapshot_of_wrong_size_fails_the_backup() {
 }
 
 #[test]
-fn incremental_encryption_round_trips_and_truncation_is_detected() {
+fn data_encrypted_in_chunks_decrypts_to_the_original_unless_it_is_truncated() {
     let key = || BackupKey::for_snapshot(&[1; 32]);
     let decrypt = |key, file: &[u8]| {
         let (mut decryptor, mut plain) = (Decryptor::new(key), Vec::new());

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn leader_client_certificate_has_one_group_allows_only_client_auth_and_lasts_an_hour() {
+    fn certificate_for_kubernetes_api_access_is_short_lived_and_valid_only_for_client_auth() {
         for algorithm in [KeyAlgorithm::EcdsaP256, KeyAlgorithm::Rsa2048] {
             let (ca, key) = mk_pki(algorithm);
             let identity = issue_for_link(&ca, key.as_bytes(), TERMS, NOW_MS).unwrap();
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn certificate_never_outlives_ca_and_wrong_key_is_rejected() {
+    fn client_certificate_does_not_outlive_its_ca() {
         let (ca, key) = mk_pki(KeyAlgorithm::EcdsaP256);
         let end_ms = NOW_MS + certificate::CA_LIFETIME_MS;
         let late = issue_for_link(&ca, key.as_bytes(), TERMS, end_ms - 60_000).unwrap();
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn issuer_name_keeps_attributes_that_are_repeated_in_the_ca_name() {
+    fn issuer_name_matches_the_ca_subject_even_if_the_subject_repeats_an_attribute() {
         let directory =
             std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/ca/domain-components");
         let [ca, key] = ["ca.crt", "ca.key"].map(|name| std::fs::read_to_string(directory.join(name)).unwrap());

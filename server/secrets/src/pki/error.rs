@@ -51,7 +51,7 @@ pub enum PkiError {
         what: &'static str,
     },
     /// Key generation, signing or encoding failed.
-    #[error("cryptography failed: {0}")]
+    #[error("cannot generate a key or sign a certificate: {0}")]
     Crypto(#[from] rcgen::Error),
     /// The system's random number generator failed.
     #[error("the system's random number generator failed")]

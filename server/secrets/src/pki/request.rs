@@ -164,7 +164,7 @@ pub enum RequestError {
     #[error("the certificate request has an attribute that is not allowed; leave all attributes out")]
     Attribute,
     /// The request is for a CA certificate.
-    #[error("the certificate request asks for a certificate authority")]
+    #[error("the certificate request asks for a certificate authority (CA) certificate, which is not allowed")]
     CertificateAuthority,
     /// The request contains a forbidden extension.
     #[error("the certificate request asks for the extension {oid}, which is not allowed; leave all extensions out")]
@@ -173,10 +173,10 @@ pub enum RequestError {
         oid: String,
     },
     /// The request has SANs other than a single URI.
-    #[error("the certificate request may name only its own identity, as one URI")]
+    #[error("the certificate request may name only the requester's identity, as a single URI SAN")]
     Names,
     /// The URI SAN is not the requester's identity.
-    #[error("the certificate request may name only the identity {identity}")]
+    #[error("the certificate request may name only the identity {identity} in its URI SAN")]
     OtherIdentity {
         /// The expected SPIFFE ID.
         identity: String,

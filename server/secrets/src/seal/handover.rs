@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn transferred_key_opens_only_with_the_same_server_fleet_key_version_and_private_key() {
+    fn transferred_data_key_can_be_decrypted_only_by_its_intended_recipient() {
         let key = DataKey::generate(3).unwrap();
         let private = SealingPrivateKey::generate().unwrap();
         let sealed = seal_for_voter(&key, &TO, &private.public()).unwrap();

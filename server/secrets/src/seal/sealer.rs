@@ -199,13 +199,13 @@ pub enum OpenError {
         epoch: u32,
     },
     /// The secret's format is unknown, probably from a later version.
-    #[error("the secret is sealed in format {format}, which this version does not support")]
+    #[error("the secret is encrypted in format {format}, which this Muster version does not support")]
     Format {
         /// The secret's format number.
         format: u8,
     },
     /// The ciphertext was modified, or the secret was encrypted with a different [`SecretContext`].
-    #[error("the sealed secret is damaged, or was sealed for a different object or revision")]
+    #[error("the encrypted secret is damaged, or was encrypted for a different object or revision")]
     Altered,
 }
 

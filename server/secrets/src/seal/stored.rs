@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn wrapped_and_transferred_keys_round_trip_and_decrypt_to_the_same_data_key() {
+    fn stored_data_key_decrypts_to_the_original_key_after_serialization() {
         let (key, own) = (DataKey::generate(3).unwrap(), mk_keys());
         let wrapped = StoredDataKey::Wrapped(key.wrap(&own.seal, &OWN).unwrap());
         let handed = StoredDataKey::HandedOver(seal_for_voter(&key, &OWN, &own.sealing.public()).unwrap());
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_key_is_rejected_for_the_wrong_server_or_key_version_or_if_malformed() {
+    fn stored_data_key_cannot_be_decrypted_with_the_wrong_server_id_or_key_version() {
         let (key, own) = (DataKey::generate(3).unwrap(), mk_keys());
         let handed = StoredDataKey::HandedOver(seal_for_voter(&key, &OWN, &own.sealing.public()).unwrap());
         assert_eq!(handed.open(&own, &OWN, 4).unwrap_err(), UnwrapError::Altered);

@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn unwrapping_requires_the_same_seal_key_and_the_same_secret_kind_and_owner() {
+    fn secret_cannot_be_unwrapped_with_a_different_seal_key_or_for_a_different_owner() {
         let wrapped = mk_key(1).wrap_secret("sealing-key", "server 2", b"private half").unwrap();
         assert_eq!(mk_key(1).unwrap_secret("sealing-key", "server 2", &wrapped).unwrap().as_slice(), b"private half");
         assert_eq!(mk_key(2).unwrap_secret("sealing-key", "server 2", &wrapped).unwrap_err(), UnwrapError::WrongKey);

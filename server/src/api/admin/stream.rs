@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn idle_producer_is_dropped_when_client_disconnects() {
+    async fn task_that_feeds_an_idle_stream_is_stopped_when_the_client_disconnects() {
         let (alive, ended) = tokio::sync::oneshot::channel::<()>();
         let stream = start::<u8, _>(&CancellationToken::new(), |_reader| async move {
             let _alive = alive;

@@ -13,7 +13,7 @@ fn stored_records(server: &Server) -> Vec<AuditRecord> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn audit_log_is_written_to_disk_and_rebuilt_if_it_diverges_from_the_state() {
+async fn audit_log_on_disk_is_rebuilt_if_it_differs_from_the_replicated_state() {
     let mut test_server = TestServer::start(UrlSettings::default()).await;
     let temp_dir = tempfile::tempdir().unwrap();
     test_server.server.history = History::open(temp_dir.path());

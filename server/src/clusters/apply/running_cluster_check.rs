@@ -67,7 +67,7 @@ mod tests {
     use muster_state::testing;
 
     #[test]
-    fn kubeadm_settings_cannot_change_while_init_is_pending_but_can_after_it_fails() {
+    fn kubeadm_settings_cannot_be_changed_while_kubeadm_init_is_pending() {
         let mut state = mk_state();
         let id = testing::control_plane(&mut state, "c0", "cp0");
         let cluster = state.clusters[&CLUSTER.into()].clone();

@@ -55,7 +55,7 @@ fn settled(spec: ClusterSpec, found: Option<&ClusterConfiguration>) -> Result<Cl
 }
 
 #[test]
-fn omitted_fields_are_filled_from_cluster() {
+fn import_fills_omitted_spec_fields_with_values_from_the_running_cluster() {
     let spec = settled(bare(), Some(&mk_found("k8s.example.org"))).unwrap();
     assert_eq!(
         (spec.kubernetes.version.as_str(), spec.kubernetes.endpoint.as_str()),
@@ -70,7 +70,7 @@ fn omitted_fields_are_filled_from_cluster() {
 }
 
 #[test]
-fn supported_feature_gates_are_merged_into_spec() {
+fn import_copies_supported_feature_gates_from_the_cluster_into_the_spec() {
     let whole =
         serde_json::json!({ "featureGates": { "ControlPlaneKubeletLocalMode": false, "EtcdLearnerMode": true } });
     let found = ClusterConfiguration { kubernetes_version: "v1.34.3".into(), whole, ..mk_found("k8s:6443") };
@@ -143,7 +143,7 @@ async fn cluster_imported_with_only_a_kubeconfig_allows_only_workers_to_join() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn adding_control_planes_requires_pki_and_stable_endpoint() {
+async fn imported_cluster_accepts_new_control_planes_only_if_it_has_a_control_plane_endpoint() {
     let pki = mk_pki();
     let kubeconfig = || mk_kubeconfig(&pki, "abc");
     let (test_server, id) = import(Some(&pki), kubeconfig(), mk_found("192.0.2.11:6443")).await.unwrap();

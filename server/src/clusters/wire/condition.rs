@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn unobserved_conditions_are_unknown_and_their_transition_time_is_that_of_the_first_node_join() {
+    fn cluster_conditions_are_unknown_until_they_are_first_observed() {
         assert_eq!(rendered(&testing::mk_state(), NOW_MS), []);
         let all = rendered(&mk_state(), NOW_MS + 5_000);
         assert!(all.iter().map(|it| it.r#type.as_str()).eq(ClusterCondition::VARIANTS.iter().map(<&str>::from)));
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn snapshot_condition_is_stable_for_3_hours_and_then_becomes_false() {
+    fn etcd_snapshot_condition_becomes_false_after_3_hours_without_a_snapshot() {
         let state = mk_state();
         assert_eq!(rendered(&state, NOW_MS), rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS - 1));
         let late = rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS);

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn rendered_etcd_shows_member_roles_pending_removals_and_the_observation_error() {
+    fn etcd_status_shows_member_roles_and_pending_removals() {
         let view = EtcdView {
             members: vec![mk_member("a", "cp1", false, true), mk_member("f", "", true, false)],
             since_ms: 1_000,
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn etcd_member_list_comes_from_the_latest_agent_job_if_the_leader_has_not_observed_etcd() {
+    fn etcd_member_list_reported_by_an_agent_is_used_until_the_server_has_queried_etcd() {
         use muster_state::record::{Job, JobKind};
         let mut state = testing::mk_state();
         let (node, id) =

@@ -4,7 +4,7 @@ use muster_state::testing::{CLUSTER, NOW_MS, control_plane, mk_spec, mk_state, w
 use super::*;
 
 #[test]
-fn imported_credentials_show_their_expiry_and_cause_a_warning_before_they_expire() {
+fn cluster_status_warns_before_imported_credentials_expire() {
     let (mut state, day_ms) = (mk_state(), 86_400_000);
     let mut render_with = |left_ms: Option<u64>| {
         let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
@@ -38,7 +38,7 @@ fn spec_round_trips_and_missing_spec_is_rejected() {
 }
 
 #[test]
-fn cluster_view_has_ca_pins_and_node_counts() {
+fn cluster_status_shows_the_ca_public_key_hashes_and_the_node_counts() {
     let mut state = mk_state();
     let first = control_plane(&mut state, "6e0f3a51-0000-4000-8000-000000000001", "cp-1");
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000002");
@@ -64,7 +64,7 @@ fn cluster_view_has_ca_pins_and_node_counts() {
 }
 
 #[test]
-fn desired_count_is_at_least_the_number_of_nodes_listed_by_name() {
+fn desired_node_count_includes_every_node_that_the_spec_lists_by_name() {
     let mut spec = mk_spec();
     let named = |n: u32| NamedNode::new(muster_state::NodeName::parse(&format!("w{n}")).unwrap());
     spec.pools[1].nodes = (0..5).map(named).collect();
@@ -72,7 +72,7 @@ fn desired_count_is_at_least_the_number_of_nodes_listed_by_name() {
 }
 
 #[test]
-fn cluster_warns_of_expiring_ca_and_unsafe_discovery() {
+fn cluster_status_warns_about_an_expiring_ca_and_about_joining_without_ca_verification() {
     let mut state = mk_state();
     let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
     cluster.certificates[0].not_after_ms = NOW_MS + 3 * 86_400_000;

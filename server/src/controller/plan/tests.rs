@@ -288,7 +288,7 @@ fn fleet_becomes_ready_with_single_init_and_serial_etcd_joins() {
 }
 
 #[test]
-fn init_moves_to_another_node_after_a_failure_that_left_nothing_behind() {
+fn another_node_runs_kubeadm_init_if_the_first_fails_without_leaving_partial_state() {
     let mut world = World::new("v1.36.2", 2, 0);
     world.fails.insert((NodeId::from("id-cp0"), "init"), true);
     world.run(30);
@@ -298,7 +298,7 @@ fn init_moves_to_another_node_after_a_failure_that_left_nothing_behind() {
 }
 
 #[test]
-fn init_is_retried_on_the_same_node_after_a_failure_that_left_partial_state() {
+fn kubeadm_init_is_retried_on_the_same_node_if_its_failure_left_partial_state() {
     let mut world = World::new("v1.36.2", 2, 1);
     for _ in 0..120 {
         world.fails.insert((NodeId::from("id-cp0"), "init"), false);
@@ -315,7 +315,7 @@ fn init_is_retried_on_the_same_node_after_a_failure_that_left_partial_state() {
 }
 
 #[test]
-fn worker_retries_its_join_with_a_new_token_after_a_failure_that_left_nothing_behind() {
+fn worker_retries_a_failed_join_with_a_new_bootstrap_token() {
     let mut world = World::new("v1.36.2", 1, 1);
     world.fails.insert((NodeId::from("id-w0"), "join"), true);
     world.run(30);

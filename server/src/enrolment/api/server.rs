@@ -38,8 +38,10 @@ pub(super) async fn run_join(
     }
     let certificate = admit::certificate(server, id).await?;
     server.store.read(|state| {
-        let fleet =
-            state.fleet.as_ref().ok_or_else(|| EnrolError::Failed(Status::internal("the state contains no fleet")))?;
+        let fleet = state
+            .fleet
+            .as_ref()
+            .ok_or_else(|| EnrolError::Failed(Status::internal("the fleet has not been created")))?;
         Ok(answer(ResponseMessage::Admitted(enrolment::wire::admitted(state, fleet, id, certificate))))
     })
 }

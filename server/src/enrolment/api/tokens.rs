@@ -160,7 +160,7 @@ mod tests {
     use crate::join::join_command;
 
     #[test]
-    fn role_of_a_join_command_is_optional_and_an_unknown_role_is_rejected() {
+    fn join_command_request_with_an_unknown_role_is_rejected() {
         assert_eq!(join_role("").unwrap(), None);
         assert_eq!(join_role("control-plane").unwrap(), Some(Role::ControlPlane));
         assert!(join_role("master").unwrap_err().to_string().contains("control-plane, worker"));

@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_beyond_the_tracking_limit_share_one_rate_limit_bucket() {
+    fn new_networks_share_one_rate_limit_when_too_many_networks_are_already_tracked() {
         let (mut rates, now) = (Rates::default(), Instant::now());
         assert!((10_u32..).take(NETWORKS_MAX).all(|network| rates.take(Some(network.to_be_bytes().into()), 1, now)));
         assert_eq!([1, 2].map(|network| count_admitted(&mut rates, network, 16_000, now)), [128, 0]);

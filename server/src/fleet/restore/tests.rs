@@ -85,7 +85,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
 }
 
 #[test]
-fn certificates_of_a_restored_fleet_verify_against_the_original_root_ca_pin() {
+fn certificates_issued_after_a_restore_are_trusted_by_clients_that_pin_the_original_ca() {
     let contents = mk_contents();
     let before = keyring::anchors(contents.state.fleet.as_ref().unwrap()).unwrap().pin().to_string();
     let restored = build(contents, &mk_seal_key(2), 1, LATER_MS).unwrap();

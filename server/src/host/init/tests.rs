@@ -58,7 +58,7 @@ impl TestHost {
 }
 
 #[test]
-fn init_creates_key_once_and_waits_for_service() {
+fn running_init_a_second_time_keeps_the_existing_seal_key() {
     let host = TestHost::new();
     host.add_data("lost+found");
     let printed = host.init(false, &[STOPPED, STOPPED, STARTING, READY]).unwrap();
@@ -112,7 +112,7 @@ fn init_changes_nothing_if_a_prerequisite_is_missing() {
 }
 
 #[test]
-fn failed_service_start_shows_the_log_of_that_start_and_suggests_a_fix() {
+fn init_shows_the_service_log_and_suggests_a_fix_if_the_service_fails_to_start() {
     let host = TestHost { timeout: Duration::ZERO, ..TestHost::new() };
     for (state, exit, fix) in [
         (CRASHED.to_owned(), Exit::Failed, "that the log names"),

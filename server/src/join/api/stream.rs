@@ -170,7 +170,7 @@ async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) -> 
                 return StreamEnd::Unseen;
             }
             () = probe.timed_out() => {
-                let _ = out.try_send(Err(Status::unavailable("liveness probe timed out; reconnect")));
+                let _ = out.try_send(Err(Status::unavailable("the agent missed a liveness probe; reconnect")));
                 return StreamEnd::Silent;
             }
             changed = watch.changed() => if changed.is_err() { return StreamEnd::Unseen },
@@ -242,7 +242,7 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result
     });
     let Some((current, is_superseded)) = found else {
         metrics::authentication_failed(AuthenticationFailure::Unknown);
-        return Err(Status::permission_denied("this identity is no longer accepted; see `muster get nodes`"));
+        return Err(Status::permission_denied("this node certificate is no longer accepted; see `muster get nodes`"));
     };
     if is_superseded {
         // The other agent may be connected to another server, and two agents must not run the same

@@ -151,7 +151,7 @@ async fn certificate_renewal_requires_current_node_key() {
 }
 
 #[tokio::test]
-async fn server_without_keys_returns_unavailable_to_agents() {
+async fn certificate_renewal_returns_unavailable_if_the_server_cannot_decrypt_the_ca_key() {
     let test_server = fleet_with_a_token().await;
     let own = OwnKeys { seal: SealKey::from_bytes(&[7; 32]).unwrap(), before: None, sealing: Machine::new().sealing };
     let keyring = Keyring::new(9, Arc::new(own));

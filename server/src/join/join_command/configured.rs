@@ -73,12 +73,12 @@ pub(super) fn render(
 ) -> Result<SecretText, OperationError> {
     let spec = &cluster.spec;
     let (settings, role) = node_settings(cluster, record)
-        .ok_or_else(|| anyhow!("token {} does not belong to a join command with a node name", record.id))?;
+        .ok_or_else(|| anyhow!("token {} was not created by `muster join-command --node-name`", record.id))?;
     let ca = cluster
         .certificates
         .iter()
         .find(|ca| ca.name == "ca.crt")
-        .ok_or_else(|| anyhow!("the cluster has no ca.crt"))?;
+        .ok_or_else(|| anyhow!("the cluster's stored PKI has no ca.crt"))?;
     let control_plane = match role {
         Role::ControlPlane => Some(JoinControlPlane {
             local_api: settings.local_api(),

@@ -110,7 +110,7 @@ async fn client_lists_members_and_removes_unstarted_learner() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn client_skips_unresponsive_members_and_requires_quorum() {
+async fn client_skips_unresponsive_etcd_members_but_fails_if_quorum_is_lost() {
     let mut etcd = Etcd::start(mk_pki(), 3).await;
     let silent = TcpListener::bind(format!("{}:0", etcd.address(9))).await.unwrap();
     let silent = Target { host: etcd.address(9), port: silent.local_addr().unwrap().port() };
@@ -172,7 +172,7 @@ fn mk_status(member_id: u64, leader: u64, errors: &[&str]) -> StatusResponse {
 }
 
 #[test]
-fn member_report_checks_the_member_id_requires_a_leader_to_be_healthy_and_lists_alarms() {
+fn etcd_member_is_healthy_only_if_it_responds_with_the_expected_id_and_has_a_leader() {
     let report = |id, status: StatusResponse| Member { id, ..Member::default() }.into_report(Some(&status));
     let healthy = watched(report(26, mk_status(26, 1, &[])));
     assert!(healthy.healthy && healthy.member.id == "1a" && healthy.version == "3.6.5", "{healthy:?}");

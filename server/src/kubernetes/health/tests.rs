@@ -26,7 +26,7 @@ pub(super) fn summary(condition: &Condition) -> String {
 }
 
 #[test]
-fn unhealthy_condition_is_recorded_after_a_delay_and_a_healthy_one_immediately() {
+fn condition_becomes_false_only_after_the_failure_has_persisted() {
     let (mut recorder, start) = (Recorder::default(), Instant::now());
     let good = Condition::new(True, "Ready", "");
     let mut admits = |new: &Condition, recorded: &Condition, seconds| {

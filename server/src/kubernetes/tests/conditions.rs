@@ -47,7 +47,7 @@ async fn healthy_cluster_produces_no_raft_log_entries() {
 }
 
 #[tokio::test]
-async fn etcd_outage_marks_the_api_server_unready_without_repeated_reconnects() {
+async fn api_server_is_reported_not_ready_during_an_etcd_outage() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let (world, _) = start_behind_agent(&pki, &fake_api).await;

@@ -46,7 +46,7 @@ impl World {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn failed_control_plane_join_has_its_etcd_learner_removed_and_the_etcd_join_lock_released() {
+async fn etcd_learner_is_removed_after_its_control_plane_fails_to_join() {
     let (etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.iter().filter(|one| one.healthy).count() == 3).await;
     let holder = world.advance_to_etcd_join("machine-cp4", "cp4", &etcd.address(4)).await;
@@ -91,7 +91,7 @@ async fn replacement_machine_waits_until_the_old_etcd_member_is_removed() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn etcd_outage_is_recorded_and_member_list_is_kept() {
+async fn last_known_member_list_is_kept_during_an_etcd_outage() {
     let (mut etcd, world) = start(1).await;
     world.until_etcd("one voter", |seen| seen.is_current()).await;
     etcd.kill(1);

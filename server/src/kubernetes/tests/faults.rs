@@ -21,7 +21,7 @@ use crate::{
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn api_connection_reports_each_failure_and_catches_up_on_missed_changes() {
+async fn node_changes_made_during_an_api_server_failure_are_seen_after_it_recovers() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", fake_api.port)).await;
@@ -96,7 +96,7 @@ async fn stopped_api_server_is_reported_unreachable() {
 }
 
 #[tokio::test]
-async fn first_trusted_reachable_address_is_used() {
+async fn client_skips_api_server_addresses_that_are_unreachable_or_untrusted() {
     let (pki, other) = (mk_pki(), mk_pki());
     let (fake_api, untrusted) = (FakeApiServer::start(&pki).await, FakeApiServer::start(&other).await);
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();

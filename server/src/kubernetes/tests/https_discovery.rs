@@ -257,7 +257,7 @@ async fn discovery_serves_only_get_and_head_over_https_http1() {
 }
 
 #[tokio::test]
-async fn server_without_data_keys_serves_discovery_files_only_without_an_embedded_token() {
+async fn server_that_cannot_decrypt_secrets_refuses_discovery_requests_that_include_a_token() {
     let (_fake_api, world) = start().await;
     let line = print(&with_discovery_url(&world, false), Discovery::HttpsEmbedded, None).await.unwrap();
     let keyring = Keyring::new(2, world.server.keyring.own().clone());

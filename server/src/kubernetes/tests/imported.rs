@@ -50,7 +50,7 @@ fn patches(fake_api: &FakeApiServer) -> usize {
 }
 
 #[tokio::test]
-async fn imported_cluster_gets_its_rbac_installed_only_once_and_accepts_a_new_worker() {
+async fn new_worker_can_join_an_imported_cluster() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, fake_api.port, certified(&pki, ADMINS));
@@ -76,7 +76,7 @@ async fn imported_cluster_gets_its_rbac_installed_only_once_and_accepts_a_new_wo
 }
 
 #[tokio::test]
-async fn workers_only_cluster_gets_no_control_plane_rbac() {
+async fn control_plane_rbac_is_not_installed_in_a_cluster_that_only_workers_may_join() {
     let pki = mk_pki();
     let fake_api = FakeApiServer::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, fake_api.port, token(TOKEN));
@@ -145,7 +145,7 @@ async fn api_connection_recovers_after_expired_credentials_are_replaced() {
 }
 
 #[tokio::test]
-async fn import_inspection_reads_kubeadm_config_and_reports_access_errors() {
+async fn import_reads_kubeadm_config_from_the_cluster_or_reports_why_it_cannot() {
     let (pki, other) = (mk_pki(), mk_pki());
     let fake_api = FakeApiServer::start(&pki).await;
     let admin = mk_kubeconfig(&pki, fake_api.port, token(TOKEN));

@@ -87,7 +87,7 @@ async fn join_command_for_a_specific_node_works_once_and_is_revoked_on_reuse() {
 }
 
 #[tokio::test]
-async fn join_command_with_longer_ttl_replaces_previous_one() {
+async fn new_join_command_with_a_longer_ttl_revokes_the_previous_one_for_the_same_node() {
     let (_fake_api, world) = start().await;
     let short = print(&world, Some("w9")).await.unwrap();
     let (node_name, discovery) = (Some(NodeName::parse("w9").unwrap()), Discovery::Token);

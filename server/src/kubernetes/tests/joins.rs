@@ -38,7 +38,7 @@ async fn until_verdict(fake_api: &FakeApiServer, name: &str, expected: &str) {
 }
 
 #[tokio::test]
-async fn node_joins_with_own_token_and_one_approved_csr() {
+async fn node_joins_with_its_own_bootstrap_token_and_its_csr_is_approved() {
     let (fake_api, world) = start().await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
@@ -123,7 +123,7 @@ async fn until_message(world: &World, id: &NodeId, phase: Phase, part: &str) {
 }
 
 #[tokio::test]
-async fn node_status_is_tracked_across_watch_expiry() {
+async fn node_status_stays_up_to_date_after_the_watch_expires() {
     let (fake_api, world) = start().await;
     let id = world.state(|state| state.nodes.keys().next().cloned()).unwrap();
     assert_eq!(world.node(&id).phase, Phase::Ready, "as its agent has reported");
@@ -146,7 +146,7 @@ async fn node_status_is_tracked_across_watch_expiry() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn existing_node_is_updated_when_its_pools_labels_and_taints_change() {
+async fn changes_to_the_labels_and_taints_of_a_pool_are_applied_to_its_existing_nodes() {
     const ROLE: &str = "node-role.kubernetes.io/infra";
     let (fake_api, world) = start().await;
     fake_api.put(NODES, node("stranger", "True"));
@@ -221,7 +221,7 @@ async fn join_blocked_by_a_taken_node_name_resumes_once_the_name_is_free() {
 }
 
 #[tokio::test]
-async fn node_fails_with_a_reason_if_its_join_payload_cannot_be_built() {
+async fn node_is_marked_failed_if_its_kubeadm_join_configuration_is_invalid() {
     let (_fake_api, world) = start().await;
     let (node, token) = world.worker("machine-1", "w1").await;
     world.joins(&node, &token).await;

@@ -27,7 +27,7 @@ fn mk_pod(name: &str, node: &str, owner: &str) -> Value {
 }
 
 #[tokio::test]
-async fn drain_respects_disruption_budgets_and_removes_only_musters_own_cordon() {
+async fn drain_evicts_a_pod_only_when_its_disruption_budget_allows_it() {
     let (fake_api, world) = start().await;
     let client = connect(&world.server, &world.cluster(), Identity::Routine).await.unwrap();
     let (mut foreign, mut guarded) = (node("w2", "False"), mk_pod("db", "w1", "StatefulSet"));
@@ -68,7 +68,7 @@ async fn drain_respects_disruption_budgets_and_removes_only_musters_own_cordon()
 }
 
 #[tokio::test]
-async fn excluded_objects_recreated_by_an_upgrade_are_deleted_but_user_addons_are_kept() {
+async fn addon_skipped_in_the_spec_is_deleted_if_kubeadm_upgrade_installs_it() {
     const APPS: &str = "/apis/apps/v1/namespaces/kube-system";
     let (fake_api, world) = start().await;
     let (daemon_sets, deployments) = (format!("{APPS}/daemonsets"), format!("{APPS}/deployments"));

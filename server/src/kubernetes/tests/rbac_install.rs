@@ -14,7 +14,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn rbac_install_deletes_csr_auto_approval_and_adds_admission_policy_on_kubernetes_1_30_or_later() {
+async fn installing_rbac_deletes_the_kubeadm_binding_that_auto_approves_csrs() {
     for (version, policies) in [("v1.29.4", 0), ("v1.36.2", 1)] {
         let pki = mk_pki();
         let fake_api = FakeApiServer::start(&pki).await;

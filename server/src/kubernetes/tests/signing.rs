@@ -28,7 +28,7 @@ fn count_events(world: &World, reason: &str) -> usize {
 }
 
 #[tokio::test]
-async fn only_discovery_tokens_wait_for_cluster_info_signature() {
+async fn cluster_info_signature_is_required_only_for_tokens_that_are_used_for_discovery() {
     let (fake_api, world) = start().await;
     let (_, own) = world.worker("machine-w1", "w1").await;
     world.until_token(&own, BootstrapTokenState::Present).await;
@@ -45,7 +45,7 @@ async fn only_discovery_tokens_wait_for_cluster_info_signature() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn unsigned_token_is_reported_and_does_not_block_others() {
+async fn token_without_a_cluster_info_signature_does_not_delay_other_tokens() {
     let (fake_api, world) = start().await;
     for (signer, difference) in [
         (Signer::Off, TokenDifference::Unsigned),
@@ -88,7 +88,7 @@ async fn node_using_token_discovery_reports_that_it_waits_for_the_cluster_info_s
 }
 
 #[tokio::test]
-async fn token_is_abandoned_if_a_secret_not_created_by_muster_has_its_name() {
+async fn token_is_discarded_if_someone_else_created_a_secret_with_the_same_name() {
     let (fake_api, world) = start().await;
     fake_api.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;

@@ -77,7 +77,7 @@ async fn until_stolen(fake_api: &FakeApiServer, world: &World, id: &NodeId, toke
 /// The leader changes and the CSR is modified while the CSR is held.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn csr_is_approved_once_after_its_deleted_token_expires_from_the_api_server_cache() {
+async fn csr_is_approved_only_after_the_api_server_has_stopped_accepting_its_token() {
     let (fake_api, mut world, id, token) = start_strict("kubelet-start").await;
     fake_api.put(REQUESTS, own("csr-1", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
@@ -123,7 +123,7 @@ async fn csr_is_not_approved_before_the_machine_has_started_its_kubelet() {
 /// A deleted token authenticates for another 10 seconds, and the watch may lag.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn both_csrs_of_a_token_are_denied_even_if_the_watch_misses_the_second() {
+async fn two_csrs_that_use_the_same_token_are_both_denied_even_if_the_watch_misses_one() {
     for reported in [true, false] {
         let (fake_api, world, id, token) = start_strict("kubelet-start").await;
         fake_api.put(REQUESTS, own("own", &token));
@@ -160,7 +160,7 @@ async fn csr_awaiting_strict_mode_approval_stays_pending_while_the_api_connectio
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn concurrent_controllers_approve_csr_once() {
+async fn csr_is_approved_exactly_once_when_two_controllers_run_concurrently() {
     let (fake_api, world, id, token) = start_strict("kubelet-start").await;
     let stop = CancellationToken::new();
     let second = tokio::spawn(stop.clone().run_until_cancelled_owned(kubernetes::run(world.server.clone())));
@@ -176,7 +176,7 @@ async fn concurrent_controllers_approve_csr_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn join_command_csr_is_approved_after_a_delay_unless_its_token_is_used_twice() {
+async fn csr_from_a_join_command_is_approved_only_if_no_other_csr_uses_the_same_token() {
     let (fake_api, world) = start().await;
     become_strict(&world).await;
     let lines = [print(&world, Some("l1")).await.unwrap(), print(&world, Some("l2")).await.unwrap()];

@@ -36,7 +36,7 @@ fn name(id: &TokenId) -> String {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn externally_deleted_token_secret_is_reported_and_an_unused_node_token_can_be_replaced() {
+async fn token_secret_deleted_by_someone_else_is_reported_as_missing() {
     let (fake_api, world) = start().await;
     let (waits, first) = world.worker("machine-w1", "w1").await;
     let (joins, second) = world.worker("machine-w2", "w2").await;
@@ -104,7 +104,7 @@ async fn leftover_secret_of_a_revoked_token_is_deleted_but_other_token_secrets_a
 }
 
 #[tokio::test]
-async fn token_secret_left_by_a_crashed_leader_is_replaced_and_then_deleted_after_the_join() {
+async fn token_secret_left_behind_by_a_crashed_leader_is_replaced() {
     let (fake_api, world) = start().await;
     fake_api.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;

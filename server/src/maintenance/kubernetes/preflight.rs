@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn webhook_is_at_risk_from_a_drain_unless_it_runs_on_several_nodes_or_outside_the_cluster() {
+    fn webhook_is_flagged_if_its_ready_pods_run_on_fewer_than_two_nodes() {
         let on = |node: &str, ready| json!({ "nodeName": node, "conditions": { "ready": ready } });
         let of = |endpoints: Value| only_node(&[json!({ "endpoints": endpoints })]);
         assert_eq!(of(json!([on("a", true), on("a", true), on("b", false)])).as_deref(), Some("a"));

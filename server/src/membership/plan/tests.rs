@@ -15,7 +15,7 @@ fn remove(server: u64, force: bool) -> RemoveServer {
 }
 
 #[test]
-fn only_leader_plans_steps() {
+fn only_the_leader_plans_membership_changes() {
     let mut world = World::founded();
     world.approved(2);
     assert!(!world.plan().is_empty());
@@ -39,7 +39,7 @@ fn approved_server_is_added_as_learner() {
 }
 
 #[test]
-fn promotion_requires_catch_up_data_keys_and_voter_certificate() {
+fn learner_is_promoted_only_after_it_has_caught_up_and_received_its_keys_and_certificate() {
     let mut world = World::of_learners([2]);
     world.done(PromoteServer { server: 2 });
     assert_eq!(world.plan(), [], "it has not kept up for long enough");
@@ -82,7 +82,7 @@ fn ready_learners_are_promoted_together() {
 }
 
 #[test]
-fn removed_voter_is_demoted_then_removed_and_then_the_data_key_is_rotated() {
+fn data_key_is_rotated_after_a_voter_is_removed() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(3, false));
     let rotation = [Step::StartEpoch, Step::ResealSecrets, Step::EndEpoch(1)];
@@ -175,7 +175,7 @@ fn raft_member_without_a_server_record_is_removed_unless_it_is_the_first_server(
 }
 
 #[test]
-fn oldest_data_key_is_retired_before_a_new_one_is_created_when_at_the_key_limit() {
+fn key_rotation_first_retires_the_oldest_data_key_if_there_is_no_room_for_a_new_one() {
     let mut world = World::of_voters([1, 2]);
     let fleet = world.state.fleet.as_mut().unwrap();
     let copies = fleet.epochs[&1].clone();
@@ -213,7 +213,7 @@ proptest! {
     /// the quorum, steps may run late or twice, and once all servers respond the membership
     /// converges to the desired one.
     #[test]
-    fn membership_keeps_quorum_and_converges(
+    fn random_membership_changes_preserve_quorum_and_eventually_complete(
         actions in proptest::collection::vec((0..12_u8, 0..8_u8, any::<bool>()), 1..80),
     ) {
         let mut world = World::of_voters([1, 2, 3]);

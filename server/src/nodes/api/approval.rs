@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn approval_requires_the_key_fingerprint_and_the_revision_of_the_reviewed_hardware_details() {
+    fn approval_request_without_a_key_fingerprint_or_facts_revision_is_rejected() {
         let message = refusal(ApproveNodeRequest { key_fingerprint: String::new(), ..mk_body() });
         assert!(message.starts_with("key_fingerprint: ") && message.contains("console"), "{message}");
         let message = refusal(ApproveNodeRequest { facts_revision: 0, ..mk_body() });
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_pool_and_name_are_optional_in_an_approval_but_validated_if_given() {
+    fn approval_request_with_an_invalid_node_name_or_unknown_cluster_is_rejected() {
         let command = parse(&State::default(), mk_body()).unwrap();
         assert_eq!((command.cluster, command.pool, command.name, command.replace), (None, None, None, false));
         assert!(refusal(ApproveNodeRequest { name: "N1".into(), ..mk_body() }).starts_with("name: "));

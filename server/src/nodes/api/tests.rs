@@ -54,7 +54,7 @@ fn pool_and_role_filters_include_pending_nodes() {
 }
 
 #[test]
-fn list_filter_matches_a_hostname_only_if_no_node_has_that_name() {
+fn name_filter_falls_back_to_hostnames_if_no_node_has_the_given_name() {
     let mut state = mk_three();
     for (id, host) in [(A, "h1"), (B, "cp-1"), (C, "h17")] {
         state.nodes.get_mut(&id.into()).unwrap().facts.hostname = host.into();

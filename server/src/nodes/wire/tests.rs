@@ -45,7 +45,7 @@ fn pending_node_shows_its_suggested_cluster_and_pool_but_has_no_name_yet() {
 }
 
 #[test]
-fn suggested_command_contains_no_machine_reported_text() {
+fn command_suggested_to_the_user_never_includes_text_supplied_by_the_machine() {
     let mut state = mk_state();
     pending(&mut state, ID);
     let facts = &mut state.nodes.get_mut(&ID.into()).unwrap().facts;
@@ -97,7 +97,7 @@ fn denied_node_has_no_cluster_or_pool() {
 }
 
 #[test]
-fn next_join_step_is_runnable_unless_its_cluster_lock_is_missing_or_the_node_is_quarantined() {
+fn join_step_is_shown_as_waiting_if_the_node_needs_a_lock_or_is_quarantined() {
     let mut state = mk_state();
     control_plane(&mut state, ID, "cp-1");
     let node = state.nodes.get_mut(&ID.into()).unwrap();
@@ -130,7 +130,7 @@ fn timeline_records_phase_entry_and_exit_times() {
 }
 
 #[test]
-fn ready_node_shows_who_reported_its_readiness_and_whether_it_is_simulated() {
+fn status_of_a_ready_node_shows_who_reported_it_ready() {
     let mut state = mk_state();
     worker(&mut state, ID);
     assert_eq!(view(&state, ID).ready_source, "");

@@ -28,7 +28,7 @@ impl Host {
 }
 
 #[tokio::test]
-async fn restored_data_directory_can_be_opened_by_the_first_server_of_the_restored_fleet() {
+async fn server_can_open_a_data_directory_that_was_restored_from_a_backup() {
     let host = Host::new();
     let restored = restore_data_dir(&host.config, mk_contents()).await.unwrap();
     let consensus = muster_consensus::open(Options::new(host.data_dir(), FOUNDER), Arc::new(NoPeers)).await.unwrap();
@@ -59,7 +59,7 @@ async fn restore_refuses_non_empty_directory() {
 }
 
 #[tokio::test]
-async fn restore_reuses_seal_key_and_requires_server_id_1() {
+async fn restore_fails_unless_the_configured_server_id_is_1() {
     let mut host = Host::new();
     let created = seal_key::find(&host.config, true, |_| ()).map(drop);
     created.unwrap();

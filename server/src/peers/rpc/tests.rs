@@ -149,7 +149,7 @@ fn corrupt_snapshot_chunk_is_rejected() {
 }
 
 #[test]
-fn proposal_round_trips_and_errors_do_not_quote_it() {
+fn error_for_a_malformed_proposal_does_not_leak_its_content() {
     let id = ProposalId { server: 3, generation: 2, sequence: 9, first_pending: 7 };
     let mut sent = codec::render_proposal(&mk_proposal(id, &["a secret", "another"]));
     let arrived = parse_proposal::<TestMachine>(&[sent.clone()]).unwrap();

@@ -90,7 +90,7 @@ fn starting_server_is_rejected_if_it_lost_its_raft_vote_or_voted_twice_in_one_te
 }
 
 #[test]
-fn copied_data_directory_is_detected_by_its_start_count() {
+fn stale_copy_of_a_data_directory_is_detected_because_its_restart_counter_is_too_low() {
     let memory = PeerHistories::default();
     let of = |generation: u64, number: u64, fresh: bool| Announcement {
         start: StartId { generation, number },
@@ -122,7 +122,7 @@ fn copied_data_directory_is_detected_by_its_start_count() {
 }
 
 #[test]
-fn removed_server_is_rejected_and_unknown_server_accepted() {
+fn starting_server_is_rejected_if_it_was_removed_but_accepted_if_it_is_unknown() {
     let memory = PeerHistories::default();
     let hello = announcement(1, 1, vote(1, 1, true));
     let removed = ServerInfo { removed: true, ..MEMBER };
@@ -131,7 +131,7 @@ fn removed_server_is_rejected_and_unknown_server_accepted() {
 }
 
 #[test]
-fn messages_from_old_process_are_ignored_once_a_new_one_runs_as_the_same_server() {
+fn messages_from_an_old_process_are_ignored_after_a_new_one_starts_with_the_same_server_id() {
     let memory = PeerHistories::default();
     let (first, copy) = (StartId { generation: 4, number: 1 }, StartId { generation: 5, number: 2 });
     assert!(

@@ -84,7 +84,7 @@ async fn certificate_is_rejected_if_its_key_is_not_the_one_recorded_for_the_serv
 }
 
 #[tokio::test]
-async fn rechecking_an_open_connection_verifies_the_root_ca_but_ignores_expiry() {
+async fn open_connection_is_rejected_for_an_untrusted_ca_but_not_for_an_expired_certificate() {
     let (fleet, (signal, reverify)) = (Fleet::new(), watch::channel(()));
     let credentials = Credentials { reverify, ..fleet.credentials(1) };
     let is_refused = |pki: &FleetPki, days_ahead: u64| {

@@ -38,7 +38,7 @@ async fn only_voters_may_request_leadership_transfer() {
     leader.consensus.add_learner(4, learner.peer.clone()).await.unwrap();
     until("the learner to know the group", || learner.consensus.status().leader).await;
     let refused = learner.client.request_leader_transfer(1, &leader.peer, 3, LONG).await;
-    assert!(matches!(&refused, Err(TransportError::Refused(why)) if why.contains("does not vote")), "{refused:?}");
+    assert!(matches!(&refused, Err(TransportError::Refused(why)) if why.contains("not a voter")), "{refused:?}");
     let caught_up = || leader.consensus.status().members[&3].lag_entries == Some(0);
     until("server 3 to keep up", || caught_up().then_some(())).await;
     let nobody = second.client.request_leader_transfer(1, &leader.peer, 4, LONG).await.unwrap();

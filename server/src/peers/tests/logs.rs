@@ -35,7 +35,7 @@ async fn only_voters_can_read_and_follow_remote_agent_logs() {
     assert_eq!(second.client.read_log(3, &third.peer, &log_request(earlier, LONG)).await.unwrap().lines.len(), 3);
 
     let refused = learner.client.read_log(3, &third.peer, &log_request(Cursor::default(), Duration::ZERO)).await;
-    assert!(refused.unwrap_err().to_string().contains("does not vote"));
+    assert!(refused.unwrap_err().to_string().contains("not a voter"));
     for member in members.into_iter().chain([learner]) {
         member.stop().await;
     }

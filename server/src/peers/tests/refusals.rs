@@ -89,7 +89,7 @@ pub(super) async fn alone(fleet: &mut Fleet) -> Member {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn certificate_of_other_role_or_fleet_fails_handshake() {
+async fn tls_handshake_fails_unless_the_certificate_belongs_to_a_server_of_the_same_fleet() {
     let mut fleet = Fleet::new();
     let first_server = alone(&mut fleet).await;
     let foreign = mk_pki("another-fleet");
@@ -133,8 +133,8 @@ async fn message_with_wrong_sender_recipient_or_fleet_is_rejected() {
             "the certificate is for server 2, but the message claims to be from server 3",
         ),
         (envelope(2, 7), Code::FailedPrecondition, "the message is for server 7, but this is server 1"),
-        (other_fleet, Code::PermissionDenied, "the message is for another fleet"),
-        (None, Code::InvalidArgument, "the message has no envelope"),
+        (other_fleet, Code::PermissionDenied, "the peer's message is for another fleet"),
+        (None, Code::InvalidArgument, "the peer's message has no `envelope` field"),
     ] {
         let refused = answered(&fleet, candidacy(envelope)).await;
         assert_eq!((refused.code(), refused.message()), (code, text));
@@ -210,7 +210,7 @@ async fn corrupt_snapshot_chunk_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn learner_forwards_only_commands_about_itself() {
+async fn leader_accepts_a_command_from_a_learner_only_if_it_concerns_that_learner() {
     let mut fleet = Fleet::new();
     let first_server = alone(&mut fleet).await;
     let learner = fleet.start(2).await;
@@ -226,7 +226,7 @@ async fn learner_forwards_only_commands_about_itself() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn forwarded_command_that_needs_a_newer_state_version_is_rejected() {
+async fn leader_rejects_a_forwarded_command_that_requires_a_newer_state_version() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     let id = ProposalId { server: 2, generation: second.consensus.generation(), sequence: 1, first_pending: 1 };
@@ -244,7 +244,7 @@ async fn forwarded_command_that_needs_a_newer_state_version_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn client_sends_nothing_until_it_has_credentials_and_raft_messages_are_enabled() {
+async fn peer_client_sends_no_requests_until_startup_checks_pass_and_it_has_a_certificate() {
     let mut fleet = Fleet::new();
     let first_server = alone(&mut fleet).await;
     let access = crate::peers::RaftAccess::default();

@@ -56,7 +56,7 @@ async fn learner_cannot_send_votes_entries_or_snapshots() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn raft_message_is_rejected_if_its_vote_names_a_server_other_than_the_sender() {
+async fn raft_message_that_carries_the_vote_of_another_server_is_rejected() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let term = members[0].consensus.status().term;
@@ -127,7 +127,7 @@ async fn learner_cannot_make_the_leader_shut_down_when_other_voters_exist() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn learner_cannot_keep_a_server_from_starting_once_a_voter_has_accepted_it() {
+async fn dishonest_learner_cannot_prevent_a_voter_from_restarting() {
     let mut fleet = Fleet::new();
     let [first, second, learner] = start_with_dishonest_learner(&mut fleet).await;
     second.stop().await;

@@ -59,7 +59,7 @@ async fn server_starts_no_election_until_a_peer_has_checked_it_for_data_loss() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn raft_messages_to_an_unreachable_peer_are_blocked_until_it_checks_the_sender_for_data_loss() {
+async fn restarted_server_sends_no_raft_messages_to_a_peer_that_has_not_checked_it_for_data_loss() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     second.stop().await;
@@ -92,7 +92,7 @@ async fn single_server_fleet_starts_without_waiting_for_peers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn peer_that_calls_just_as_the_startup_check_ends_is_not_blocked_forever() {
+async fn peer_is_not_blocked_forever_if_its_request_races_with_the_end_of_server_startup() {
     let mut fleet = Fleet::new();
     let [leader, newcomer] = [fleet.start(1).await, fleet.start_unannounced(2).await];
     newcomer.client.addresses().hint(1, leader.peer.clone());
@@ -152,7 +152,7 @@ async fn peers_detect_rolled_back_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn peers_detect_a_server_whose_start_count_was_rolled_back() {
+async fn peers_reject_a_server_whose_restart_counter_has_gone_backwards() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
@@ -174,7 +174,7 @@ async fn peers_detect_a_server_whose_start_count_was_rolled_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn second_process_with_the_same_server_id_is_rejected_and_the_first_is_notified() {
+async fn second_process_with_the_id_of_a_running_server_is_rejected() {
     let mut fleet = Fleet::new();
     let [leader, second, mut third] = fleet.three().await;
     fleet.copy_server(3);

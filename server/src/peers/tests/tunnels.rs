@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use super::group::{Fleet, LONG};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_voters_can_use_an_agent_tunnel_held_by_another_server() {
+async fn only_voters_can_tunnel_through_an_agent_that_is_connected_to_another_server() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let [holder, voter, _] = &members;

@@ -128,7 +128,7 @@ fn reason(outcome: Result<Membership, JoinError>) -> String {
 }
 
 #[tokio::test]
-async fn approved_server_gets_certificate_and_retry_is_idempotent() {
+async fn approved_server_gets_the_same_certificate_when_it_repeats_its_join_request() {
     let served = TestFleet::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     let membership = host.join(&served, Some(&token)).await.unwrap();
@@ -189,7 +189,7 @@ async fn join_fails_if_the_server_was_removed_or_the_root_ca_pin_is_wrong() {
 }
 
 #[tokio::test]
-async fn server_without_fleet_keys_returns_retryable_error() {
+async fn join_fails_with_a_retryable_error_if_the_contacted_server_cannot_decrypt_the_ca_key() {
     let served = TestFleet::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     let keys = served.server.keys().unwrap();
@@ -203,7 +203,7 @@ async fn server_without_fleet_keys_returns_retryable_error() {
 }
 
 #[tokio::test]
-async fn join_request_signed_as_an_agent_or_with_the_wrong_key_is_rejected() {
+async fn server_join_request_with_an_invalid_signature_is_rejected() {
     use crate::servers::admit::{Claims, request};
     let served = TestFleet::start().await;
     let (host, other, token) = (Host::new(), Host::new(), served.token("aaaaaaaa").await);

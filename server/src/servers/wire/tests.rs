@@ -139,7 +139,7 @@ fn server_that_never_started_is_shown_as_approved_rather_than_unreachable() {
 }
 
 #[test]
-fn leader_without_quorum_is_flagged() {
+fn server_list_warns_when_the_leader_has_no_quorum() {
     let silent = |id| mk_member(id, true, Some(0), Some(9_000));
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), silent(2), silent(3)]);
     let rendered = items(&mk_state(), &status, ServerSelection::Present);
@@ -149,7 +149,7 @@ fn leader_without_quorum_is_flagged() {
 }
 
 #[test]
-fn removed_server_is_listed_only_on_request_once_it_has_left_the_raft_group() {
+fn removed_server_is_hidden_from_the_server_list_by_default() {
     let state = mk_state();
     let mut status = leader_view();
     assert!(!items(&state, &status, ServerSelection::Present).iter().any(|server| server.id == 6));

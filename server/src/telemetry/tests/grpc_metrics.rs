@@ -71,7 +71,7 @@ fn series(name: &str, code: &str) -> String {
 }
 
 #[tokio::test]
-async fn error_without_body_is_counted_with_its_code() {
+async fn call_that_fails_without_a_response_body_is_counted_under_its_status_code() {
     let (channel, recorder) = mk_client().await;
     let _guard = ::metrics::set_default_local_recorder(&recorder);
     let refused = EnrolmentServiceClient::new(channel).enrol(scripted("refuse")).await.unwrap_err();

@@ -58,7 +58,7 @@ fn mk_state(nodes: Vec<Node>) -> State {
 }
 
 #[test]
-fn node_gauge_counts_by_role_and_phase_and_drops_to_zero_when_a_phase_has_no_nodes() {
+fn node_gauge_reports_the_number_of_nodes_in_each_role_and_phase() {
     let text = recorded(|| {
         let mut sampler = FleetSampler::default();
         sampler.sample(
@@ -109,7 +109,7 @@ fn phase_age_gauge_reports_the_longest_time_any_node_has_been_in_its_current_pha
 }
 
 #[test]
-fn joins_before_first_sample_are_not_counted() {
+fn join_counter_ignores_nodes_that_joined_before_metrics_collection_started() {
     let text = recorded(|| {
         let state = mk_state(vec![mk_node("a", Some(Role::Worker), &[(Phase::Ready, 2)])]);
         let mut sampler = FleetSampler::default();
@@ -120,7 +120,7 @@ fn joins_before_first_sample_are_not_counted() {
 }
 
 #[test]
-fn join_duration_starts_at_latest_approval() {
+fn join_duration_is_measured_from_the_most_recent_approval_of_the_node() {
     let text = recorded(|| {
         let mut sampler = FleetSampler::default();
         sampler.sample(&mk_state(Vec::new()), 0);
@@ -233,7 +233,7 @@ fn proposals_are_counted_by_result_and_timed() {
 }
 
 #[test]
-fn storage_crate_records_flush_duration_under_the_metric_name_declared_by_the_server() {
+fn storage_crate_and_server_use_the_same_name_for_the_flush_duration_metric() {
     let storage = include_str!("../../../storage/src/durable/writer.rs");
     assert!(storage.contains(&format!("\"{}\"", metrics::STORAGE_FLUSH_DURATION)));
 }
@@ -261,7 +261,7 @@ fn peer_requests_are_counted_by_peer_and_call() {
 }
 
 #[test]
-fn condition_gauge_marks_the_current_status_and_is_zero_for_a_deleted_cluster() {
+fn condition_gauge_is_1_only_for_the_current_status_of_an_existing_cluster() {
     use muster_proto::admin::v1::{Condition, condition::Status};
     let dns =
         |status: Status| vec![Condition { r#type: "DNSReady".into(), status: status.into(), ..Default::default() }];

@@ -52,7 +52,7 @@ async fn is_trusted(certificate: &Arc<WebCertificate>, roots: &RootCertStore) ->
 }
 
 #[tokio::test]
-async fn renewed_certificate_is_reloaded_and_mismatched_key_is_rejected() {
+async fn renewed_certificate_is_loaded_only_if_the_private_key_matches_it() {
     let mut files = Files { directory: tempfile::tempdir().unwrap(), roots: RootCertStore::empty() };
     let read = |files: &Files| WebCertificate::read("discovery", (files.path("crt"), files.path("key")));
     let missing = format!("{:#}", read(&files).unwrap_err());

@@ -26,7 +26,7 @@ messages! {
     step_secrets(step, attempt, node, key) = "secrets of step {step} (attempt {attempt}) to {node} with key {key}";
     kubelet_certificate(seconds, key, node) = "a kubelet certificate ({seconds} s) for key {key} of {node}";
     join_command(role, token) = "a join command ({role}) with token {token}";
-    sealed_backup(key) = "a full backup, sealed to key {key}";
+    sealed_backup(key) = "a full backup, encrypted to key {key}";
     snapshot_with_keys(number, cluster) = "etcd snapshot {number} and the keys of cluster {cluster}";
     server(server) = "server {server}";
     user_with_role(name, role, key) = "user {name} ({role}) with key {key}";

@@ -18,7 +18,7 @@ messages! {
     cluster_cas_renewed(name) = "the CA certificates of cluster {name} were renewed with the same keys";
     no_control_plane_to_renew() =
         "has no control plane that was joined by Muster; on other control planes, run `kubeadm certs renew all`";
-    disconnected_during_forced_renewal() = "the machine was disconnected when a user forced the renewal of the others";
+    disconnected_during_forced_renewal() = "the machine was disconnected when a user forced certificate renewal";
     even_while_down() = ", even while some are down";
     renewal_requested(how) = "a user requested certificate renewal on all control planes{how}";
     no_fleet() = "there is no fleet yet";

@@ -6,7 +6,7 @@ pub(crate) mod tokens;
 use crate::message::messages;
 
 messages! {
-    beside_with_replace() = "cannot be combined with replace";
+    beside_with_replace() = "cannot be combined with --replace";
     replaced_by_new_keys() = "replaced by a machine with new keys";
     node_approved(key) = "approved with key {key}";
     control_plane_holds_keys() = "a control plane holds the keys of its cluster";
@@ -20,14 +20,14 @@ messages! {
         "this would remove {count} nodes with the same hardware or name, including {first} and {second}: that \
          requires --force";
     replaced_node_ready(node) =
-        "the Node of {node} is Ready in its cluster. If its machine lost power, it becomes NotReady within about a \
-         minute. Replacing a working node requires --force";
+        "the Kubernetes Node of {node} is Ready in its cluster. If its machine lost power, it becomes NotReady within \
+         about a minute. Replacing a working node requires --force";
     undo_impossible() =
         "requires a removed machine that had joined and still has its keys, and whose pool and name are available";
-    undo_with_placement() = "restores the previous placement: omit cluster, pool and name";
+    undo_with_placement() = "restores the previous cluster, pool and name: omit those options";
     was_only_control_plane(name) =
         "this machine was {name}, the only control plane of its cluster, and holds its data: --undo restores it as \
-         that node. A different placement requires --force";
+         that node. A different cluster, pool or name requires --force";
     key_fingerprint() = "the key fingerprint";
     machine_facts() = "the machine's facts";
     approval_after_denial(id) =
@@ -45,19 +45,19 @@ messages! {
         "{label} may have an etcd member, which another machine cannot take over: check as described in \
          docs/clusters/replace-control-plane.md, run `muster node remove {label}`, then approve this machine";
     replaced_node_in_etcd(member, label, name, id) =
-        "etcd still lists {member} of {label}; once you are sure that it has stopped, run `muster etcd remove {name} \
-         {id}`";
+        "etcd still lists {member} of {label}; once you are sure that this member has stopped, run `muster etcd \
+         remove {name} {id}`";
     from_backup() = "from the backup";
     from_before_removal() = "from before its removal";
     job_node_removed() = "its node was removed";
-    node_resumed(new, whence) = "the machine enrolled as {new} and resumes with its record {whence}";
+    node_resumed(new, whence) = "the machine enrolled as {new} and resumes with its node record {whence}";
     denial_after_approval() = "it is already approved; lock or remove it instead";
     sealing_key_changed() =
         "differs from the key that this machine enrolled with: the agent's state directory is damaged; run \
          `muster-agent reset` on the machine, then approve the machine again";
     record_obsolete(was, id) =
-        "its machine has since been another node ({was}), so this record is obsolete: run `muster node remove {id}`, \
-         then approve the machine again";
+        "its machine has since been enrolled as another node ({was}), so this record is obsolete: run \
+         `muster node remove {id}`, then approve the machine again";
     replaced_after_key_loss() = "its machine lost its keys and enrolled again with the node's token";
     enrolment_token_used(id) = "enrolment token {id} was used";
     has_disk_of_node(node) = "the machine has the disk of {node}, or a copy of it; it enrols as a new machine";
@@ -110,7 +110,7 @@ messages! {
     past_names_incomplete() = "Muster's list of the cluster's past node names is incomplete";
     queue_events_suppressed() =
         "many machines are requesting approval; further events about them are suppressed for up to an hour: `muster \
-         get nodes` lists all";
+         get nodes` lists all of them";
     api_server_name(name) =
         "{name} is a name of the API server, which a worker could then impersonate: choose another name";
     facts_too_long(max) = "the machine's facts are longer than {max} bytes";
@@ -125,5 +125,5 @@ messages! {
     name_source_invalid(source) = "its {source} has characters other than letters, digits and '-'";
     name_source_mismatch(source, prefix, suffix) = "its {source} does not match {prefix}*{suffix}";
     derived_name_invalid(max) =
-        "its name would be longer than {max} characters, be an address, or begin or end with '-'";
+        "its name would be longer than {max} characters, be an IP address, or begin or end with '-'";
 }

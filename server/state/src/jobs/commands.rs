@@ -223,11 +223,11 @@ pub struct SubmitJob {
 impl SubmitJob {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
         let (node, input) = (state.node(&self.node)?, JobInput::Order(self.argument.clone()));
-        let Some(orderable) = self.kind.orderable() else {
+        let Some(rules) = self.kind.submission_rules() else {
             return Err(Refusal::invalid("kind", msg::job_kind_reserved(&self.kind)));
         };
         check_role(node, self.kind, self.by_administrator)?;
-        if orderable.check(&self.argument).is_err() {
+        if rules.check(&self.argument).is_err() {
             return Err(Refusal::invalid("argument", msg::invalid_job_argument(&self.kind, &self.argument)));
         }
         node.check_unlocked()?;
@@ -269,7 +269,7 @@ impl SubmitJob {
 
 /// Checks that the user's role allows creating or cancelling this kind of job on the node.
 pub(crate) fn check_role(node: &Node, kind: JobKind, is_administrator: bool) -> Result<(), Refusal> {
-    let is_for_approvers = kind.orderable().is_some_and(|orderable| !orderable.needs_administrator);
+    let is_for_approvers = kind.submission_rules().is_some_and(|rules| !rules.needs_administrator);
     if is_administrator || (is_for_approvers && !node.is_control_plane()) {
         return Ok(());
     }

@@ -16,11 +16,11 @@ messages! {
     job_needs_joined_node() = "only a joined node can run jobs";
     kind_identical_job() = "an identical job";
     open_jobs_per_node() = "open jobs per node";
-    invalid_job_dependency() = "must be a user-requested job of this node that is open or has succeeded";
+    invalid_job_dependency() = "must be a user-requested job of this node that is waiting, running or has succeeded";
     job_requested(id, kind) = "{id} ({kind}) was requested";
     job_on_control_plane() = "a job on a control plane";
     job_of_kind(kind) = "a job of kind {kind}";
-    agent_lacks_job_kind(kind) = "its agent does not support jobs of kind {kind}: install a newer one";
+    agent_lacks_job_kind(kind) = "its agent does not support jobs of kind {kind}: install a newer agent";
     job_kind_unsupported() = "the current agent does not support this kind of job";
     step_not_open(id) = "step {id} is neither running nor allowed to start now";
     report_needs_ready_node() = "must be Ready for the job to be reported as successful";
@@ -50,5 +50,5 @@ messages! {
 /// Returns the validation error for a job's argument, or `None` if the argument is valid or the job
 /// kind cannot be requested by a user.
 fn argument_error(kind: &Message, argument: &Message) -> Option<String> {
-    kind.to_string().parse::<JobKind>().ok()?.orderable()?.check(&argument.to_string()).err()
+    kind.to_string().parse::<JobKind>().ok()?.submission_rules()?.check(&argument.to_string()).err()
 }

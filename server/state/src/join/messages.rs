@@ -17,7 +17,7 @@ messages! {
          remove the node";
     job_lock_force_released() = "a user released the control plane lock that the job held";
     lock_force_released(kind, holder, reason) = "lock {kind} was taken from {holder} by a user: {reason}";
-    lock_not_grantable() = "is held implicitly by a job and cannot be granted";
+    lock_not_grantable() = "the control plane lock cannot be granted: a running job holds it implicitly";
     lock(kind) = "lock {kind}";
     not_eligible_for_lock() = "it is not a control plane of that cluster, is locked, or has no verified identity";
     cluster_already_initialised() = "the cluster is already initialised";
@@ -27,7 +27,7 @@ messages! {
     node_not_approved() = "it has not been approved";
     not_ready_to_join() = "it is not ready to start a join attempt";
     name_has_ready_node() = "the cluster already has a Ready Node with its name";
-    steps_do_not_match_role() = "the steps do not match its role";
+    steps_do_not_match_role() = "the join steps do not match its role";
     cluster_gone() = "its cluster no longer exists";
     init_lock_not_held() = "it does not hold the init lock";
     init_with_bootstrap_token() = "the first control plane must not have a bootstrap token";
@@ -50,13 +50,13 @@ messages! {
     certificate_key_in_use() = "a control plane is joining with the current certificate key";
     certificate_key_in_join_command() =
         "a join command with the current certificate key was issued and is valid until its token expires";
-    join_window_ended() = "the control plane join window has ended; the next one has a new certificate key";
+    join_window_ended() = "the time allowed for control plane joins has ended; the certificate key was replaced";
     step_failed(cause, step) = "{cause} in step {step}";
     csr_approved_but_join_failed(name, uid, digest) =
         "certificate request {name} (uid {uid}, {digest}) was approved, but the join failed: check that the \
          certificate is in /var/lib/kubelet/pki on the machine; if it is not, someone else holds a certificate for \
          this node";
-    reset_before_init() = "the machine was reset before init had succeeded";
+    reset_before_init() = "the machine was reset before kubeadm init had succeeded";
     step_completed(step, elapsed_ms) = "step {step} completed in {elapsed_ms} ms";
     first_control_plane_up() = "the first control plane is up";
     external_etcd() = "the cluster uses external etcd";

@@ -55,11 +55,11 @@ messages! {
     cordoned_by_other() = "it stays cordoned because someone else cordoned it";
     node_uncordoned() = "it is uncordoned";
     maintenance_finished(purpose, seconds, cordon) = "its {purpose} finished after {seconds} s: {cordon}";
-    records_may_be_outdated() = "the records may be out of date";
-    booted_old_version(runs, version) = "it came back with {runs} of the kubelet: boot it from an image with {version}";
+    records_may_be_outdated() = "Muster's records of this cluster may be out of date";
+    booted_old_version(runs, version) = "it rebooted with kubelet {runs}: boot it from an image with {version}";
     pause_cluster_may_exist() = "the cluster may already exist, although Muster has no record of its kubeadm init";
     pause_rolled_back() = "the servers' data was rolled back, so work recorded as pending may already be done";
-    pause_restored() = "the records were restored from a backup and may be out of date";
+    pause_restored() = "Muster's records were restored from a backup and may be out of date";
     pause_clock_mismatch() = "the clocks of the servers and of the control planes differ by more than 5 minutes";
     pause_clock_moved_backwards() = "the servers' clock went back, so it was wrong before or is wrong now";
     init_paused() = "kubeadm init is not run";

@@ -43,8 +43,8 @@ messages! {
     no_control_planes_left(name) =
         "its cluster has no control planes left: if one was removed by mistake, approve it again (`muster get \
          nodes`). To rebuild the cluster, run `muster cluster delete {name}`, then create it again";
-    next_in_line() = "it is next";
-    current_holder(node) = "now: {node}";
+    next_in_line() = "this node is next";
+    current_holder(node) = "currently joining: {node}";
     holder_was_removed(id) = "the etcd member left by removed node {id} must be removed first \
                               (docs/clusters/replace-control-plane.md)";
     kubelet_not_responding() = "its agent is running, but its kubelet does not respond";

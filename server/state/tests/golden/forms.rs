@@ -80,7 +80,7 @@ impl Prober {
 }
 
 #[test]
-fn stored_types_keep_their_fields_and_reject_unknown_ones() {
+fn stored_types_reject_unknown_fields_and_their_known_fields_match_the_golden_file() {
     let kinds: [(&str, DecodeErrorFn); 6] = [
         ("command/", decode_error::<CommandEnvelope>),
         ("reply/", decode_error::<Result<Reply, Refusal>>),

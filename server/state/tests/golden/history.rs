@@ -87,7 +87,7 @@ fn history_of(version: Version) -> PathBuf {
 }
 
 #[test]
-fn replayed_log_yields_same_replies_states_and_hashes() {
+fn replaying_a_recorded_command_log_reproduces_the_recorded_replies_and_states() {
     for version in (FIRST.0..=newest().0).map(Version) {
         let begin = fs::read(snapshot_of(version)).expect("a golden file");
         let state = State::from_snapshot(&begin).expect("it decodes");

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn join_failure_without_reset_keeps_finished_steps_and_revokes_the_token() {
+fn failed_join_resumes_at_the_failed_step_if_the_node_was_not_reset() {
     let (mut world, holder, _) = two_at_etcd();
     let token = world.node(&holder).bootstrap_token.clone().unwrap();
     world.report(&holder, failure("Timeout", false));

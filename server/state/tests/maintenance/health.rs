@@ -97,7 +97,7 @@ fn unhealthy_cluster_still_allows_urgent_reboots_and_rebooting_the_faulty_node()
 }
 
 #[test]
-fn node_causing_a_dns_failure_may_be_drained_unless_another_condition_is_unhealthy() {
+fn dns_failure_does_not_block_draining_the_node_that_causes_it() {
     let mut fleet = Fleet::new();
     fleet.observe(DnsReady, False, &["w1"]);
     assert_eq!(fleet.cluster().blocking_condition("w1", true), None);
@@ -123,7 +123,7 @@ fn failed_control_plane_upgrade_can_be_retried_while_cluster_health_is_unknown()
 }
 
 #[test]
-fn single_control_plane_finishes_maintenance_although_its_drain_stops_dns() {
+fn sole_control_plane_finishes_its_maintenance_even_though_draining_it_stops_dns() {
     let mut fleet = Fleet::single();
     fleet.world.done(upgrade(&[NEW]));
     fleet.run_to(&id(1), JobKind::UpgradeKubelet);

@@ -11,7 +11,7 @@ use muster_state::{
 use super::*;
 
 #[test]
-fn drained_node_counts_against_the_pool_budget_and_stays_drained_after_a_reboot() {
+fn manually_drained_node_counts_towards_max_unavailable_until_it_is_uncordoned() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
     fleet.run();
@@ -25,7 +25,7 @@ fn drained_node_counts_against_the_pool_budget_and_stays_drained_after_a_reboot(
 }
 
 #[test]
-fn drain_result_affects_only_the_nodes_that_were_to_be_drained() {
+fn drain_result_is_ignored_for_nodes_that_were_not_part_of_that_drain() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
     fleet.begin_turn(&id(4));
@@ -78,7 +78,7 @@ fn outdated_drain_result_does_not_mark_a_node_as_drained() {
 }
 
 #[test]
-fn outdated_drain_result_does_not_mark_a_rebooted_node_as_ready() {
+fn readiness_observed_before_a_reboot_does_not_count_as_readiness_after_it() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     let job = fleet.run_to(&id(4), JobKind::Reboot);
@@ -93,7 +93,7 @@ fn outdated_drain_result_does_not_mark_a_rebooted_node_as_ready() {
 }
 
 #[test]
-fn next_reboot_and_etcd_join_wait_until_all_etcd_members_are_healthy() {
+fn next_control_plane_is_not_rebooted_until_all_etcd_members_are_healthy() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { nodes: [id(1), id(2)].into(), now: true, ..ask(NodeAction::Reboot, &id(1)) });
     fleet.etcd[0] = "";
@@ -121,7 +121,7 @@ fn node_that_keeps_requiring_a_reboot_is_rebooted_at_most_every_12_hours() {
 }
 
 #[test]
-fn diskless_upgrade_reboots_once_and_fails_if_the_node_boots_the_old_image() {
+fn upgrade_of_a_diskless_node_fails_if_the_node_reboots_into_the_old_version() {
     let mut fleet = Fleet::new();
     fleet.send_hello(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
     fleet.world.done(upgrade(&[NEW, "v1.38.1"]));
@@ -130,7 +130,7 @@ fn diskless_upgrade_reboots_once_and_fails_if_the_node_boots_the_old_image() {
     assert_eq!(own, [&(id(4), JobKind::Reboot, "boot-1".to_owned())]);
     let failure = fleet.world.node(&id(4)).maintenance.failure.clone().unwrap();
     assert!(
-        failure.to_string().contains("came back with v1.36.2") && failure.to_string().contains("v1.38.1"),
+        failure.to_string().contains("rebooted with kubelet v1.36.2") && failure.to_string().contains("v1.38.1"),
         "{failure}"
     );
     fleet.send_hello(&id(4), OLD, |hello| hello.boot_id = "boot-2".into());
@@ -143,7 +143,7 @@ fn diskless_upgrade_reboots_once_and_fails_if_the_node_boots_the_old_image() {
 }
 
 #[test]
-fn reenrolled_diskless_node_is_uncordoned_without_second_reboot() {
+fn diskless_node_that_enrols_again_after_a_planned_reboot_is_not_rebooted_a_second_time() {
     let mut fleet = Fleet::new();
     fleet.send_hello(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
@@ -188,7 +188,7 @@ fn reboot_retry_does_not_deadlock_with_control_plane_join() {
 }
 
 #[test]
-fn node_cordoned_by_someone_else_can_reboot_and_counts_against_the_pool_budget() {
+fn node_cordoned_outside_muster_counts_towards_max_unavailable() {
     for cordon_before_drain in [true, false] {
         let mut fleet = Fleet::new();
         let name = fleet.world.node(&id(4)).label();
@@ -229,7 +229,7 @@ fn node_not_ready_after_reboot_stays_cordoned() {
 }
 
 #[test]
-fn dead_worker_can_be_skipped_and_an_automatic_reboot_can_be_cancelled() {
+fn user_can_cancel_an_automatic_reboot_and_skip_a_worker_that_is_stuck_rebooting() {
     let mut fleet = Fleet::new();
     fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
     let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
@@ -247,7 +247,7 @@ fn dead_worker_can_be_skipped_and_an_automatic_reboot_can_be_cancelled() {
 }
 
 #[test]
-fn node_drained_too_long_ago_is_drained_again_before_its_job() {
+fn node_is_drained_again_if_its_reboot_does_not_start_soon_after_the_drain() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
     fleet.begin_turn(&id(4));
@@ -292,7 +292,7 @@ fn boots_again(fleet: &mut Fleet, worker: &NodeId) {
 }
 
 #[test]
-fn worker_with_device_key_reboots_once_and_is_uncordoned() {
+fn diskless_worker_with_a_device_key_is_upgraded_with_a_single_reboot() {
     let (mut fleet, worker) = with_device_key();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_to(&worker, JobKind::Reboot);
@@ -312,7 +312,7 @@ fn worker_with_device_key_reboots_once_and_is_uncordoned() {
 }
 
 #[test]
-fn rejoining_worker_counts_as_down_and_the_upgrade_waits_for_it() {
+fn upgrade_waits_for_a_worker_that_is_rejoining_after_a_reboot() {
     let (mut fleet, worker) = with_device_key();
     boots_again(&mut fleet, &worker);
     fleet.world.done(upgrade(&[NEW]));

@@ -78,7 +78,7 @@ fn operations_fail_after_close() {
 }
 
 #[test]
-fn scan_is_ordered_and_stops_on_error() {
+fn scan_visits_keys_in_order_and_stops_when_the_callback_fails() {
     let temp_dir = tempfile::tempdir().unwrap();
     let mut backend = open(&temp_dir);
     backend.write(&put((0..300).rev().map(|number| (number, vec![7; 100])))).unwrap();

@@ -122,7 +122,7 @@ fn content_of_the_format_marker_file_is_stable() {
 }
 
 #[test]
-fn start_counter_is_strictly_increasing() {
+fn counter_of_server_starts_increases_on_every_start() {
     let temp_dir = tempfile::tempdir().unwrap();
     let count = |at_least| DataDirectory::open(temp_dir.path()).unwrap().next_generation(at_least);
     assert_eq!((count(0).unwrap(), count(0).unwrap(), count(7).unwrap(), count(2).unwrap()), (1, 2, 7, 8));

@@ -144,7 +144,7 @@ async fn queued_operations_share_one_sync() {
 }
 
 #[tokio::test]
-async fn log_of_another_server_is_rejected() {
+async fn store_refuses_to_open_a_log_written_by_another_server() {
     let refused = Store::start(mk_memory(), 2).map(|_| ()).unwrap_err();
     assert!(matches!(refused, Error::OtherServer { expected: 2, found: 1 }), "{refused}");
 }

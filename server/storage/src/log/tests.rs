@@ -66,7 +66,7 @@ fn append_with_gap_or_overlap_is_rejected() {
 }
 
 #[test]
-fn purge_beyond_the_last_record_makes_the_log_continue_after_the_purge_point() {
+fn appending_continues_after_the_purged_index_even_if_the_log_ended_before_that_index() {
     let mut fixture = Fixture::with_records(0..3);
     fixture.write(|log, batch| log.purge(batch, point(10))).unwrap();
     fixture.write(|log, batch| log.append(batch, 11, b"eleven")).unwrap();
@@ -114,7 +114,7 @@ fn record_copied_from_a_different_log_is_detected_as_corruption() {
 }
 
 #[test]
-fn leftover_record_before_the_purge_point_is_reported_as_corruption() {
+fn purged_record_that_reappears_in_storage_is_reported_as_corruption() {
     let mut fixture = Fixture::with_records(0..5);
     let before = fixture.backend.pairs_mut().clone();
     fixture.write(|log, batch| log.purge(batch, point(2))).unwrap();

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn frame_parses_only_if_intact_and_in_sequence() {
+    fn frame_is_rejected_if_it_is_damaged_or_has_the_wrong_sequence_number() {
         let (bytes, values) = render(7, &mk_batch());
         let longer = [&bytes[..], b"what follows"].concat();
         let frame = Frame::parse(&longer, 7).unwrap();

@@ -44,7 +44,7 @@ fn concurrent_saves_do_not_conflict() {
 }
 
 #[test]
-fn fallback_is_second_newest_snapshot() {
+fn second_newest_snapshot_serves_as_the_fallback() {
     let (_temp_dir, snapshots) = mk_saved(&[10]);
     assert_eq!(snapshots.fallback().unwrap(), None);
     snapshots.save(&mk_snapshot(20)).unwrap();
@@ -76,7 +76,7 @@ fn corrupt_snapshot_without_usable_fallback_is_error() {
 }
 
 #[test]
-fn purged_log_without_snapshot_is_error() {
+fn loading_fails_if_the_log_was_purged_and_no_snapshot_exists() {
     let (_temp_dir, snapshots) = mk_saved(&[]);
     let refused = snapshots.newest(Some(15)).unwrap_err().to_string();
     assert!(refused.contains("there is none"), "{refused}");

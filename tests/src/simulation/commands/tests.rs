@@ -33,7 +33,7 @@ fn random_operation(random: &mut fastrand::Rng, value: u32) -> (Object, Op) {
 }
 
 #[test]
-fn state_machine_matches_sequential_model() {
+fn state_machine_gives_the_same_results_as_the_reference_model() {
     for seed in 0..50 {
         let mut random = fastrand::Rng::with_seed(seed);
         let mut state = prepared();

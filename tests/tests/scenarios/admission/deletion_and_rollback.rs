@@ -11,7 +11,7 @@ use super::{Fixture, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn deleting_a_cluster_restores_csr_auto_approval_and_is_not_mistaken_for_a_rollback() -> Result<()> {
+fn deleting_a_cluster_from_muster_lets_kubernetes_approve_certificate_renewals_again() -> Result<()> {
     let fixture = Fixture::new()?;
     let printed = fixture.run("cluster delete prod --force --yes")?;
     ensure!(printed.contains("certificate renewals was restored") && !printed.contains("reset"), "{printed}");
@@ -22,7 +22,7 @@ fn deleting_a_cluster_restores_csr_auto_approval_and_is_not_mistaken_for_a_rollb
 
 #[test]
 #[ignore = "e2e: slow"]
-fn cluster_deletion_with_api_down_fails_and_prints_manual_command() -> Result<()> {
+fn deleting_a_cluster_prints_a_kubectl_command_to_run_later_if_the_api_server_is_down() -> Result<()> {
     let mut fixture = Fixture::new()?;
     fixture.control_plane.report_fault(&fixture.server, "ApiServerDown")?;
     fixture.control_plane.kill()?;
@@ -59,7 +59,7 @@ fn server_with_rolled_back_data_warns_when_a_machine_it_no_longer_knows_connects
 
 #[test]
 #[ignore = "e2e: slow"]
-fn node_with_a_certificate_newer_than_the_restored_data_is_readmitted_without_rejoining() -> Result<()> {
+fn node_that_renewed_its_certificate_can_be_readmitted_after_server_data_is_rolled_back() -> Result<()> {
     let clock = Clock::new()?;
     let mut fixture = Fixture::with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
     let (was, data, snapshot) = (fixture.ready("cp-1")?, fixture.data_dir(), fixture.home().join("snapshot"));

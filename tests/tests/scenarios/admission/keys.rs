@@ -64,7 +64,7 @@ fn approval_requires_a_fingerprint_when_two_machines_match_the_same_node_name() 
     fixture.waiting(&real)?;
     fixture.refused("node approve --matching --yes", "2 machines claim this name")?;
     let keys = fixture.file("keys", &format!("w1 {}\n", real.fingerprint()?))?;
-    fixture.refused(&format!("node approve --matching --yes --fingerprints {keys}"), "1 were not approved")?;
+    fixture.refused(&format!("node approve --matching --yes --fingerprints {keys}"), "not approved: 1")?;
     ensure!(fixture.ready("w1")?["keyFingerprint"] == real.fingerprint()?);
     Ok(())
 }

@@ -32,7 +32,7 @@ async fn boot_looping_machine_has_one_queue_entry() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn stale_pending_machines_are_evicted_and_removable_in_bulk() -> Result<()> {
+async fn machines_waiting_for_approval_can_be_removed_in_bulk_by_source_address() -> Result<()> {
     let fixture = Fixture::new()?;
     for number in 0..PENDING_PER_ADDRESS_MAX {
         enqueue_and_disconnect(&fixture, &Applicant::new(&format!("stranger-{number}"))?).await?;

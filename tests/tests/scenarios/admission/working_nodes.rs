@@ -7,7 +7,7 @@ use super::{Fixture, prod, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn suggested_command_admits_a_machine_with_duplicate_hardware_ids_alongside_the_original() -> Result<()> {
+fn approving_a_machine_with_the_hardware_ids_of_an_existing_node_keeps_that_node() -> Result<()> {
     let fixture = Fixture::new()?;
     let first = fixture.worker("w1")?;
     let duplicate = fixture.boot(fixture.machine("duplicate")?.with_hardware_of(&first), None)?;
@@ -22,7 +22,7 @@ fn suggested_command_admits_a_machine_with_duplicate_hardware_ids_alongside_the_
 
 #[test]
 #[ignore = "e2e: slow"]
-fn suggested_commands_admit_two_machines_that_duplicate_the_hardware_ids_of_a_node() -> Result<()> {
+fn two_machines_with_the_hardware_ids_of_an_existing_node_can_both_be_approved() -> Result<()> {
     let fixture = Fixture::new()?;
     let node = fixture.worker("w1")?;
     let [first, second] = ["a", "b"].map(|name| fixture.boot(fixture.machine(name)?.with_hardware_of(&node), None));
@@ -37,7 +37,7 @@ fn suggested_commands_admit_two_machines_that_duplicate_the_hardware_ids_of_a_no
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn removal_reason_is_hidden_from_machine_with_different_key() -> Result<()> {
+async fn reason_for_removing_a_node_is_not_revealed_to_a_machine_with_a_different_key() -> Result<()> {
     let fixture = Fixture::new()?;
     Applicant::new("w1")?.admitted(&fixture, &fixture.token("--pool worker --node w1")?).await?;
     fixture.run("node remove w1 --yes --reason unpaid")?;
@@ -72,7 +72,7 @@ fn replacing_connected_node_requires_force_and_confirmation() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn quickly_rebooted_worker_is_not_treated_as_duplicate() -> Result<()> {
+fn worker_that_reboots_before_its_old_connection_times_out_is_recognised_as_the_same_node() -> Result<()> {
     let fixture = Fixture::new()?;
     let mut before = fixture.worker("w1")?;
     before.freeze()?;
@@ -99,7 +99,7 @@ async fn machines_sharing_mac_address_both_enrol_by_token() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn bulk_approval_of_reenrolled_workers_refuses_to_move_one_to_another_cluster() -> Result<()> {
+fn bulk_approval_does_not_move_a_returning_worker_to_another_cluster() -> Result<()> {
     let fixture = Fixture::new()?;
     let mut worker = fixture.worker("w1")?;
     ClusterFile::new("stage").pool("worker", "worker", "token", &[]).apply(&fixture)?;
@@ -145,7 +145,7 @@ fn accidentally_removed_worker_is_readmitted_without_rejoin() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn apply_reports_nodes_in_the_wrong_pool_and_asks_before_deleting_a_pool_that_has_tokens() -> Result<()> {
+fn applying_a_cluster_file_asks_for_confirmation_before_deleting_a_pool_that_has_tokens() -> Result<()> {
     let fixture = Fixture::new()?;
     let _worker = fixture.worker("w1")?;
     let today = fixture.file("today.yaml", &prod().pool("gpu", "worker", "token", &["w1"]).text())?;

@@ -154,7 +154,7 @@ fn agent_tolerates_hung_missing_locked_or_cleared_tpm() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: needs swtpm"]
-fn tpm_key_is_created_before_the_server_responds_and_is_required_for_certificate_renewal() -> Result<()> {
+fn node_enrolled_with_a_tpm_cannot_renew_its_certificate_without_that_tpm() -> Result<()> {
     let clock = Clock::new()?;
     let mut server =
         Server::prepared_with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;

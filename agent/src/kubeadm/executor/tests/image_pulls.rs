@@ -32,13 +32,13 @@ async fn images_after(end: Option<bool>, next_boot: &str, resumed: Option<bool>)
 }
 
 #[tokio::test]
-async fn reboot_before_images_are_flushed_to_disk_removes_only_the_newly_pulled_images() {
+async fn newly_pulled_images_are_removed_if_the_machine_rebooted_before_they_were_synced_to_disk() {
     assert_eq!(images_after(None, "second", None).await, [PRELOADED, WORKLOAD]);
     assert_eq!(images_after(None, "second", Some(false)).await, [PRELOADED, WORKLOAD]);
 }
 
 #[tokio::test]
-async fn pulled_images_are_kept_if_they_were_flushed_or_the_machine_did_not_reboot() {
+async fn pulled_images_are_kept_if_they_were_synced_to_disk_or_the_machine_did_not_reboot() {
     for (end, next_boot, resumed) in [
         (Some(true), "second", None),
         (Some(false), "second", None),
@@ -50,7 +50,7 @@ async fn pulled_images_are_kept_if_they_were_flushed_or_the_machine_did_not_rebo
 }
 
 #[tokio::test]
-async fn unreachable_runtime_is_not_recorded_as_having_no_images() {
+async fn existing_images_are_kept_after_a_reboot_if_the_runtime_was_unreachable_before_it() {
     let host = Arc::new(FakeHost::default());
     let (kubeadm, reporter) = (Kubeadm::new(host.clone()), reporter());
     kubeadm.image_pulls().await.begin(|_| true, &reporter).await;

@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn inspect_reports_current_kubelet_version() {
+async fn inspect_job_reports_the_installed_kubelet_version() {
     let answers = vec![("kubelet --version", 0, vec!["Kubernetes v1.36.9".to_owned()])];
     let host = Arc::new(FakeHost { answers, ..FakeHost::default() });
     let (job, (events_tx, mut events_rx)) =

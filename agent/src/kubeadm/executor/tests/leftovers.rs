@@ -59,7 +59,7 @@ async fn reset_deletes_manifests_that_duplicate_a_kubeadm_static_pod_and_keeps_o
 }
 
 #[tokio::test]
-async fn stale_manifests_and_certificates_fail_preflight_before_join() {
+async fn preflight_fails_if_manifests_or_certificates_remain_from_an_earlier_join() {
     let host = with(&[(BACKUP, &pod("etcd")), (CURRENT, &certificate("system:node:old"))]);
     host.write_atomic("/etc/kubernetes/manifests/own.txt", 0o600, b"no Pod").unwrap();
     let report = Kubeadm::new(host.clone()).preflight(JoinProgress::default()).await;
@@ -107,7 +107,7 @@ async fn unusable_kubelet_certificate_is_reported_on_joined_node() {
 }
 
 #[tokio::test]
-async fn init_issues_kubelet_certificate_before_starting_cluster() {
+async fn kubelet_certificate_is_issued_before_kubeadm_init_runs() {
     let whole = certificate("system:node:n1");
     let key = whole.find("-----BEGIN PRIVATE").unwrap();
     let [certificate, key] = [&whole[..key], &whole[key..]].map(|pem| STANDARD.encode(pem));
@@ -124,7 +124,7 @@ async fn init_issues_kubelet_certificate_before_starting_cluster() {
 }
 
 #[tokio::test]
-async fn inspection_of_an_interrupted_join_reports_its_files_and_whether_the_node_registered() {
+async fn agent_detects_how_far_an_interrupted_join_got_from_its_files_and_the_node_object() {
     let host = Arc::new(FakeHost::default());
     let kubeadm = Kubeadm::new(host.clone());
     assert!(!kubeadm.evidence("n1").await.traces);

@@ -36,7 +36,7 @@ fn assert_fails((outcome, reboots): (JobResult, usize), words: &str, expected: u
 }
 
 #[tokio::test(start_paused = true)]
-async fn reboot_job_requests_one_reboot_and_fails_if_the_machine_stays_up() {
+async fn reboot_job_fails_if_the_machine_does_not_reboot_when_asked() {
     assert_eq!(reboot("b1\n", &Arc::default(), 1).await, (JobResult::Stopped, 1));
     assert_fails(reboot("", &Arc::default(), 1).await, "cannot detect a reboot", 0);
     assert_fails(
@@ -73,7 +73,7 @@ async fn reboot_completes_when_node_is_ready_with_new_boot_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reboot_required_file_left_after_a_reboot_requests_another_only_if_its_packages_change() {
+async fn machine_does_not_ask_for_a_second_reboot_unless_other_packages_require_it() {
     let host = with_node("b2", "True");
     host.write_atomic("/run/reboot-required", 0, b"").unwrap();
     reboot("b2", &host, 1).await;
@@ -83,7 +83,7 @@ async fn reboot_required_file_left_after_a_reboot_requests_another_only_if_its_p
 }
 
 #[tokio::test]
-async fn creating_the_reboot_required_file_is_detected_and_the_packages_that_need_a_reboot_are_reported() {
+async fn agent_reports_which_packages_require_a_reboot() {
     let host = Arc::new(FakeHost { missing: "needs-restarting", ..FakeHost::default() });
     let kubeadm = Kubeadm::new(host.clone());
     let before = kubeadm.stamp();

@@ -28,7 +28,7 @@ async fn partial_download_is_deleted_at_startup() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fetch_job_fails_on_an_image_for_another_architecture_until_an_archive_replaces_it() {
+async fn preparing_an_upgrade_fails_if_a_required_image_is_for_another_architecture() {
     let (host, mut target) = mk_machine(false);
     host.world().foreign_images.insert("r/pause:3".to_owned());
     let failure = execute(&host, FetchBinaries, &target).await.unwrap_err();

@@ -179,7 +179,7 @@ fn next_handshake_presents_the_new_certificate_after_the_tls_identity_is_replace
 }
 
 #[test]
-fn identity_debug_redacts_private_key() {
+fn debug_output_of_a_tls_identity_omits_the_private_key() {
     let fleet = mk_fleet();
     let identity = fleet.identity(Role::Server, "1");
     assert_eq!(format!("{identity:?}"), r#"TlsIdentity { chain: 3, key: "[redacted]" }"#);

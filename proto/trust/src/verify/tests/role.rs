@@ -65,7 +65,7 @@ fn wrong_fleet_id_is_rejected() {
 }
 
 #[test]
-fn missing_client_auth_usage_is_rejected() {
+fn certificate_without_the_client_auth_key_usage_is_rejected() {
     let fleet = mk_fleet();
     for usages in [vec![], vec![ExtendedKeyUsagePurpose::ServerAuth], vec![ExtendedKeyUsagePurpose::Any]] {
         let mut params = mk_leaf_params(Role::Node, "n");
@@ -103,7 +103,7 @@ fn leaf_expiry_is_checked_but_intermediate_expiry_is_not() {
 }
 
 #[test]
-fn verifier_with_two_intermediates_accepts_valid_leaves_and_rejects_expired_leaves_of_both() {
+fn unexpired_certificates_from_either_of_two_trusted_intermediates_are_accepted() {
     let fleet = mk_fleet();
     let next = mk_intermediate(&fleet.root, Role::Node, 1000);
     let both = vec![fleet.node.der().clone(), next.der().clone()];
@@ -128,7 +128,7 @@ fn creating_a_verifier_fails_unless_its_trust_anchor_is_a_valid_ca_certificate()
 }
 
 #[test]
-fn corrupt_signature_is_rejected_after_valid_certificate_was_accepted() {
+fn certificate_with_a_corrupt_signature_is_rejected_even_if_the_original_was_accepted() {
     let fleet = mk_fleet();
     let (listener, leaf) = (listener(&fleet, Role::Node), fleet.leaf(Role::Node, "n").der);
     listener.check(&leaf, now()).unwrap();

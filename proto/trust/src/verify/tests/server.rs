@@ -28,7 +28,7 @@ fn is_chain_error(result: Result<crate::Peer, VerifyError>) -> bool {
 }
 
 #[test]
-fn server_of_pinned_fleet_is_accepted() {
+fn server_is_accepted_if_its_certificate_chains_to_the_pinned_root_ca() {
     let fleet = mk_fleet();
     let leaf = fleet.leaf(Role::Server, "1");
     for verifier in verifiers(&fleet) {
@@ -218,7 +218,7 @@ fn leaf_cannot_act_as_ca() {
 }
 
 #[test]
-fn missing_server_auth_usage_is_rejected() {
+fn certificate_without_the_server_auth_key_usage_is_rejected() {
     let fleet = mk_fleet();
     for usages in [vec![], vec![ExtendedKeyUsagePurpose::ClientAuth], vec![ExtendedKeyUsagePurpose::Any]] {
         let mut params = mk_leaf_params(Role::Server, "1");
@@ -260,7 +260,7 @@ fn verifier_that_ignores_validity_dates_still_rejects_other_fleets() {
 }
 
 #[test]
-fn clock_error_is_reported_only_for_trusted_chain() {
+fn verification_error_mentions_the_local_clock_only_if_the_certificate_chain_is_trusted() {
     let (fleet, other_fleet) = (mk_fleet(), mk_fleet());
     let mut params = mk_leaf_params(Role::Server, "1");
     params.not_before += time::Duration::hours(2);

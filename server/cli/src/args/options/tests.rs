@@ -75,7 +75,7 @@ fn commands_reject_unsupported_output_options() {
 }
 
 #[test]
-fn option_without_effect_is_rejected() {
+fn option_is_rejected_if_it_would_have_no_effect_on_the_command() {
     for (line, option) in [
         ("user add team --role admin --to team", "--cluster dev"),
         ("cluster delete prod", "--cluster dev"),

@@ -114,7 +114,7 @@ fn real_world_files_are_either_accepted_or_rejected_with_an_explanation() {
 }
 
 #[test]
-fn write_then_read_round_trips() {
+fn cluster_file_is_unchanged_after_it_is_written_and_read_back() {
     let spec = read(FILE, "cluster.yaml").unwrap();
     let written = write(&spec).unwrap();
     assert!(written.starts_with("apiVersion: muster/v1\nkind: Cluster\nmetadata:\n"), "{written}");
@@ -139,7 +139,7 @@ fn unknown_key_error_has_location_and_suggestion() {
 }
 
 #[test]
-fn caret_points_at_invalid_value() {
+fn error_message_marks_the_invalid_value_with_a_caret() {
     let failure = read(&FILE.replace("name: prod", "name: Prod"), "cluster.yaml").unwrap_err();
     assert_eq!(
         failure.message,
@@ -189,7 +189,7 @@ fn duplicate_node_and_pool_names_are_rejected() {
 }
 
 #[test]
-fn control_plane_pool_rejects_token_admission() {
+fn control_plane_pool_cannot_be_configured_to_admit_machines_by_token_alone() {
     check_refused(&FILE.replace("count: 3,", "admission: token,"), "cluster.yaml:9:55: pool \"cp\" has control planes");
     check_refused(
         &FILE.replace("admission: approve", "admission: token"),
@@ -198,7 +198,7 @@ fn control_plane_pool_rejects_token_admission() {
 }
 
 #[test]
-fn discovery_mode_token_unsafe_and_the_option_to_skip_ca_verification_require_each_other() {
+fn unsafe_token_discovery_requires_explicitly_skipping_ca_verification() {
     check_refused(
         &FILE.replace("      unsafeSkipCAVerification: true\n", ""),
         "cluster.yaml:14:18: token-unsafe lets anyone",

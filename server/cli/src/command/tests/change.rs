@@ -37,7 +37,7 @@ fn tokens_in(out: &str) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn cluster_create_prints_pin_and_adds_default_pools() {
+async fn creating_a_cluster_adds_the_default_pools_and_prints_the_ca_hash() {
     let result = run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2", mk_world()).await;
     assert_eq!(result.out, "cluster/prod created\nEndpoint:         k8s.prod:6443\nCA pin:           sha256:aa\n");
     assert!(result.err.starts_with("Next: muster snippet kernel-args"), "{}", result.err);
@@ -71,7 +71,7 @@ async fn invalid_arguments_are_rejected_before_calling_server() {
 }
 
 #[tokio::test]
-async fn cluster_import_sends_validated_pki() {
+async fn importing_a_cluster_sends_its_ca_certificate_to_the_server() {
     let directory = tempfile::tempdir().unwrap();
     let certificate = mk_ca();
     std::fs::write(directory.path().join("ca.crt"), format!("# a comment\n{certificate}")).unwrap();
@@ -97,7 +97,7 @@ fn mk_kubeconfig() -> (tempfile::TempDir, String) {
 }
 
 #[tokio::test]
-async fn cluster_import_sends_only_current_kubeconfig_user() {
+async fn importing_a_cluster_sends_only_the_credentials_of_the_current_kubeconfig_user() {
     let (_directory, path) = mk_kubeconfig();
     let result = run(&format!("cluster import old --kubeconfig {path}"), mk_world()).await;
     assert!(result.out.starts_with("cluster/old imported\n"), "{} {:?}", result.out, result.outcome);
@@ -270,7 +270,7 @@ async fn token_create_warns_if_machines_that_use_the_token_will_still_need_appro
 }
 
 #[tokio::test]
-async fn token_create_json_output_has_the_token_its_enrolment_command_and_its_stored_record() {
+async fn creating_a_token_with_json_output_prints_the_token_and_its_enrolment_command() {
     let result = run("token create -o json", mk_world()).await;
     let value: serde_json::Value = serde_json::from_str(&result.out).unwrap();
     let token = value["token"].as_str().unwrap();
@@ -305,7 +305,7 @@ async fn token_revoke_accepts_prefix_and_requires_confirmation() {
 }
 
 #[tokio::test]
-async fn approval_request_carries_the_fingerprint_and_facts_revision_that_the_user_saw() {
+async fn approval_request_includes_the_key_fingerprint_and_the_revision_of_the_machines_facts() {
     let line = format!("node approve aa --fingerprint sha256:{} --role worker --name n5", "ab".repeat(32));
     let result = run(&line, mk_world()).await;
     assert_eq!((result.outcome.is_ok(), result.out.as_str()), (true, "node/aa01 approved\n"));
@@ -372,7 +372,7 @@ async fn join_command_prints_the_kubeadm_command_and_explains_how_the_csr_is_app
 }
 
 #[tokio::test]
-async fn snippet_contains_the_server_address_and_ca_pin() {
+async fn generated_kernel_arguments_contain_the_server_address_and_ca_hash() {
     let result = run("snippet kernel-args", mk_world()).await;
     assert_eq!(result.out, format!("muster.server=192.0.2.1:9443 muster.ca={PIN}\n"));
     let (_directory, path) = mk_file(&format!("mst-abcd1234-{}\n", "x".repeat(32)));

@@ -63,7 +63,7 @@ async fn error_for_a_taken_cluster_name_suggests_apply_or_delete() {
 }
 
 #[tokio::test]
-async fn node_remove_prints_cleanup_steps_and_the_former_cluster_pool_and_name() {
+async fn removing_a_node_prints_how_to_clean_up_the_machine_and_add_it_back() {
     let mut world = world();
     world.nodes[0].pool = "worker".into();
     let result = run("node remove n1 --yes", world).await;

@@ -105,7 +105,7 @@ async fn etcd_remove_rejects_unknown_or_ambiguous_member() {
 }
 
 #[tokio::test]
-async fn lock_release_shows_etcd_members_and_requires_confirmation() {
+async fn releasing_the_etcd_join_lock_shows_the_etcd_members_and_requires_confirmation() {
     let lock =
         muster_proto::admin::v1::ClusterLock { kind: "etcd-join".into(), holder: "n2".into(), ..Default::default() };
     let world = || World { locks: vec![lock.clone()], ..mk_observed("") };

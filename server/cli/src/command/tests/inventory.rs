@@ -38,7 +38,7 @@ async fn inventory_import_adds_nodes_to_the_cluster_spec_without_approving_them(
 }
 
 #[tokio::test]
-async fn approve_with_matching_flag_approves_machines_in_the_cluster_file_and_shows_mismatches() {
+async fn approving_by_inventory_skips_machines_that_are_not_listed_in_the_cluster_file() {
     let result = run("node approve --matching --yes", mk_rack()).await;
     assert!(result.err.contains("it does not have 192.0.2.12"), "{}", result.err);
     let world = result.fake.world();
@@ -50,7 +50,7 @@ async fn approve_with_matching_flag_approves_machines_in_the_cluster_file_and_sh
 }
 
 #[tokio::test]
-async fn approve_with_returned_flag_gives_re_enrolled_workers_their_previous_names() {
+async fn workers_that_enrol_again_can_be_approved_under_their_previous_names() {
     let facts = |serial: &str| muster_cluster::Facts { serial: serial.into(), ..Default::default() };
     let of = |id: &str, name: &str, phase: &str, serial: &str| Node {
         cluster: "prod".into(),
@@ -79,7 +79,7 @@ async fn approve_with_returned_flag_gives_re_enrolled_workers_their_previous_nam
 }
 
 #[tokio::test]
-async fn approve_with_matching_flag_skips_a_worker_missing_from_the_fingerprint_file() {
+async fn bulk_approval_by_inventory_skips_a_worker_whose_fingerprint_was_not_provided() {
     let (directory, mut world, key) = (tempfile::tempdir().unwrap(), mk_rack(), format!("sha256:{}", "ab".repeat(32)));
     world.nodes[0].key_fingerprint.clone_from(&key);
     let path = directory.path().join("keys");

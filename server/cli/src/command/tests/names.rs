@@ -34,7 +34,7 @@ async fn hostname_becomes_the_node_name_only_if_the_user_accepts_it_at_the_promp
 }
 
 #[tokio::test]
-async fn approve_all_prompts_once_and_generates_names_for_machines_with_the_same_hostname() {
+async fn bulk_approval_generates_unique_names_for_machines_with_the_same_hostname() {
     let result = run_with("node approve --all --role worker", rack(), Some("y\n")).await;
     assert_eq!(result.err.matches("[y/N]").count(), 1);
     assert!(
@@ -48,7 +48,7 @@ async fn approve_all_prompts_once_and_generates_names_for_machines_with_the_same
 }
 
 #[tokio::test]
-async fn batch_approval_skips_machines_that_the_fingerprint_file_omits_or_contradicts() {
+async fn bulk_approval_skips_machines_whose_expected_fingerprint_is_missing_or_different() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("keys");
     std::fs::write(&file, format!("h1 sha256:{}\n", "cd".repeat(32))).unwrap();
@@ -60,7 +60,7 @@ async fn batch_approval_skips_machines_that_the_fingerprint_file_omits_or_contra
 }
 
 #[tokio::test]
-async fn approving_several_control_planes_requires_listing_them_instead_of_using_the_all_flag() {
+async fn control_planes_can_be_approved_in_bulk_only_by_naming_each_one() {
     let result = run_with("node approve --all --role control-plane", rack(), Some("y\n")).await;
     assert_eq!((result.failure().exit, names(&result).len()), (Exit::Conflict, 0));
     assert_eq!(names(&run_with("node approve h1 h2 --role control-plane", rack(), Some("y\n")).await), ["h1", "h2"]);
@@ -69,7 +69,7 @@ async fn approving_several_control_planes_requires_listing_them_instead_of_using
 }
 
 #[tokio::test]
-async fn batch_actions_resolve_all_nodes_before_changing_any() {
+async fn command_on_several_nodes_changes_none_of_them_if_one_is_not_found() {
     let changes = |result: CommandResult| result.fake.world().changes.len();
     assert_eq!(changes(run("node lock n1 n2 n1", mk_world()).await), 2);
     assert_eq!(changes(run("node lock n1 n9", mk_world()).await), 0);

@@ -50,7 +50,7 @@ async fn pool_role_and_phase_filters_apply_only_to_nodes() {
 }
 
 #[tokio::test]
-async fn hostname_can_select_a_node_to_show_but_not_a_node_to_modify() {
+async fn node_can_be_viewed_but_not_modified_by_its_self_reported_hostname() {
     let mut world = mk_world();
     world.nodes[2].facts.as_mut().unwrap().hostname = "h17".into();
     let result = run("get nodes h17 -o name", World { nodes: world.nodes.clone(), ..mk_world() }).await;
@@ -104,7 +104,7 @@ async fn label_selector_filters_nodes_but_is_rejected_when_listing_locks() {
 }
 
 #[tokio::test]
-async fn json_output_wraps_a_single_token_in_a_list_to_preserve_its_kind_field() {
+async fn getting_a_single_token_as_json_prints_a_token_list() {
     let token = Token { id: "abcd1234".into(), kind: "enrolment".into(), ..Token::default() };
     let world = || World { tokens: vec![token.clone()], ..mk_world() };
     let value: serde_json::Value = serde_json::from_str(&run("get tokens abcd -o json", world()).await.out).unwrap();
@@ -192,7 +192,7 @@ async fn watch_reports_additions_and_removals_across_reconnect() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn watch_warns_during_an_outage_and_reports_a_removed_node_by_name() {
+async fn watch_reports_a_node_that_was_removed_while_the_server_was_unreachable() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("get nodes -w");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -219,7 +219,7 @@ async fn watch_warns_during_an_outage_and_reports_a_removed_node_by_name() {
 }
 
 #[tokio::test]
-async fn get_nodes_prints_a_pending_machines_status_message_only_if_it_matches_a_removed_node() {
+async fn node_list_shows_the_message_of_a_pending_machine_only_if_it_resembles_a_removed_node() {
     for matches_removed_node in [false, true] {
         let mut world = mk_world();
         let node = &mut world.nodes[2];
@@ -230,7 +230,7 @@ async fn get_nodes_prints_a_pending_machines_status_message_only_if_it_matches_a
 }
 
 #[tokio::test]
-async fn describe_node_ends_with_events_and_next_step() {
+async fn node_description_ends_with_its_events_and_a_suggested_next_step() {
     let mut world = mk_world();
     world.nodes[2].next = "muster node approve aa01".into();
     world.events = vec![Event { reason: Reason::NodeApproved.into(), at: at(5), ..Event::default() }];
@@ -243,7 +243,7 @@ async fn describe_node_ends_with_events_and_next_step() {
 }
 
 #[tokio::test]
-async fn describe_accepts_slash_or_space_after_kind() {
+async fn describe_command_accepts_kind_and_name_separated_by_a_slash_or_a_space() {
     for line in ["describe cluster prod", "describe cluster/prod", "cluster describe prod"] {
         assert!(run(line, mk_world()).await.out.starts_with("Name:             prod\n"), "{line}");
     }
@@ -276,7 +276,7 @@ async fn events_are_filtered_by_node_and_time() {
 }
 
 #[tokio::test]
-async fn event_with_unknown_reason_is_shown_without_reason() {
+async fn event_is_still_printed_if_the_client_does_not_know_its_reason_code() {
     let events = vec![Event { reason: 9_999, message: "news".into(), ..Event::default() }];
     let result = run("events -o json", World { events, ..mk_world() }).await;
     assert!(result.out.contains("news") && !result.out.contains("reason"), "{:?} {}", result.outcome, result.out);
@@ -327,7 +327,7 @@ async fn grpc_errors_map_to_exit_codes_and_keep_message() {
 }
 
 #[tokio::test]
-async fn status_without_quorum_still_prints_output_and_exits_with_the_unreachable_code() {
+async fn status_command_prints_stale_data_and_exits_with_an_error_if_there_is_no_quorum() {
     let status = Status { stale: true, ..mk_status() };
     let result = run("status", World { status, ..mk_world() }).await;
     assert_eq!(result.outcome, Ok(Exit::Unreachable));

@@ -90,7 +90,7 @@ async fn server_list_suggests_the_stale_flag_if_there_is_no_leader() {
 }
 
 #[tokio::test]
-async fn server_remove_suggests_force_new_cluster_if_there_is_no_quorum() {
+async fn removing_a_server_without_quorum_fails_and_suggests_the_disaster_recovery_command() {
     let world = World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
     let result = run("server remove 2 --yes --force", world).await;
     assert!(result.failure().next.as_ref().unwrap().contains("muster storage force-new-cluster"));
@@ -149,7 +149,7 @@ async fn server_remove_requires_confirmation_and_prints_cleanup_hint() {
 }
 
 #[tokio::test]
-async fn promote_transfer_leader_and_snapshot_commands_print_their_outcome() {
+async fn raft_administration_commands_print_their_outcome() {
     let result = run("server promote 3", mk_servers()).await;
     assert_eq!(
         (result.out.as_str(), result.fake.world().changes.clone()),
@@ -168,7 +168,7 @@ async fn promote_transfer_leader_and_snapshot_commands_print_their_outcome() {
 }
 
 #[tokio::test]
-async fn list_promote_and_status_commands_warn_when_the_fleet_has_two_voters() {
+async fn cli_warns_if_there_are_exactly_two_raft_voters() {
     let warning = "2 voters are worse than one: if either is lost, the fleet stops; muster server promote";
     assert!(run("server list", mk_servers()).await.err.starts_with(warning));
     let founded = || {
@@ -183,7 +183,7 @@ async fn list_promote_and_status_commands_warn_when_the_fleet_has_two_voters() {
 }
 
 #[tokio::test]
-async fn describe_server_shows_its_events_and_the_status_command_lists_servers() {
+async fn describing_a_server_shows_its_state_fingerprint_and_events() {
     let result = run("describe server 4", mk_servers()).await;
     for part in
         ["Id:", "State:            Pending", "Key fingerprint:  sha256:abab", "Requested from:   192.0.2.7", "Events:"]
@@ -201,7 +201,7 @@ async fn describe_server_shows_its_events_and_the_status_command_lists_servers()
 }
 
 #[tokio::test]
-async fn server_upgrade_status_is_shown_and_finishing_the_upgrade_requires_confirmation() {
+async fn finishing_a_server_upgrade_requires_confirmation() {
     let world = || {
         let mut world = mk_servers();
         world.servers.upgrade = "the upgrade waits for server 2".into();

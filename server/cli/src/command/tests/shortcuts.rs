@@ -4,7 +4,7 @@ use super::*;
 use crate::command::completion::NameCompletion;
 
 #[tokio::test]
-async fn list_and_describe_aliases_match_canonical_commands() {
+async fn command_aliases_print_the_same_output_as_the_commands_they_stand_for() {
     let shortcuts = [
         ("node list", "get nodes"),
         ("nodes", "get nodes"),
@@ -19,7 +19,7 @@ async fn list_and_describe_aliases_match_canonical_commands() {
 }
 
 #[tokio::test]
-async fn describe_finds_a_resource_by_name_alone_or_lists_the_matches_if_ambiguous() {
+async fn describe_command_finds_a_resource_by_name_without_being_given_its_kind() {
     for (name, found) in [("n1", "node/"), ("aa0", "node/"), ("prod", "cluster/prod")] {
         let result = run(&format!("describe {name} -o name"), mk_world()).await;
         assert!(result.out.starts_with(found), "{name}: {:?} {}", result.outcome, result.out);

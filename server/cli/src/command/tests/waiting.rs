@@ -30,7 +30,7 @@ async fn wait_prints_progress_until_phase_is_reached() {
 }
 
 #[tokio::test]
-async fn node_wait_timeout_reports_last_observed_state() {
+async fn waiting_for_a_node_reports_its_last_observed_state_on_timeout() {
     let result = run("wait node/n2 --for phase=Ready --timeout 1500ms", mk_world()).await;
     assert_eq!(result.failure().exit, Exit::TimedOut);
     assert!(result.failure().message.ends_with("last seen: n2: Joining"), "{}", result.failure());
@@ -59,7 +59,7 @@ async fn wait_keeps_waiting_for_a_node_that_has_not_enrolled_yet() {
 }
 
 #[tokio::test]
-async fn cluster_wait_ends_when_ready_counts_are_reached() {
+async fn waiting_for_a_cluster_ends_when_the_requested_number_of_nodes_is_ready() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("wait cluster/prod --for control-planes=1,workers=2");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -129,7 +129,7 @@ async fn wait_fails_when_cluster_is_deleted() {
 }
 
 #[tokio::test]
-async fn cluster_wait_times_out_with_too_few_nodes() {
+async fn waiting_for_a_cluster_times_out_if_too_few_nodes_are_ready() {
     let result = run("wait cluster/prod --for workers=5 --timeout 1500ms", mk_world()).await;
     assert_eq!(result.failure().exit, Exit::TimedOut);
     assert!(result.failure().message.ends_with("last seen: control planes 0/0, workers 0/5"), "{}", result.failure());

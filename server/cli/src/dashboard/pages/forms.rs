@@ -49,7 +49,7 @@ pub(super) async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form):
         return (StatusCode::BAD_REQUEST, "invalid form\n").into_response();
     };
     let done = if approvals.is_empty() {
-        Err(Failure::new(Exit::Invalid, "No machine was ticked. Tick those whose keys you have compared."))
+        Err(Failure::new(Exit::Invalid, "Select at least one machine whose own screen shows the key listed here."))
     } else if approvals.iter().any(|request| request.pool.is_empty()) {
         Err(not_chosen("pool"))
     } else {

@@ -97,7 +97,7 @@ fn ten_thousand_machines_render_and_search_within_one_second() {
 }
 
 #[test]
-fn grouped_machines_expand_and_collapse() {
+fn row_for_a_group_of_machines_can_be_expanded_and_collapsed() {
     let mut ui = mk_terminal((0..50).map(|number| mk_node(number, "Ready")), (80, 24));
     assert!(ui.text().contains("50 machines") && !ui.text().contains("w-000001"), "{}", ui.text());
     ui.press(KeyCode::Enter);
@@ -211,7 +211,7 @@ fn ctrl_c_quits_from_every_page() {
 }
 
 #[test]
-fn phases_have_distinct_symbols_without_colour() {
+fn node_phases_are_distinguished_by_symbols_when_colour_is_disabled() {
     let mut ui = mk_terminal([mk_waiting(1), mk_node(2, "Failed"), mk_node(3, "Ready")], (80, 24));
     ui.screen = Screen::new(false);
     ui.refresh();

@@ -55,7 +55,7 @@ async fn cluster_page_shows_the_observed_cluster_state_with_html_escaped() {
 }
 
 #[tokio::test]
-async fn maintenance_buttons_match_node_state_and_are_shown_only_to_administrators() {
+async fn maintenance_buttons_are_shown_only_to_administrators() {
     for (role, offered) in
         [(Role::Viewer, ""), (Role::Approver, ""), (Role::Admin, "Pause Drain Reboot Reboot Uncordon")]
     {
@@ -66,7 +66,7 @@ async fn maintenance_buttons_match_node_state_and_are_shown_only_to_administrato
 }
 
 #[tokio::test]
-async fn resume_button_is_hidden_while_muster_has_paused_the_cluster_for_safety() {
+async fn resume_button_is_hidden_if_muster_itself_paused_maintenance_for_safety() {
     let (pages, _) = mk_seen_by(Role::Admin);
     add(&pages.fleet_cache, []);
     for (safety_pauses, offered) in [(vec![], "Resume"), (vec![SafetyPause::default()], "")] {

@@ -16,8 +16,8 @@ pub(super) async fn refused(pages: &Pages, path: &str, form: &str) -> (String, S
 async fn form_redirects_to_the_originating_page_and_never_to_another_site() {
     let pages = mk_open().await;
     let (text, next) = refused(&pages, "/approve", "back=%2F%3Fq%3Dr7").await;
-    assert!(next.starts_with("/?q=r7&done=") && text.contains("No machine was ticked"), "{next}: {text}");
-    assert!(pages.get(&next).await.2.contains("No machine was ticked"), "also after a reload");
+    assert!(next.starts_with("/?q=r7&done=") && text.contains("at least one machine"), "{next}: {text}");
+    assert!(pages.get(&next).await.2.contains("at least one machine"), "also after a reload");
     assert!(!mk_open().await.get(&next).await.2.contains("No machine"), "and for nobody else");
     for elsewhere in ["//evil.example", "/%5Cevil.example", "https://evil.example", "/%09/evil.example"] {
         assert!(refused(&pages, "/approve", &format!("back={elsewhere}")).await.1.starts_with("/?done="));
@@ -26,7 +26,7 @@ async fn form_redirects_to_the_originating_page_and_never_to_another_site() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn bulk_approval_lists_only_workers_that_need_no_special_review_and_preselects_none() {
+async fn bulk_approval_form_omits_control_plane_nodes_and_machines_with_duplicate_hardware_ids() {
     let pages = mk_open().await;
     let waits = |number| mk_node(number, "PendingApproval");
     add(
@@ -48,7 +48,7 @@ async fn bulk_approval_lists_only_workers_that_need_no_special_review_and_presel
 }
 
 #[tokio::test]
-async fn approval_response_is_delayed_until_the_cache_shows_the_approval() {
+async fn approval_request_waits_until_the_dashboard_cache_shows_the_node_as_approved() {
     let (fleet_cache, node) = (FleetCache::default(), mk_node(1, "PendingApproval"));
     let ids = [node.id.clone()];
     add(&fleet_cache, [node]);

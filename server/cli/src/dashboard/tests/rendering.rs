@@ -15,7 +15,7 @@ fn attribute<'a>(page: &'a str, name: &str) -> &'a str {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn page_refresh_sends_only_new_tiles() {
+async fn page_refresh_sends_html_only_for_machines_that_the_browser_does_not_show_yet() {
     let pages = mk_open().await;
     add(&pages.fleet_cache, [1, 2, 4, 5].map(|number| mk_racked(number, "r1", number)));
     let (_, _, first) = pages.get("/").await;
@@ -51,7 +51,7 @@ async fn racks_and_tiles_link_to_their_machines() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn stale_records_are_marked_with_timestamp() {
+async fn pages_with_stale_data_show_when_the_data_was_last_confirmed() {
     let pages = mk_open().await;
     pages.fleet_cache.change(|records| records.update(Update::Synced));
     assert!(!pages.get("/").await.2.contains("unconfirmed"));
@@ -67,7 +67,7 @@ async fn stale_records_are_marked_with_timestamp() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn pages_omit_backticks_and_do_not_suggest_cli_commands_that_duplicate_a_button() {
+async fn pages_do_not_suggest_a_cli_command_for_an_action_that_has_a_button() {
     let pages = mk_open().await;
     let with_message = |number, phase, message: &str| Node { message: message.into(), ..mk_node(number, phase) };
     let waits = with_message(1, "PendingApproval", "compare the fingerprint, then `muster node approve 000001`");
@@ -80,7 +80,7 @@ async fn pages_omit_backticks_and_do_not_suggest_cli_commands_that_duplicate_a_b
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn access_page_shows_which_node_ran_kubeadm_init_and_sorts_certificates_by_expiry() {
+async fn access_page_lists_certificates_in_order_of_expiry() {
     let pages = mk_open().await;
     add(&pages.fleet_cache, []);
     pages.fleet_cache.change(|records| {
@@ -99,7 +99,7 @@ async fn access_page_shows_which_node_ran_kubeadm_init_and_sorts_certificates_by
 }
 
 #[test]
-fn axis_ticks_are_round_numbers_and_shortened_names_keep_their_suffix() {
+fn timeline_axis_is_labelled_with_round_numbers() {
     let mut picture = TimelineChart::for_node(&mk_node(1, "Ready")).unwrap();
     for (span, labels) in [(8_300, "0s 2s 4s 6s 8s"), (215_000, "0m 1m 2m 3m"), (900, "0ms 200ms 400ms 600ms 800ms")] {
         picture.span = span;

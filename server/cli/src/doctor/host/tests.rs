@@ -58,7 +58,7 @@ fn healthy_host_has_no_findings() {
 }
 
 #[test]
-fn unavailable_ports_are_reported_with_their_settings() {
+fn port_that_cannot_be_bound_is_reported_with_a_suggested_fix() {
     check(
         |host, _| host.ports.iter_mut().for_each(|port| port.taken = Some(ErrorKind::AddrInUse)),
         Problem,
@@ -81,7 +81,7 @@ fn unavailable_ports_are_reported_with_their_settings() {
 }
 
 #[test]
-fn running_server_is_diagnosed_from_its_health_page() {
+fn failed_checks_on_the_health_endpoint_of_a_running_server_are_reported_as_problems() {
     let runs = |line: &str| {
         let page = format!("[+]main-loop ok\n{line}\nreadyz check failed\n");
         move |host: &mut Host, probes: &mut HostProbes| {
@@ -131,12 +131,12 @@ fn problems_that_would_prevent_startup_are_reported_before_the_server_starts() {
 }
 
 #[test]
-fn stopped_server_that_has_data_is_reported_as_a_problem() {
+fn server_that_has_been_set_up_but_is_not_running_is_reported_as_a_problem() {
     check(|host, _| host.has_data = true, Problem, "the server on this host is not running", "systemctl start muster");
 }
 
 #[test]
-fn skipped_checks_are_not_listed_as_checked() {
+fn skipped_checks_are_not_listed_as_completed() {
     let all = diagnose(|_, _| ());
     assert_eq!(
         all.completed_checks,
@@ -160,7 +160,7 @@ fn skipped_checks_are_not_listed_as_checked() {
 }
 
 #[test]
-fn data_disk_is_reported_if_it_is_in_memory_on_the_network_nearly_full_or_slow() {
+fn data_disk_that_is_unsuitable_or_nearly_full_is_reported() {
     check(
         |host, _| host.disk.kind = Some(DiskKind::Memory),
         Problem,
@@ -222,7 +222,7 @@ fn unsynchronized_clock_and_low_file_limit_are_reported() {
 }
 
 #[test]
-fn invalid_server_settings_are_reported_but_a_host_without_a_server_is_not() {
+fn invalid_server_settings_file_is_reported_as_a_problem() {
     let judged = |inspection: HostInspection| {
         let mut diagnosis = Diagnosis::default();
         diagnose_host(&inspection, &mk_probes(), &mut diagnosis);

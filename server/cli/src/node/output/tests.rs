@@ -56,7 +56,7 @@ fn mk_waiting() -> Node {
 }
 
 #[test]
-fn table_marks_simulated_nodes_and_shows_the_id_of_a_node_without_a_name() {
+fn node_table_shows_the_id_of_a_node_that_has_no_name() {
     assert_eq!(
         node_table(&[mk_node(), mk_waiting()], false, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    MESSAGE\n\
@@ -87,7 +87,7 @@ fn table_marks_disconnected_nodes() {
 }
 
 #[test]
-fn wide_table_adds_identity_columns() {
+fn wide_node_table_includes_the_id_and_the_hardware_identifiers_of_each_node() {
     assert_eq!(
         node_table(&[mk_node()], true, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    ID     CLUSTER   POOL     FINGERPRINT   UUID   MAC                 \

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn warning_is_given_for_an_even_number_of_voters_or_if_no_voter_may_fail() {
+    fn warning_is_shown_if_losing_one_more_voter_would_break_the_quorum() {
         let warnings = |count, lost| mk_voters(count, lost).warning().unwrap_or_default();
         for (count, lost) in [(0, 0), (1, 0), (3, 0), (5, 0), (5, 1)] {
             assert_eq!(warnings(count, lost), "", "{count} {lost}");

@@ -111,7 +111,7 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
 }
 
 #[test]
-fn lost_etcd_quorum_is_one_problem_listing_its_effects() {
+fn loss_of_etcd_quorum_and_the_failures_it_causes_are_reported_as_one_problem() {
     let effects = [
         unknown("EtcdWritable", 60),
         failed("EtcdMembersReady", "MemberDown", &["w1", "w2"]),
@@ -126,7 +126,7 @@ fn lost_etcd_quorum_is_one_problem_listing_its_effects() {
 }
 
 #[test]
-fn conditions_caused_by_another_condition_are_reported_as_part_of_its_problem() {
+fn only_the_root_cause_is_reported_when_one_failed_condition_causes_others() {
     let cause = |planes, conditions: &[Condition]| mk_fleet(planes, conditions).only().condition.unwrap();
     let (lease, access) = (failed("SchedulerReady", "LeaseExpired", &[]), failed("APIAccess", "Unreachable", &[]));
     let endpoint = failed("EndpointReady", "EndpointUnreachable", &[]);
@@ -147,7 +147,7 @@ fn conditions_caused_by_another_condition_are_reported_as_part_of_its_problem() 
 }
 
 #[test]
-fn independent_faults_are_ordered_by_condition_type() {
+fn etcd_problems_are_listed_before_api_server_and_scheduler_and_dns_problems() {
     let conditions = [
         failed("DNSReady", "NoEndpoints", &[]),
         failed("SchedulerReady", "NotRunning", &["w2"]),
@@ -176,7 +176,7 @@ fn root_cause_search_terminates_for_every_pair_of_unhealthy_conditions() {
 }
 
 #[test]
-fn unknown_conditions_are_reported_as_one_problem() {
+fn several_conditions_with_unknown_status_are_reported_as_one_problem() {
     let summarize =
         |seconds| mk_fleet(3, &[unknown("EtcdQuorum", seconds), unknown("DNSReady", seconds)]).verdict().sentence;
     assert_eq!(summarize(19), "No action needed yet, but the health of prod is unknown.");
@@ -184,7 +184,7 @@ fn unknown_conditions_are_reported_as_one_problem() {
 }
 
 #[test]
-fn down_etcd_member_is_attributed_to_disconnected_machine() {
+fn disconnected_machine_is_reported_as_the_cause_when_its_etcd_member_is_down() {
     let conditions =
         [failed("EtcdMembersReady", "MemberDown", &["w0"]), failed("APIServersReady", "NotReady", &["w0"])];
     // On its own, this machine would be only a notice.
@@ -203,7 +203,7 @@ fn down_etcd_member_is_attributed_to_disconnected_machine() {
 }
 
 #[test]
-fn unreachable_api_is_attributed_to_a_disconnected_sole_control_plane_but_etcd_failures_are_not() {
+fn disconnection_of_the_only_control_plane_node_is_reported_as_the_cause_of_an_api_outage() {
     let unreachable = [failed("APIAccess", "Unreachable", &[]), unknown("DNSReady", 60)];
     assert_eq!(
         mk_fleet(1, &unreachable).disconnected(0, DisconnectCause::Silent, 40).headings(),
@@ -217,7 +217,7 @@ fn unreachable_api_is_attributed_to_a_disconnected_sole_control_plane_but_etcd_f
 }
 
 #[test]
-fn failure_caused_by_maintenance_is_a_notice_but_unrelated_failures_need_attention() {
+fn failure_caused_by_ongoing_maintenance_does_not_need_attention() {
     let severity =
         |planes, condition: Condition| mk_fleet(planes, &[condition]).at_step(0, Step::Working).only().severity;
     assert_eq!(severity(3, failed("APIServersReady", "NotReady", &["w0"])), Severity::Notice);
@@ -239,7 +239,7 @@ fn failure_caused_by_maintenance_is_a_notice_but_unrelated_failures_need_attenti
 }
 
 #[test]
-fn dns_failure_needs_no_attention_during_startup_a_brief_drain_or_while_no_node_is_ready() {
+fn dns_failure_is_tolerated_for_a_limited_time_while_dns_starts_or_a_node_is_drained() {
     let starting = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "Starting", &[]) };
     assert_eq!([299, 300].map(|it| mk_fleet(1, &[starting(it)]).only().severity), [Severity::Notice, Severity::Broken]);
     let down = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "NoEndpoints", &[]) };
@@ -255,7 +255,7 @@ fn dns_failure_needs_no_attention_during_startup_a_brief_drain_or_while_no_node_
 }
 
 #[test]
-fn deleted_nodes_and_not_ready_nodes_that_muster_does_not_manage_are_reported() {
+fn deleted_kubernetes_node_object_is_reported_as_a_problem() {
     let mut fleet = mk_fleet(2, &[failed("NodesReady", "NodeMissing", &["w1"])]);
     assert_eq!(fleet.headings(), ["Nodes of prod were deleted: w1"]);
     let node = &mut fleet.nodes[1];
@@ -267,7 +267,7 @@ fn deleted_nodes_and_not_ready_nodes_that_muster_does_not_manage_are_reported() 
 }
 
 #[test]
-fn stopped_static_pod_is_reported_only_until_a_cluster_condition_reports_the_failure() {
+fn stopped_etcd_pod_is_not_reported_separately_if_the_loss_of_etcd_quorum_is_reported() {
     let headings = |conditions: &[Condition]| {
         let mut fleet = mk_fleet(1, conditions);
         fleet.nodes[0].conditions =
@@ -279,7 +279,7 @@ fn stopped_static_pod_is_reported_only_until_a_cluster_condition_reports_the_fai
 }
 
 #[test]
-fn blocked_certificate_renewal_and_overdue_etcd_snapshot_are_only_notices() {
+fn blocked_certificate_renewal_is_reported_as_needing_no_action_yet() {
     let mut fleet = mk_fleet(1, &[mk_condition("CertificatesValid", True, "RenewalHeld", &["w0"])]);
     let plane = ControlPlaneCertificates { node_name: "w0".into(), next: "resume it".into(), ..Default::default() };
     fleet.cluster.control_plane_certificates = vec![plane];

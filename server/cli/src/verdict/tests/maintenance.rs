@@ -46,7 +46,7 @@ fn upgrade_that_was_cancelled_after_being_partly_applied_needs_attention() {
 }
 
 #[test]
-fn rebooting_machines_are_not_reported_as_disconnected_until_their_reconnect_deadline() {
+fn rebooting_machine_is_reported_as_disconnected_only_after_its_deadline_to_reconnect() {
     let summarize = |left_s: i64| {
         let mut pool = mk_pool(10, &[(DisconnectCause::Stopped, 400); 2]);
         let maintenance = NodeMaintenance { reconnect_deadline: ago(-left_s), ..NodeMaintenance::default() };

@@ -78,7 +78,7 @@ fn brief_clock_jump_is_ignored() {
 }
 
 #[test]
-fn clock_jump_is_followed_once_stable() {
+fn estimated_time_follows_a_jump_of_the_system_clock_only_if_the_jump_persists() {
     let mut founded_in_1970 = World::started(1, 0, 0);
     founded_in_1970.latest_ms = 0;
     founded_in_1970.wrong_by.insert(1, -signed(NOW_MS));
@@ -92,7 +92,7 @@ fn clock_jump_is_followed_once_stable() {
 }
 
 #[test]
-fn small_corrections_are_followed_immediately() {
+fn estimated_time_follows_small_clock_corrections_immediately() {
     let mut world = World::started(1, 0, 0);
     for wrong_by in [400, 900, 1_500, 1_000, 200] {
         world.pass(SECOND).wrong_by.insert(1, wrong_by);
@@ -101,7 +101,7 @@ fn small_corrections_are_followed_immediately() {
 }
 
 #[test]
-fn fleet_time_recovers_after_long_downtime() {
+fn estimated_time_catches_up_with_the_system_clock_after_a_long_downtime() {
     assert_eq!(World::started(1, 300 * DAY, 0).ahead(), 0);
     let mut for_years = World::started(1, 3 * YEAR, 0);
     assert_eq!(for_years.ahead(), -signed(3 * YEAR));
@@ -113,7 +113,7 @@ fn fleet_time_recovers_after_long_downtime() {
 }
 
 #[test]
-fn one_wrong_clock_of_three_is_ignored() {
+fn estimated_time_ignores_one_wrong_clock_in_a_group_of_three_voters() {
     for wrong_by in [30 * DAY, 400 * DAY].map(signed).into_iter().flat_map(|by| [by, -by]) {
         let mut leader = World::started(3, 60 * SECOND, wrong_by);
         assert_eq!(leader.hear([2, 3]).pass(2 * JUMP_SETTLE_MS).ahead(), 0);
@@ -127,7 +127,7 @@ fn one_wrong_clock_of_three_is_ignored() {
 }
 
 #[test]
-fn brief_jumps_of_two_clocks_are_ignored() {
+fn estimated_time_ignores_brief_clock_jumps_on_two_of_three_voters() {
     let mut world = World::started(3, 60 * SECOND, 0);
     world.hear([2, 3]).pass(10 * SECOND);
     for id in [2, 3] {
@@ -138,7 +138,7 @@ fn brief_jumps_of_two_clocks_are_ignored() {
 }
 
 #[test]
-fn time_continues_from_last_log_entry_while_too_few_voter_clocks_are_known() {
+fn time_is_estimated_from_the_last_log_entry_until_a_quorum_of_voters_report_their_clocks() {
     let mut world = World::started(3, 60 * SECOND, signed(30 * DAY));
     assert_eq!(world.pass(10 * SECOND).ahead(), -signed(60 * SECOND));
     assert_eq!(world.reckoning.offset(1), None);
@@ -158,7 +158,7 @@ fn estimated_time_ignores_one_wrong_clock_in_a_group_of_two_voters() {
 }
 
 #[test]
-fn fleet_time_runs_at_half_speed_while_it_is_ahead_of_the_wall_clocks() {
+fn estimated_time_runs_at_half_speed_while_it_is_ahead_of_the_system_clock() {
     let mut world = World::started(1, 0, signed(3600 * SECOND));
     assert_eq!(world.pass(10 * SECOND).ahead(), signed(3600 * SECOND));
     world.wrong_by.insert(1, 0);

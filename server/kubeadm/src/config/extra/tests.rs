@@ -13,7 +13,7 @@ fn problems(version: &str, extra: Value) -> Vec<String> {
 }
 
 #[test]
-fn valid_fields_are_accepted_in_old_and_new_formats() {
+fn valid_fields_are_accepted_for_old_and_new_kubeadm_api_versions() {
     let newest = json!({
         "init": { "skipPhases": ["addon/kube-proxy"], "timeouts": { "etcdAPICall": "5m0s" } },
         "cluster": {
@@ -42,7 +42,7 @@ fn valid_fields_are_accepted_in_old_and_new_formats() {
 }
 
 #[test]
-fn muster_managed_fields_are_rejected_with_path_and_reason() {
+fn setting_a_field_that_muster_manages_is_rejected_with_an_explanation() {
     let extra = json!({
         "init": { "bootstrapTokens": [], "certificateKey": "00", "localAPIEndpoint": { "advertiseAddress": "192.0.2.1" }, "dryRun": true, "kind": "X" },
         "cluster": {
@@ -173,7 +173,7 @@ fn repeated_flag_is_rejected_before_v1beta4() {
 }
 
 #[test]
-fn cluster_wide_node_ip_may_only_select_address_family() {
+fn specific_node_ip_address_is_rejected_in_settings_shared_by_all_nodes() {
     let with = |address: &str| {
         problems("v1.36.2", json!({ "join": { "nodeRegistration": { "kubeletExtraArgs": { "node-ip": address } } } }))
     };
@@ -205,7 +205,7 @@ fn document(name: &str, kind: &str) -> Value {
 /// Every field in kubeadm's printed defaults must be in the schema with the right type. Only
 /// Muster-managed fields may be rejected.
 #[test]
-fn schema_covers_all_kubeadm_default_fields() {
+fn schema_includes_every_field_of_the_default_kubeadm_config() {
     let vector = "config/init-defaults-kubelet.yaml";
     let extra = json!({
         "init": document(vector, "InitConfiguration"),
@@ -319,7 +319,7 @@ proptest! {
 }
 
 #[test]
-fn unavailable_feature_gates_are_rejected() {
+fn feature_gate_is_rejected_if_the_kubernetes_version_does_not_have_it() {
     let gates = |version, name: &str| {
         let configured = json!({
             "cluster": {

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn image_repository_is_registry_and_path_without_scheme() {
+    fn image_repository_is_rejected_if_it_is_malformed_or_has_a_url_scheme() {
         for good in [
             "registry.k8s.io",
             "registry.site.example:5000/k8s",

@@ -28,7 +28,7 @@ const SUFFIXES: [&str; 11] = [
 ];
 
 #[test]
-fn kubernetes_version_keeps_its_vendor_suffix_in_the_config_but_skew_checks_ignore_it() {
+fn version_skew_checks_ignore_the_vendor_suffix_of_a_kubernetes_version() {
     let plain = version("v1.34.3");
     for text in SUFFIXES.map(|suffix| format!("v1.34.3{suffix}")) {
         assert_eq!(cluster_spec::check_version(&text), Ok(()));

@@ -111,7 +111,7 @@ fn csr_may_contain_the_identity_of_its_requester() {
 }
 
 #[test]
-fn csr_naming_other_identity_is_rejected() {
+fn csr_is_rejected_if_it_names_an_identity_other_than_its_requester() {
     let fleet = mk_fleet();
     let refused =
         |params: &CertificateParams| match fleet.certify(&mk_request(params).unwrap(), &LeafParams::node(NODE), NOW_MS)
@@ -147,7 +147,7 @@ fn invalid_certificate_parameters_are_rejected() {
 }
 
 #[test]
-fn certificate_for_a_long_id_is_issued_without_a_common_name() {
+fn common_name_is_omitted_from_a_certificate_if_the_node_id_is_too_long_for_it() {
     let fleet = mk_fleet();
     let id = "n".repeat(65);
     let certified = fleet.issue(&LeafParams::node(&id), NOW_MS).unwrap().certified;
@@ -219,7 +219,7 @@ fn parts_of(fleet: &FleetPki) -> FleetParts {
 }
 
 #[test]
-fn cas_loaded_under_a_new_fleet_id_issue_certificates_only_for_the_new_fleet() {
+fn certificate_issued_for_one_fleet_is_rejected_by_another_fleet_with_the_same_cas() {
     let fleet = mk_fleet();
     let restored = FleetPki::from_parts("restored", parts_of(&fleet)).unwrap();
     assert_eq!(restored.anchors().unwrap().pin(), fleet.anchors().unwrap().pin());
@@ -231,7 +231,7 @@ fn cas_loaded_under_a_new_fleet_id_issue_certificates_only_for_the_new_fleet() {
 }
 
 #[test]
-fn inconsistent_cas_are_rejected() {
+fn loading_a_ca_fails_if_it_does_not_match_its_key_or_its_role_or_the_root_ca() {
     let (fleet, other) = (mk_fleet(), mk_fleet());
     let mismatch = |parts| match FleetPki::from_parts(FLEET, parts) {
         Err(PkiError::Mismatch { what }) => what,
@@ -254,7 +254,7 @@ fn inconsistent_cas_are_rejected() {
 }
 
 #[test]
-fn root_key_matches_the_root_certificate_and_debug_output_redacts_keys() {
+fn debug_output_does_not_contain_private_keys() {
     let new = FleetPki::generate(FLEET, NOW_MS).unwrap();
     CertificateAuthority::from_parts(new.pki.root().clone(), &new.root_key).unwrap();
     let issued = new.pki.issue(&LeafParams::user("o"), NOW_MS).unwrap();
@@ -267,7 +267,7 @@ fn root_key_matches_the_root_certificate_and_debug_output_redacts_keys() {
 }
 
 #[test]
-fn restored_fleet_keeps_pin_and_rejects_old_certificates() {
+fn restored_fleet_rejects_client_certificates_issued_by_the_original_fleet() {
     const RESTORED: &str = "0d7c3b1a-0000-4000-8000-000000000002";
     const LATER_MS: u64 = NOW_MS + 400 * 24 * 3600 * 1000;
     let generated = FleetPki::generate(FLEET, NOW_MS).unwrap();
@@ -292,7 +292,7 @@ fn restored_fleet_keeps_pin_and_rejects_old_certificates() {
 }
 
 #[test]
-fn expiring_or_misdated_cas_are_renewed_with_same_keys() {
+fn ca_certificates_are_renewed_with_the_same_keys_if_they_expire_soon_or_have_wrong_dates() {
     const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
     // CAs generated with a clock in 1970, with a clock 20 years ahead, and nearly 10 years ago.
     for created_ms in [3_600_000, NOW_MS + 20 * YEAR_MS, NOW_MS - 9 * YEAR_MS - YEAR_MS / 2] {
@@ -316,7 +316,7 @@ fn expiring_or_misdated_cas_are_renewed_with_same_keys() {
 }
 
 #[test]
-fn server_certificate_verifies_against_the_old_or_new_root_pin_after_ca_rotation() {
+fn clients_that_pin_the_old_root_ca_still_trust_the_servers_after_ca_rotation() {
     let NewFleet { pki: old, root_key } = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let Successor { fleet, mut crossing } = old.successor(&root_key, NOW_MS).unwrap();
     crossing.push(old.root().clone());

@@ -79,9 +79,7 @@ pub struct FileProblem {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
     /// A required file is missing.
-    #[error(
-        "missing, and machines can't join without it; is this the directory /etc/kubernetes/pki of a control plane?"
-    )]
+    #[error("missing, and machines can't join without it; import the /etc/kubernetes/pki directory of a control plane")]
     Missing,
     /// The file exceeds the size limit.
     #[error("longer than {bytes_max} bytes")]
@@ -137,12 +135,12 @@ pub enum Problem {
     /// The key is an Ed25519 key. kubeadm and the API server load only RSA and ECDSA keys
     /// (client-go's `keyutil`).
     #[error(
-        "is an Ed25519 key, which kubeadm can't load; without this file workers can be added, control planes can't"
+        "is an Ed25519 key, which kubeadm can't load; omit this file to import the cluster for adding workers only"
     )]
     Ed25519,
     /// The private key does not match the certificate.
     #[error(
-        "is not the key of the first certificate in {certificate_file} (take both from one control plane; in a chain, the one that signs comes first)"
+        "is not the key of the first certificate in {certificate_file} (take both from one control plane; in a chain, put the signing CA first)"
     )]
     KeyMismatch {
         /// The name of the certificate file.

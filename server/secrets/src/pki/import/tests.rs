@@ -50,7 +50,7 @@ fn kubeadm_pki_is_imported_byte_for_byte() {
 }
 
 #[test]
-fn reported_pin_matches_openssl() {
+fn pin_of_an_imported_ca_matches_the_hash_computed_by_openssl() {
     let hashes = String::from_utf8(bytes("ca/HASHES.txt")).unwrap();
     let of = |name: &str| hashes.lines().find(|line| line.ends_with(name)).unwrap().split(' ').next().unwrap();
     for algorithm in ["rsa-2048", "rsa-3072", "rsa-4096", "ecdsa-p256"] {
@@ -135,7 +135,7 @@ fn ca_key_must_match_the_first_certificate_in_the_bundle() {
 }
 
 #[test]
-fn ca_without_key_is_external() {
+fn ca_without_a_private_key_is_imported_as_an_external_ca() {
     let mut files = kubeadm();
     files.remove("ca.key");
     let imported = import(&files, NOW_MS).unwrap();
@@ -185,7 +185,7 @@ fn mismatched_keys_are_rejected() {
     assert_eq!(
         text,
         "ca.key: is not the key of the first certificate in ca.crt (take both from one control plane; in a chain, \
-         the one that signs comes first); sa.pub: is not the public key of sa.key (take both from one control \
+         put the signing CA first); sa.pub: is not the public key of sa.key (take both from one control \
          plane)"
     );
 }
@@ -200,7 +200,7 @@ fn import_fails_if_ca_crt_is_missing_or_a_key_has_no_certificate() {
 }
 
 #[test]
-fn expired_ca_is_rejected_and_expiring_ca_is_flagged() {
+fn import_rejects_an_expired_ca_and_warns_about_a_ca_that_expires_soon() {
     // Valid until 2027-03-02.
     let renewed = only(&[("ca.crt", bytes("ca/openssl/req-rsa2048-renewed.crt"))]);
     assert!(import(&renewed, NOW_MS).unwrap().report.cas[0].certificates[0].expires_soon);
@@ -266,7 +266,7 @@ fn errors_name_the_malformed_file_but_do_not_leak_its_content() {
 }
 
 #[test]
-fn read_dir_reports_errors_and_enforces_limits() {
+fn pki_directory_is_rejected_if_it_is_missing_or_exceeds_the_size_limits() {
     let directory = tempfile::tempdir().unwrap();
     let missing_path = directory.path().join("gone");
     let error = read_dir(&missing_path).unwrap_err();

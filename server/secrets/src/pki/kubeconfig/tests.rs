@@ -136,7 +136,7 @@ fn server_must_be_https_url_without_path() {
 }
 
 #[test]
-fn missing_or_ambiguous_entries_are_reported() {
+fn kubeconfig_is_rejected_if_a_required_entry_is_missing_or_duplicated() {
     let pki = mk_pki();
     let user = certified(&pki);
     let without = |field: &str| {

@@ -73,7 +73,7 @@ fn data_key_wrapped_with_a_passphrase_can_be_unwrapped_only_with_that_passphrase
 }
 
 #[test]
-fn salt_is_reused_within_a_server_but_differs_between_servers() {
+fn server_uses_the_same_passphrase_salt_for_all_of_its_data_keys() {
     let salt = |wrapped: &WrappedDataKey| wrapped.bytes[6..22].to_vec();
     let seal_key = phrase("correct horse battery");
     let first = DataKey::generate(1).unwrap().wrap(&seal_key, &CONTEXT).unwrap();

@@ -86,7 +86,7 @@ fn errors_for_a_missing_file_or_a_directory_include_the_path() {
 }
 
 #[test]
-fn credential_name_must_be_plain_file_name() {
+fn systemd_credential_name_is_rejected_if_it_is_a_path() {
     let (directory, _) = mk_file(&[0xab; 32], 0o440);
     let credential =
         |name: &str| KeySource::Credential { directory: directory.path().to_owned(), name: name.to_owned() };
@@ -129,7 +129,7 @@ fn short_or_non_utf8_passphrase_is_rejected_without_quoting_it() {
 }
 
 #[test]
-fn new_key_file_is_private_and_loads_as_the_generated_key() {
+fn new_key_file_is_readable_only_by_its_owner() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("seal.key");
     let key = create_key_file(&path).unwrap();

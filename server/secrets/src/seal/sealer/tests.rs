@@ -17,7 +17,7 @@ fn ciphertext_contains_no_plaintext() {
 }
 
 #[test]
-fn sealed_secret_opens_with_same_context() {
+fn secret_can_be_decrypted_with_the_associated_data_used_to_encrypt_it() {
     let sealer = mk_sealer(&[1]);
     for secret in [b"".as_slice(), b"s", &[7; SECRET_BYTES_MAX]] {
         let sealed = sealer.seal(&CONTEXT, secret).unwrap();
@@ -28,7 +28,7 @@ fn sealed_secret_opens_with_same_context() {
 }
 
 #[test]
-fn sealed_secret_does_not_open_with_other_context() {
+fn secret_cannot_be_decrypted_with_different_associated_data() {
     let sealer = mk_sealer(&[1]);
     let sealed = sealer.seal(&CONTEXT, b"secret").unwrap();
     for context in [
@@ -55,7 +55,7 @@ fn secret_cannot_be_decrypted_under_another_fleet_id_even_with_the_same_key() {
 }
 
 #[test]
-fn secret_does_not_open_if_its_key_version_or_format_number_is_changed() {
+fn secret_cannot_be_decrypted_if_its_key_version_or_format_number_is_changed() {
     let sealer = mk_sealer(&[1, 2]);
     let sealed = sealer.seal(&CONTEXT, b"secret").unwrap();
     let moved = |epoch, format| Sealed { epoch, format, ..sealed.clone() };
@@ -71,7 +71,7 @@ fn secret_does_not_open_if_its_key_version_or_format_number_is_changed() {
 }
 
 #[test]
-fn format_is_included_in_associated_data() {
+fn format_number_is_part_of_the_authenticated_data() {
     let sealer = mk_sealer(&[1]);
     let aad = |format| sealer.associated_data(&CONTEXT, 1, format);
     assert_ne!(aad(1), aad(2));
@@ -128,7 +128,7 @@ fn sealing_twice_gives_different_ciphertexts() {
 
 /// Golden data: all future versions must be able to open secrets written by version 0.1.
 #[test]
-fn secret_sealed_by_an_earlier_muster_version_still_opens() {
+fn secret_encrypted_by_an_earlier_muster_version_can_still_be_decrypted() {
     let sealer = Sealer::new(FLEET, [DataKey::from_bytes(1, &[7; 32]).unwrap()]).unwrap();
     let bytes = hex::decode("48a1776a0f46410a45969a39e27d6e2a3a12b2b3316d5b9f76d232a599e21925bc3a").unwrap();
     let sealed = Sealed { epoch: 1, format: 1, bytes: bytes.into() };
@@ -164,7 +164,7 @@ fn any_binding() -> impl Strategy<Value = BindingParts> {
 
 proptest! {
     #[test]
-    fn changing_any_context_field_fails_decryption(sealed_at in any_binding(), opened_at in any_binding(), secret: Vec<u8>) {
+    fn decryption_fails_if_any_field_of_the_associated_data_is_changed(sealed_at in any_binding(), opened_at in any_binding(), secret: Vec<u8>) {
         // Use the same key everywhere, so that only the associated data differs.
         let sealer = |binding: &BindingParts| {
             let key = DataKey::from_bytes(binding.epoch, &[7; 32]).unwrap();

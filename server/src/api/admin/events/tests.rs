@@ -40,7 +40,7 @@ fn paging_returns_each_event_once_in_order() {
 }
 
 #[test]
-fn pruned_events_are_reported_as_gap() {
+fn event_page_reports_a_gap_if_some_requested_events_have_been_pruned() {
     let mut state = mk_busy(3);
     let retained = state.events.clone();
     assert!(!Page::of(&state, &Filter::default(), 0).is_gap);

@@ -54,7 +54,7 @@ fn node_resolves_by_name_id_or_id_prefix() {
 }
 
 #[test]
-fn short_text_never_matches_as_id_prefix() {
+fn id_prefix_shorter_than_eight_characters_does_not_match_a_node() {
     let mut state = mk_two();
     pending(&mut state, "db01cafe-0000-4000-8000-000000000003");
     for text in ["d", "db01", "db01caf"] {
@@ -88,7 +88,7 @@ fn node_lookup_ignores_a_name_that_the_node_requested_but_was_not_assigned() {
 }
 
 #[test]
-fn full_id_of_removed_node_is_accepted() {
+fn full_node_id_is_accepted_even_if_the_node_no_longer_exists() {
     let unknown_id = "6e0f9999-0000-4000-8000-000000000003";
     assert_eq!(node_id(&mk_two(), "node", unknown_id).unwrap(), unknown_id.into());
     assert!(node_id(&mk_two(), "node", "6e0f9999").is_err());

@@ -40,7 +40,7 @@ async fn backup_contains_acknowledged_writes_and_data_keys() {
 }
 
 #[tokio::test]
-async fn backup_is_audited_before_it_is_streamed() {
+async fn audit_event_is_recorded_before_a_backup_is_sent() {
     let served = AdminHarness::start().await;
     let key = BackupKey::generate();
     let contents = take(&served, &key).await;
@@ -64,7 +64,7 @@ async fn backup_is_audited_before_it_is_streamed() {
 }
 
 #[tokio::test]
-async fn invalid_recipient_is_rejected_without_backup_event() {
+async fn backup_request_with_an_invalid_age_public_key_is_rejected() {
     let served = AdminHarness::start().await;
     for bad in ["", "age1invalid"] {
         let request = TakeBackupRequest { request_id: "r".into(), recipient: bad.into(), with_snapshots: true };

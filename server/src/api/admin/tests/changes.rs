@@ -15,7 +15,7 @@ const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 const B: &str = "6e0f7777-0000-4000-8000-000000000002";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn apply_creates_updates_or_leaves_cluster_unchanged() {
+async fn applying_a_spec_creates_the_cluster_or_updates_it_if_the_spec_has_changed() {
     let served = AdminHarness::start().await;
     let applied = async |id: &str, spec, dry_run| {
         let answer = served.admin.apply_cluster(served.request(apply(id, spec, dry_run))).await;
@@ -56,7 +56,7 @@ async fn apply_creates_updates_or_leaves_cluster_unchanged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reused_request_id_is_idempotent_for_the_same_body_and_rejected_for_another() {
+async fn request_id_can_be_reused_only_for_an_identical_request() {
     let served = AdminHarness::start().await;
     let create = async |spec: ClusterSpec| {
         let body = CreateClusterRequest { request_id: "r1".into(), spec: Some((&spec).into()), manifests: None };

@@ -63,7 +63,7 @@ async fn list(served: &AdminHarness, request: ListServersRequest) -> ServerList 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pending_server_is_listed_approved_and_promoted() {
+async fn pending_server_can_be_promoted_only_after_it_is_approved() {
     let served = served().await;
     let all = list(&served, ListServersRequest::default()).await;
     let states: Vec<&str> = all.items.iter().map(|server| server.state().as_str_name()).collect();
@@ -92,7 +92,7 @@ async fn pending_server_is_listed_approved_and_promoted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn list_servers_filters_by_id_and_marks_the_response_stale_if_a_stale_read_is_requested() {
+async fn server_list_can_be_filtered_by_server_id() {
     let served = served().await;
     let one = list(&served, ListServersRequest { server: 2, stale: true, removed: false }).await;
     assert_eq!((one.items.len(), one.items[0].id, one.stale), (1, 2, true));
@@ -103,7 +103,7 @@ async fn list_servers_filters_by_id_and_marks_the_response_stale_if_a_stale_read
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pending_server_is_removable_but_last_voter_is_not() {
+async fn pending_server_can_be_removed_but_the_last_voter_cannot() {
     let served = served().await;
     let remove = |request_id: &str, server: u64, force: bool| RemoveServerRequest {
         request_id: request_id.into(),
@@ -127,7 +127,7 @@ async fn pending_server_is_removable_but_last_voter_is_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sole_voter_cannot_transfer_leadership_but_can_take_a_raft_snapshot() {
+async fn leadership_cannot_be_transferred_if_there_is_only_one_voter() {
     let served = served().await;
     let transfer = |request_id: &str, from: u64, server: u64| TransferLeaderRequest {
         request_id: request_id.into(),
@@ -151,7 +151,7 @@ async fn sole_voter_cannot_transfer_leadership_but_can_take_a_raft_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn server_tokens_are_listed_and_revoked() {
+async fn tokens_for_adding_a_server_can_be_listed_and_revoked() {
     let served = served().await;
     served.admin.create_server_token(served.request(create_token("r1", "wxyz5678"))).await.unwrap();
     let tokens =

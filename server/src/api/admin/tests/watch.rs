@@ -98,7 +98,7 @@ async fn deny(served: &AdminHarness, node: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn watch_lists_all_kinds_then_sends_only_heartbeats() {
+async fn watch_sends_all_existing_objects_and_then_only_heartbeats_while_nothing_changes() {
     let served = AdminHarness::start().await;
     served.admin.apply_cluster(served.request(apply("r0", spec(), false))).await.unwrap();
     served.enrol(A).await;
@@ -150,7 +150,7 @@ async fn watch_reports_node_updates_and_removal() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn watch_reports_a_removal_only_for_a_node_that_previously_matched_its_filter() {
+async fn filtered_watch_reports_a_node_as_removed_when_it_stops_matching_the_filter() {
     let served = AdminHarness::start().await;
     served.enrol(A).await;
     served.enrol(B).await;
@@ -215,7 +215,7 @@ async fn watch_resumed_from_an_unknown_revision_is_reset_and_lists_everything_ag
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn watch_reports_token_expiry_without_state_change() {
+async fn watch_reports_an_expired_token_even_if_nothing_was_written_to_the_store() {
     let served = AdminHarness::start().await;
     let mut watcher = Watcher::open(&served, watch_request(&[Kind::Token], "")).await;
     watcher.round().await;

@@ -18,7 +18,7 @@ async fn watch_events(served: &AdminHarness, after: u64) -> ResponseStream<Event
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn event_watch_delivers_in_order_and_resumes() {
+async fn resumed_event_watch_continues_in_order_without_missing_events() {
     let served = AdminHarness::start().await;
     let mut stream = watch_events(&served, 0).await;
     let writer = async {

@@ -95,7 +95,7 @@ async fn apply_rejects_a_node_specific_address_in_cluster_wide_extra_args() {
 }
 
 #[tokio::test]
-async fn kubespray_cluster_imports_as_workers_only() {
+async fn imported_kubespray_cluster_allows_only_workers_to_join() {
     let test_server = TestServer::start(UrlSettings::default()).await;
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors/kubeadm-files/kubespray-cluster.yaml");
     let found = ClusterConfiguration::parse(&std::fs::read_to_string(path).unwrap()).unwrap();
@@ -129,7 +129,7 @@ async fn import_fails_without_kubeadm_config_even_if_the_version_is_given() {
 }
 
 #[tokio::test]
-async fn import_allows_only_workers_and_gives_a_hint_if_kubeadm_config_has_an_outdated_version() {
+async fn imported_cluster_allows_only_workers_to_join_if_kubeadm_config_has_an_outdated_version() {
     let test_server = TestServer::start(UrlSettings::default()).await;
     let written = ClusterConfiguration { kubernetes_version: "v1.33.1".into(), ..mk_found("192.0.2.11:6443") };
     let found = Survey { version: "v1.34.3".into(), ..written.into() };

@@ -84,7 +84,7 @@ fn etcd_learner_not_added_by_muster_is_kept_and_blocks_joins() {
 }
 
 #[test]
-fn etcd_learner_is_removed_only_with_a_current_member_list_and_the_etcd_ca_key() {
+fn etcd_learner_is_not_removed_if_etcd_is_unreachable_or_the_etcd_ca_key_is_missing() {
     let mut world = World::after_a_failed_join();
     world.observe_etcd(EtcdObserved::Members(vec![
         watched("a", "cp0", "192.0.2.1", false),
@@ -109,7 +109,7 @@ fn node_does_not_get_the_etcd_join_lock_while_its_old_etcd_member_exists() {
 }
 
 #[test]
-fn released_etcd_join_lock_goes_to_another_node_if_its_last_holder_is_disconnected() {
+fn etcd_join_lock_goes_to_another_node_after_it_is_taken_from_a_disconnected_node() {
     let removed_id = NodeId::from("id-cp1");
     for has_begun in [false, true] {
         let mut world = World::new("v1.36.2", 3, 0);

@@ -26,7 +26,7 @@ fn control_plane_joins_in_one_step_if_the_kubelet_local_mode_feature_gate_is_off
 }
 
 #[test]
-fn released_init_lock_goes_to_another_node_if_its_last_holder_is_disconnected() {
+fn another_node_runs_kubeadm_init_after_the_init_lock_is_taken_from_a_disconnected_node() {
     let (mut world, holder) = (World::new("v1.36.2", 2, 0), NodeId::from("id-cp0"));
     world.reconcile();
     world.attached.remove(&holder);

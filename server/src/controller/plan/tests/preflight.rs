@@ -121,7 +121,7 @@ fn first_control_plane_fails_preflight_if_a_worker_has_the_same_nat_address() {
 }
 
 #[test]
-fn control_plane_preflight_requires_the_external_etcd_endpoints_and_configured_files() {
+fn control_plane_preflight_checks_the_external_etcd_endpoints_and_files_named_in_the_spec() {
     let mut world = World::new("v1.34.3", 1, 1);
     let flags = json!({"audit-policy-file": "/in/audit.yaml", "oidc-ca-file": "/etc/kubernetes/pki/oidc.crt"});
     spec_of(&mut world).kubeadm.cluster = json!({
@@ -151,7 +151,7 @@ fn preflight_for_an_imported_cluster_does_not_assume_default_kubelet_settings() 
 }
 
 #[test]
-fn control_plane_preflight_requires_the_client_and_peer_ports_of_joined_etcd_members() {
+fn control_plane_preflight_checks_the_ports_of_the_existing_etcd_members() {
     let mut world = World::new("v1.34.3", 2, 1);
     set_addresses(&mut world, "cp0", &["192.0.2.11"]);
     set_addresses(&mut world, "cp1", &["192.0.2.12"]);
@@ -165,7 +165,7 @@ fn control_plane_preflight_requires_the_client_and_peer_ports_of_joined_etcd_mem
 }
 
 #[test]
-fn control_plane_that_also_has_a_virtual_ip_uses_its_advertised_address_as_node_ip() {
+fn control_plane_does_not_use_a_virtual_ip_as_its_node_ip() {
     let (one, two) = (&["192.0.2.19"][..], &["192.0.2.19", "192.0.2.100"][..]);
     let family = json!({"nodeRegistration": {"kubeletExtraArgs": [{"name": "node-ip", "value": "::"}]}});
     for (name, addresses, join, expected) in [

@@ -36,7 +36,7 @@ fn enrolment(
 }
 
 #[tokio::test]
-async fn device_key_proof_for_an_earlier_nonce_or_certificate_is_rejected() {
+async fn replayed_device_key_signature_is_rejected() {
     let test_server = fleet_with_a_token().await;
     let (server, machine, next, key) = (&test_server.server, Machine::new(), Machine::new(), mk_key());
     let earlier = [8; 32];

@@ -68,7 +68,7 @@ fn audited(server: &Server) -> usize {
 }
 
 #[tokio::test]
-async fn kubelet_certificate_has_node_name_and_capped_lifetime() {
+async fn kubelet_certificate_names_the_node_and_is_valid_for_at_most_one_year() {
     for (flag, hours) in [("", 365 * 24), ("2h", 2), ("87600h", 365 * 24)] {
         let (test_server, machine) = (fleet_with_a_token().await, Machine::new());
         let server = &test_server.server;
@@ -85,7 +85,7 @@ async fn kubelet_certificate_has_node_name_and_capped_lifetime() {
 }
 
 #[tokio::test]
-async fn kubelet_certificate_is_refused_if_key_or_attempt_is_wrong_or_node_is_over_quota_or_quarantined() {
+async fn unauthorized_or_excessive_kubelet_certificate_requests_are_rejected() {
     let (test_server, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &test_server.server;
     let node = joining(server, &machine, "").await;

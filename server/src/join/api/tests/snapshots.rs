@@ -114,7 +114,7 @@ async fn etcd_snapshot_with_wrong_key_or_checksum_is_rejected() {
 }
 
 #[tokio::test]
-async fn snapshot_export_reports_stale_pki_files_and_uses_fixed_file_names_in_the_archive() {
+async fn snapshot_export_reports_stored_pki_files_that_differ_from_those_the_cluster_uses() {
     let test_server = fleet_with_a_token().await;
     let (server, machine, id) = (&test_server.server, Machine::new(), "a".repeat(64));
     let node = request_snapshot(server, &machine, &id).await;

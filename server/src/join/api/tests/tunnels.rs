@@ -50,7 +50,7 @@ async fn offer(server: &Server, peer: &Peer) -> Result<Tunnel, Code> {
 }
 
 #[tokio::test]
-async fn only_a_joined_control_plane_that_is_not_quarantined_may_offer_a_tunnel() {
+async fn tunnel_is_accepted_only_from_a_control_plane_that_has_joined_and_is_not_quarantined() {
     let test_server = fleet_with_a_token().await;
     let (server, store) = (&test_server.server, &test_server.server.store);
     let is_refused = async |peer: &Peer| offer(server, peer).await.err() == Some(Code::FailedPrecondition);

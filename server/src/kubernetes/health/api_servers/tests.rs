@@ -7,7 +7,7 @@ fn evaluate(results: Vec<Result<Readiness, LinkError>>, pods: &[StaticPod]) -> S
 }
 
 #[test]
-fn condition_reason_comes_from_worst_api_server() {
+fn condition_reports_the_most_severe_problem_among_the_api_servers() {
     let (ready, unready) = (|| Ok(Readiness::Ready), || Ok(Readiness::NotReady("etcd".into())));
     let (down, silent) = (|why: &str| Err(LinkError::NotServing(why.into())), || Err(LinkError::timed_out("GET")));
     assert_eq!(evaluate(vec![], &[]), "Unknown APIUnavailable");
@@ -37,7 +37,7 @@ fn mirror_pod_status_is_used_for_unreachable_api_server() {
 }
 
 #[test]
-fn ready_mirror_pod_does_not_hide_a_failed_probe_of_a_managed_node() {
+fn api_server_that_fails_its_probe_is_not_reported_ready_even_if_its_mirror_pod_is_ready() {
     let with_agent = |error: LinkError, is_unready| {
         let probe = Probe { node: "cp1".into(), readiness: Err(error), version: String::new() };
         summary(&combine_probes(&[probe], &[mk_pod(COMPONENT, &[])], &[("cp1".to_owned(), is_unready)].into()))

@@ -39,7 +39,7 @@ fn lease_check_tolerates_cluster_clock_skew() {
 }
 
 #[test]
-fn new_muster_leader_keeps_false_condition_but_resets_true_to_unknown_until_lease_is_renewed() {
+fn scheduler_is_not_reported_healthy_until_it_has_been_seen_to_renew_its_lease() {
     let mut cluster = mk_cluster().1;
     for (status, expected) in [(False, "False Earlier"), (True, "Unknown NotObserved")] {
         cluster.health.conditions.insert(SchedulerReady, Condition::new(status, "Earlier", ""));
@@ -48,7 +48,7 @@ fn new_muster_leader_keeps_false_condition_but_resets_true_to_unknown_until_leas
 }
 
 #[test]
-fn component_without_a_lease_is_unhealthy_unless_it_or_its_leader_election_is_disabled() {
+fn scheduler_that_should_hold_a_lease_is_unhealthy_if_the_lease_is_missing() {
     let evaluate = |cluster: &Cluster, static_pods| {
         scheduler(&mut Components { static_pods, ..Components::default() }, cluster, None)
     };

@@ -26,7 +26,7 @@ fn status(report: &mut EtcdReport, member: usize) -> &mut MemberStatus {
 }
 
 #[test]
-fn etcd_faults_report_reason_and_affected_member() {
+fn etcd_conditions_name_the_problem_and_the_affected_member() {
     let unhealthy = |change: fn(&mut EtcdReport)| {
         let all = evaluate(&mk_report(change), |_| {});
         all.into_iter().filter(|it| !it.starts_with("True")).collect::<Vec<_>>().join(", ")

@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn cordon_and_annotation_change_in_one_conditional_patch() {
+    fn node_is_cordoned_and_annotated_in_a_single_patch() {
         let (free, ours) = (mk_node(None, false), mk_node(Some(MANAGER), true));
         assert_eq!(patch(&free, Some("reboot")), mk_patch("reboot".into(), json!({ "unschedulable": true })));
         assert_eq!(patch(&ours, None), mk_patch(Value::Null, json!({ "unschedulable": null })));

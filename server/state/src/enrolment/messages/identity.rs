@@ -23,11 +23,11 @@ messages! {
     previous_keys_used() = "a machine used the node's previous keys";
     identity_renewed(generation) = "identity renewed to generation {generation}";
     firmware_key_bound(key) = "firmware device key {key} was bound to the node";
-    renewal_needs_new_key() = "a renewal needs a new key";
+    renewal_needs_new_key() = "a certificate renewal needs a new key";
     conflicting_renewals() =
         "two requests to renew the same node identity used different new keys: the node's key was copied";
     device_key_signature_missing() =
-        "the request is not signed by this node's device key: see the agent's log. If its TPM was cleared or \
+        "the request is not signed by this node's device key: see the agent's log. If the TPM was cleared or \
          replaced, remove the node and approve the machine again";
     device_key_shared(label) = "{label} has it too";
     device_key_used_concurrently(copy) = "machine {copy} used it while this node is running";

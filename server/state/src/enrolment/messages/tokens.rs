@@ -20,14 +20,14 @@ messages! {
     used_by_server(server) = "; server {server} used it";
     server_token_misused(key, from, token, winner) =
         "key {key} from {from} presented server token {token}, which is no longer valid{winner}";
-    kind_join_command_token() = "live token for a join command";
+    kind_join_command_token() = "valid bootstrap token for a join command";
     join_command_released(role, name, token, caller) =
         "a join command ({role}){name} with token {token} was released to {caller}";
     kind_enrolment_token() = "enrolment token";
     server_token_revoked(id) = "server token {id} was revoked";
     token_revoked(id) = "token {id} was revoked";
     node_not_in_bound_pool(node) = "{node} is not listed in a pool with `admission: bound`";
-    token_replaced(earlier, node) = "token {earlier} was revoked: {node} has a new one";
+    token_replaced(earlier, node) = "token {earlier} was revoked: {node} has a new token";
     token_secret_missing() = "its Secret is missing from the cluster";
     token_secret_foreign() = "a Secret with its name exists, but Muster did not create it";
     token_unsigned() = "it is not signed in cluster-info: does the controller manager run bootstrapsigner?";

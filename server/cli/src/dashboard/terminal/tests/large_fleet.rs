@@ -6,7 +6,7 @@ use super::*;
 use crate::dashboard::tests::mk_racked;
 
 #[test]
-fn failed_machine_is_findable_among_2000_tiles() {
+fn one_failed_machine_among_2000_is_visible_without_scrolling() {
     let mut nodes: Vec<Node> = (0..2000).map(|at| mk_racked(at, &format!("r{}", at / 40 + 1), at % 40)).collect();
     nodes[1999].set_phase(muster_proto::enrolment::v1::Phase::Failed);
     let mut ui = mk_terminal(nodes, (80, 24));
