@@ -1,5 +1,4 @@
-//! Server startup and shutdown. This is the composition root, and the only module that depends on
-//! all others.
+//! Server startup and shutdown. This module constructs the server's components and connects them.
 
 mod background;
 mod certificate;
@@ -57,9 +56,8 @@ use unlock::Unlocked;
 pub use host_credentials::FirstContext;
 pub use sockets::Sockets;
 
-/// The timeout for the Raft log to become ready. A sole voter is elected within a second, but
-/// replaying a long log takes longer. In a fleet with several servers, startup keeps waiting
-/// instead, and warns at this interval that there is no leader.
+/// How long startup waits for a Raft leader and for the log to be replayed. In a fleet with several
+/// servers, startup logs a warning after this time and keeps waiting.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval between checks that the CLI credentials on this server's host are still valid. Each
 /// check reads a few small files.
@@ -67,20 +65,21 @@ const HOST_CREDENTIALS_INTERVAL: Duration = Duration::from_secs(10);
 /// The grace period for streams to end at shutdown.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// The prefix of the status that a server reports to systemd while it cannot decrypt its keys (it
-/// is sealed). The reason follows the prefix.
+/// The prefix of the systemd status message of a sealed server, meaning one that cannot decrypt its
+/// keys.
 pub const SEALED_STATUS: &str = "Sealed: ";
 
 /// Callbacks for the stages of server startup.
 pub trait Progress: Send + Sync {
-    /// Called when the first start has created a seal key file.
+    /// Called after the server's first start has created the seal key file, which is needed to
+    /// decrypt the server's keys.
     fn key_created(&self, path: &std::path::Path);
     /// Called with the reason when the server cannot decrypt its keys (it is sealed).
     fn sealed(&self, why: &str);
     /// Called when the server starts serving.
     fn serving(&self, server: &Server);
-    /// Called to write or renew the CLI credentials on a voter's host: once when the server starts
-    /// serving, and then periodically.
+    /// Called to write or renew the root user's CLI credentials on this host. A Raft voter calls it
+    /// at startup and then periodically.
     fn user(&self, context: &FirstContext<'_>);
 }
 
@@ -142,8 +141,8 @@ pub async fn serve(
     outcome
 }
 
-/// Determines this server's fleet and identity. The first start creates a new fleet. An existing
-/// member reads both from disk, without contacting other servers.
+/// Loads this server's identity and fleet membership from disk, without contacting other servers.
+/// If the server is not yet a member of a fleet, creates a new fleet.
 async fn load_identity(
     config: &Config,
     group: &Group,
@@ -236,7 +235,7 @@ fn sign_in(config: &Config) -> anyhow::Result<Option<Arc<SignIn>>> {
     Ok(endpoint.map(|(authority, certificate)| Arc::new(SignIn::new(&authority, certificate))))
 }
 
-/// A server whose fleet and identity are known.
+/// A server that has loaded its identity and knows which fleet it belongs to.
 struct Running {
     config: Config,
     id: u64,
@@ -324,8 +323,8 @@ impl Running {
         Ok(())
     }
 
-    /// Waits until there is a leader and the local state has caught up. Without a quorum this waits
-    /// indefinitely, which the health checks report.
+    /// Waits until there is a Raft leader and the local state has caught up with it. Waits
+    /// indefinitely if there is no quorum.
     async fn until_ready(&self) -> anyhow::Result<()> {
         loop {
             match self.group.consensus.wait_ready(READY_TIMEOUT).await {
@@ -391,5 +390,5 @@ pub fn install_crypto_provider() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
 }
 
-/// Connection limits of a listener. Each limit is explained where it is defined.
+/// The connection limits of a listener.
 pub use api::listener::Limits;

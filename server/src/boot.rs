@@ -35,9 +35,11 @@ pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
 pub struct BootPages(Arc<OnceLock<Server>>, Arc<OnceLock<Boot>>);
 
 impl BootPages {
-    /// Starts serving iPXE scripts, and boot files once they have been verified. The files of the
-    /// current Muster release come from the directory in `settings`, and those of earlier releases
-    /// from `store_dir`.
+    /// Enables the network boot endpoints. Boot files are served only after they have been
+    /// verified.
+    ///
+    /// `settings` names the directory with the current Muster release's files. `store_dir` holds
+    /// the files of earlier releases.
     pub fn open(&self, server: &Server, settings: &Boot, store_dir: &std::path::Path) {
         // Only the first call has an effect.
         let _ = self.1.set(settings.clone());

@@ -76,14 +76,14 @@ pub struct Server {
     pub advertise: Option<String>,
     /// The port of each listener.
     pub ports: Ports,
-    /// The `HOST:PORT` of every server's enrolment listener, as given to machines. Empty means only
-    /// this server.
+    /// The enrolment addresses (`HOST:PORT`) of all servers, as advertised to machines. Defaults to
+    /// this server's address.
     pub enrolment_urls: Vec<String>,
-    /// The `HOST:PORT` of every server's node listener, as given to agents. Empty means only this
-    /// server.
+    /// The addresses (`HOST:PORT`) at which agents connect to the servers. Defaults to this
+    /// server's address.
     pub node_urls: Vec<String>,
-    /// The `HOST:PORT` of every server's user listener, as written into CLI contexts. Empty means
-    /// only this server.
+    /// The admin API addresses (`HOST:PORT`) of all servers, as written into CLI contexts. Defaults
+    /// to this server's address.
     pub user_urls: Vec<String>,
     /// The `HOST:PORT` of other servers' peer listeners. Needed only if all servers changed address
     /// at once; see [`crate::peers::addresses`].
@@ -115,9 +115,9 @@ pub struct Ports {
 pub struct Seal {
     /// Where the seal key comes from: a systemd credential, a key file or a passphrase.
     pub kind: SealKind,
-    /// The file that contains the key. The default depends on `kind`: a file next to the data
-    /// directory for `file` ([`Config::seal_path`]), the `seal-key` credential for `credential`,
-    /// and the `seal-passphrase` credential or a terminal prompt for `passphrase`.
+    /// The file that contains the seal key. The default depends on `kind`. For `file`, it is
+    /// [`Config::seal_path`]. For `credential`, it is the systemd credential `seal-key`. For
+    /// `passphrase`, it is the systemd credential `seal-passphrase` or a terminal prompt.
     pub path: Option<PathBuf>,
     /// The file with the previous seal key, set while the seal key is being changed. Both keys must
     /// be of the same kind. At startup the server re-wraps its keys with the current seal key, and
@@ -219,17 +219,16 @@ impl Config {
         self.seal.kind == SealKind::Credential && self.seal.path.is_none()
     }
 
-    /// Checks whether the seal key is configured as a systemd credential but this process received
-    /// no credentials. Such a process can never get the key. It must stop before it creates files
-    /// that are owned by the wrong user.
+    /// Returns whether the seal key is configured as a systemd credential but systemd passed no
+    /// credentials to this process. The process must then exit early, before it creates files as
+    /// the wrong user.
     #[must_use]
     pub fn lacks_seal_credential(&self) -> bool {
         self.uses_seal_credential() && process_variable("CREDENTIALS_DIRECTORY").is_none()
     }
 
-    /// Returns the shell command that starts a server with this configuration. If this process runs
-    /// under systemd and no configuration file was specified, that is the command to start the
-    /// packaged service.
+    /// Returns the shell command that starts a server with this configuration. This is `muster
+    /// server init` for the packaged systemd service, and `muster serve` otherwise.
     #[must_use]
     pub fn start_command(&self) -> String {
         match &self.file {
@@ -347,9 +346,11 @@ impl Config {
 }
 
 impl Server {
-    /// Returns the host that this server advertises: `advertise`, or else the listen address. If
-    /// that is unspecified, returns the source address of the default route, or loopback if there
-    /// is no route.
+    /// Returns the host that this server advertises: the `advertise` setting, or else the listen
+    /// address.
+    ///
+    /// A wildcard listen address is replaced with the source address of the default route, or with
+    /// loopback if there is no route.
     pub fn advertised_host(&self) -> String {
         if let Some(host) = &self.advertise {
             return host.clone();

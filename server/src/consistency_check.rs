@@ -40,9 +40,8 @@ pub async fn run(store: StateStore, server: u64) {
     }
 }
 
-/// Reports this server's diverged state hash if the other voters finished comparing theirs without
-/// it, which happens when this server lags. Without the report, no event would explain why the
-/// server stopped.
+/// Submits this server's state hash late if it differs from the hash that the other voters already
+/// agreed on. This records an event that explains why the server is about to exit.
 async fn report_late(store: &StateStore, server: u64) {
     let own = store.checkpoints().borrow().clone();
     let is_unreported = |own: &&Checkpoint| {
@@ -55,8 +54,8 @@ async fn report_late(store: &StateStore, server: u64) {
     }
 }
 
-/// Submits this server's state hash to Raft after each window of log entries, if this server is a
-/// voter. Failed proposals are not retried, because the next hash follows soon.
+/// Submits this server's state hash to Raft at a fixed interval of log entries. Only voters do
+/// this. A failed submission is not retried, because the next one follows soon.
 async fn propose_hashes(store: &StateStore, server: u64) {
     let mut checkpoints = store.checkpoints();
     loop {
@@ -90,9 +89,11 @@ fn disputes(state: &State) -> BTreeSet<u64> {
     state.comparisons.iter().filter(|(_, comparison)| comparison.disputed).map(|(index, _)| *index).collect()
 }
 
-/// Returns the reason why this server must stop, if its state has diverged or the voters' state
-/// hashes have no majority. `own` holds the hashes that this server has computed since it started.
-/// Comparisons without a majority at the log indexes in `old` predate the start and are ignored.
+/// Returns the reason why this server must stop, if any. It must stop if its state hash differs
+/// from the majority's, or if no hash has a majority.
+///
+/// `own` holds the hashes that this server has computed since it started. `old` holds the log
+/// indexes of disagreements from before this start, which are ignored.
 fn stop_reason(state: &State, server: u64, own: &[Checkpoint], old: &BTreeSet<u64>) -> Option<String> {
     let wrong = own.iter().find(|own| {
         let comparison = state.comparisons.get(&own.index);

@@ -28,8 +28,7 @@ pub mod sealed_secret;
 pub(crate) mod testing;
 pub mod urls;
 
-/// Shared handles of an unsealed server: the state store and, on a voter, the data keys and the
-/// fleet's CAs.
+/// The handles that a running server's tasks share, such as the state store and the keyring.
 #[derive(Clone)]
 pub struct Server {
     /// The fleet's ID.
@@ -50,7 +49,7 @@ pub struct Server {
     pub anchors: CurrentAnchors,
     /// The fleet's data keys and CA keys. Only voters have them.
     pub keyring: Keyring,
-    /// This server's generation: the number of times it has started on its data directory.
+    /// The number of times that this server has started with its current data directory.
     pub start: u64,
     /// Sessions of the agents connected to this server.
     pub sessions: Sessions,
@@ -81,9 +80,8 @@ impl Server {
         self.store.read(|state| self.url_settings.boot_urls(state, self.id))
     }
 
-    /// Updates the trust anchors from the state, but only once the state includes this server.
-    /// Until then, a new server is still replaying old log entries, whose CAs may since have been
-    /// replaced.
+    /// Reloads the trusted CA certificates from the replicated state. Does nothing until the state
+    /// includes this server, because earlier log entries may contain outdated CAs.
     pub fn refresh_trust_anchors(&self) {
         self.anchors.update(|| {
             let (fleet, is_recorded) =
@@ -130,7 +128,8 @@ impl Server {
     }
 }
 
-/// Simulates the API servers and etcd of clusters whose control planes are all simulated.
+/// Simulates the API servers and etcd of clusters whose control-plane nodes are all simulated
+/// machines.
 pub trait ClusterSimulator: Sync {
     /// Creates a simulated Kubernetes API for a cluster. If `is_anonymous` is set, it responds as
     /// it would to a client without credentials.
@@ -140,9 +139,10 @@ pub trait ClusterSimulator: Sync {
     fn etcd_report(&self, state: &State, cluster: &Cluster) -> EtcdReport;
 }
 
-/// A function that serves a request to a simulated API server. Its first argument selects the API
-/// server: the name of a control-plane node, or an empty string for the cluster's control-plane
-/// endpoint. The function fails if that API server is down.
+/// A function that handles a request to a simulated API server, and fails if that server is down.
+///
+/// The first argument is the name of the control-plane node to contact. An empty string means the
+/// cluster's control-plane endpoint.
 pub type SimulatedApi = Arc<
     dyn Fn(&str, &http::Request<serde_json::Value>) -> Result<http::Response<axum::body::Body>, tower::BoxError>
         + Send

@@ -104,7 +104,7 @@ impl Drop for LiveCache {
 }
 
 /// Serves the dashboard on connections from `incoming` until the stream ends or `shutdown` is
-/// cancelled. `incoming` must perform the TLS handshakes and limit their number.
+/// cancelled. The caller is responsible for TLS and for connection limits.
 pub async fn serve<S>(
     incoming: impl Stream<Item = (S, IpAddr)> + Unpin,
     sessions: DashboardSessions,
@@ -181,9 +181,8 @@ impl DashboardSessions {
         signed_in.browsers.retain(|browser| !browser.over.is_cancelled());
     }
 
-    /// Creates the cache of fleet records that all sessions share. It is updated with the
-    /// credentials of one signed-in user. When that user's session ends, the cache switches to
-    /// another session.
+    /// Starts the cache of fleet records that all browser sessions share. The cache fetches updates
+    /// as one of the signed-in users, and switches to another when that user's session ends.
     fn start_cache(&self) -> LiveCache {
         let (fleet_cache, sessions) = (FleetCache::default(), Arc::downgrade(&self.0));
         let followed = fleet_cache.clone();
@@ -196,8 +195,8 @@ impl DashboardSessions {
         LiveCache { fleet_cache, follow_task }
     }
 
-    /// Returns a client for an arbitrary session, and the token that is cancelled when that session
-    /// ends.
+    /// Picks any signed-in browser session. Returns an API client for its user, and a token that is
+    /// cancelled when the session ends.
     fn any_session_client(&self) -> Option<(Fleet, CancellationToken)> {
         let signed_in = self.0.signed_in.lock();
         let BrowserSession { channel, over, .. } = signed_in.browsers.all().next()?;

@@ -1,7 +1,8 @@
-//! Implements `muster demo`: takes up to thousands of simulated machines from power-on to Ready and
-//! injects a fault halfway. The machines run in this process; the servers are child processes or
-//! belong to an existing fleet. Only the kubeadm call is simulated: sockets, TLS, Raft, disks and
-//! the agent's loop, journal and enrolment are real.
+//! Implements `muster demo`, which provisions a cluster of simulated machines and injects a fault
+//! halfway through.
+//!
+//! The machines run in this process. The servers are child processes or belong to an existing
+//! fleet. Only kubeadm is simulated: networking, Raft, disks and the agent code are real.
 
 mod fault;
 mod interactive;
@@ -49,8 +50,8 @@ const BASE_OPEN_FILES: u64 = 256;
 /// few cores.
 const LIST_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Runs the demo. If the CLI context `fleet` is given, uses that existing fleet instead of starting
-/// servers. Fails unless every machine becomes Ready and no state is lost.
+/// Runs the demo. If `fleet` is given, uses that existing fleet instead of starting servers. Fails
+/// if a machine does not become Ready or if any state is lost.
 pub async fn run(args: DemoArgs, fleet: Option<Context>) -> anyhow::Result<()> {
     let fault = select_fault(&args)?;
     crate::logging::start(&Log { level: "warn,openraft=error,muster_agent=error".into(), ..Log::default() }, None)?;

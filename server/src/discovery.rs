@@ -1,12 +1,12 @@
 //! Serves discovery files over HTTPS, for `kubeadm join --discovery-file https://…` on machines
 //! without an agent.
 //!
-//! An anonymous caller gets the contents of `cluster-info`. A caller that presents a join command's
-//! token through HTTP Basic authentication gets the file with that token included. The machine
-//! verifies this server against its own trust store; kubeadm supports nothing else.
+//! An anonymous caller gets the contents of `cluster-info`. A caller can also present a bootstrap
+//! token through HTTP Basic authentication, and the file then includes that token. kubeadm verifies
+//! this server against the machine's system trust store.
 //!
-//! By design, the endpoint is read-only, lists nothing, and responds identically to an unknown
-//! cluster and an invalid token. It keeps no access log; token use is recorded in events.
+//! The endpoint is read-only and does not list clusters. An unknown cluster and an invalid token
+//! get the same response. There is no access log, but each use of a token is recorded as an event.
 
 #[cfg(test)]
 mod tests;
@@ -114,9 +114,8 @@ fn refused(why: &DiscoveryFileError) -> Response {
     kubeadm_error_response(status, &message)
 }
 
-/// Builds an error response whose message kubeadm will print. kubeadm ignores the HTTP status and
-/// parses every response as a kubeconfig. Its error then quotes only the unknown `kind`, so the
-/// message goes in that field.
+/// Builds an error response with `message` in the `kind` field of a kubeconfig. kubeadm ignores the
+/// HTTP status, but prints an unknown `kind`, so the user sees the message.
 fn kubeadm_error_response(status: StatusCode, message: &str) -> Response {
     let kind = serde_json::Value::from(format!("muster: {message}"));
     closing_response(status, format!("apiVersion: v1\nkind: {kind}\n"))

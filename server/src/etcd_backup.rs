@@ -1,9 +1,9 @@
 //! etcd snapshots of clusters (see docs/clusters/etcd-snapshots.md).
 //!
-//! - `take` requests a snapshot from a control plane.
+//! - `take` requests a snapshot from a control-plane node.
 //! - `receive` accepts its chunks, and `verify` checks them and encrypts them for storage.
 //! - `store` holds the snapshots on this server's disk.
-//! - `keep` fetches missing copies and deletes unneeded ones.
+//! - `reconcile` fetches missing copies and deletes unneeded ones.
 //! - `source` reads a snapshot from the local disk or another server.
 //! - `export` decrypts a snapshot for a user.
 //!

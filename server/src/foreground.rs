@@ -90,8 +90,8 @@ struct ConsoleProgress {
     is_human_readable: bool,
     /// Path of the seal key, if it was generated during this start.
     new_key: OnceLock<PathBuf>,
-    /// The result of the last attempt to write this host's CLI context, kept so that the same
-    /// result is not logged repeatedly.
+    /// The result of the last attempt to write the administrator's CLI context file. Used to avoid
+    /// logging the same result twice.
     user: Mutex<Option<Result<(), String>>>,
 }
 

@@ -1,10 +1,9 @@
-//! Stores older events and audit records on this server's disk. The replicated state holds the
-//! latest 10,000 events; the disk holds the latest 1,000,000, for queries like `muster events
-//! --since 90d`. The audit log is kept in full (see `history/audit.rs`).
+//! Stores events and audit records on this server's disk, in a sled database. The disk holds the
+//! latest 1,000,000 events, whereas the replicated state holds only 10,000. The audit log is kept
+//! in full (see `history/audit.rs`).
 //!
-//! Events are copies of committed data, and only the event list depends on them. They are therefore
-//! written in batches, a server that was down may have a gap, and unreadable files are moved aside.
-//! The storage engine is sled, which no other module uses.
+//! Event storage is best-effort, because the events are used only for queries like `muster events
+//! --since 90d`. A server that was down may miss some events, and unreadable files are moved aside.
 
 mod audit;
 mod sync;
@@ -67,8 +66,8 @@ impl Files {
         Ok(Self { audit: events.open_tree("audit")?, events, syncer })
     }
 
-    /// Makes all writes durable. Call this even after writing only events: they share their files
-    /// with the audit log, and sled may move existing audit records when it writes new pages.
+    /// Syncs the database to disk. Call this after every write, even of events alone, because any
+    /// write can make sled relocate audit records.
     fn sync(&self) -> Result<(), ::sled::Error> {
         self.events.flush()?;
         Ok(self.syncer.lock().sync()?)
@@ -165,8 +164,8 @@ impl History {
     }
 }
 
-/// Reads up to `limit` records after sequence number `after`, oldest first. Skips duplicates,
-/// because values rewritten after an error may overlap.
+/// Reads up to `limit` records after sequence number `after`, oldest first. Skips duplicate
+/// records, which a retried write can leave behind.
 fn records<T: DeserializeOwned>(
     tree: &::sled::Tree,
     sequence: fn(&T) -> u64,
@@ -218,9 +217,9 @@ pub async fn run(store: StateStore, history: History, shutdown: CancellationToke
     }
 }
 
-/// Iterates over the events in the replicated state, from the one following sequence number `after`
-/// to at least sequence number `last`. Reads in small pages, because each read blocks Raft log
-/// entries from being applied.
+/// Iterates over the events in the replicated state that follow sequence number `after`. Stops
+/// after the page that contains sequence number `last`. Pages are small, because each read blocks
+/// the Raft state machine.
 fn new_events(store: &StateStore, mut after: u64, last: u64) -> impl Iterator<Item = Event> {
     let next_page = move || {
         let page = (after < last).then(|| store.read(|state| page(state, after)))?;

@@ -38,9 +38,9 @@ const UNITS: [&str; 3] = [
     "/lib/systemd/system/muster.service",
 ];
 
-/// Checks whether this host is suitable for running a server. Skips the checks on a workstation,
-/// which is a host with a CLI context but no server data. Installed packages, settings and systemd
-/// units are not used to detect a server, because a workstation may have them too.
+/// Checks whether this host is suitable for running a server. Skips the checks if the host appears
+/// to be a user's workstation: it has a CLI context and no server data, and no settings file was
+/// specified.
 pub fn inspect(args: &DoctorArgs, has_context: bool) -> HostInspection {
     inspect_with(Config::load(args.settings.as_deref()), args, has_context)
 }
@@ -122,8 +122,8 @@ fn is_denied(error: &(dyn Error + 'static)) -> bool {
     causes(error).any(is_denied)
 }
 
-/// Returns the file named in the unit's `LoadCredentialEncrypted=seal-key:FILE` line, if that file
-/// does not exist.
+/// Returns the path of the seal key credential if that file is missing. Reads the path from the
+/// `LoadCredentialEncrypted=` line of the systemd `unit`.
 fn missing_credential(unit: &str) -> Option<PathBuf> {
     let path = unit.lines().find_map(|line| line.strip_prefix("LoadCredentialEncrypted=seal-key:"))?;
     let path = PathBuf::from(path.trim());

@@ -35,7 +35,7 @@ use keys::IdentityKey;
 const FILE: &str = "identity.json";
 /// Version of the identity file format. Version 1 is from the first release (2026-11).
 const FORMAT: u32 = 1;
-/// The `kind` label that is used when the identity key is wrapped (encrypted) with the seal key.
+/// The label that identifies the server's identity key when that key is encrypted for storage.
 const IDENTITY_KEY: &str = "server-identity-key";
 const SEALING_KEY: &str = "server-sealing-key";
 
@@ -99,8 +99,8 @@ impl Membership {
 struct IdentityFile {
     format: u32,
     approval_status: MembershipStatus,
-    /// SHA-256 of the identity key's SPKI. The encryption of both private keys is bound to this
-    /// fingerprint, so neither can be replaced with another server's key.
+    /// SHA-256 of the identity key's SPKI. It is also an input when the private keys in this file
+    /// are encrypted, so that they cannot be swapped for another server's keys.
     fingerprint: Digest,
     identity_key: Bytes,
     sealing_key: Bytes,
@@ -135,8 +135,9 @@ impl Identity {
         Ok(Some(Self { path, stored }))
     }
 
-    /// Generates both private keys, wraps them with `seal_key`, and writes the identity file. The
-    /// caller must have exclusive access to the data directory.
+    /// Creates a new server identity and writes it to the identity file. Generates the server's
+    /// private keys and encrypts them with `seal_key`. The caller must have exclusive access to the
+    /// data directory.
     ///
     /// # Errors
     /// Returns an error if the random number generator fails or the file cannot be written.
@@ -232,7 +233,7 @@ impl Identity {
     }
 }
 
-/// Both private keys, wrapped with the seal key for storage.
+/// The server's identity key and HPKE private key, encrypted for storage.
 struct WrappedKeys {
     identity_key: Bytes,
     sealing_key: Bytes,
@@ -253,7 +254,7 @@ impl WrappedKeys {
 pub struct ServerPrivateKeys {
     /// The key that authenticates this server.
     pub identity: IdentityKey,
-    /// The keys that decrypt this server's copies of the data keys.
+    /// The keys with which this server decrypts the fleet's data encryption keys.
     pub own: OwnKeys,
 }
 

@@ -34,11 +34,8 @@ pub async fn storage(command: StorageCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Creates a backup from a stopped server's disk, encrypted to `recipient`. Also returns the path of
-/// each cluster's newest intact etcd snapshot on this disk.
-///
-/// No approval through the Raft log is needed: anyone with the disk and its seal key already has
-/// all the data.
+/// Creates a backup from a stopped server's disk, encrypted to `recipient`. Also returns the path
+/// of each cluster's newest intact etcd snapshot on this disk.
 ///
 /// # Errors
 /// Returns the errors of [`Survivor::open`], or an error if the backup cannot be encrypted.

@@ -47,7 +47,7 @@ pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The gRPC status code that tells a calling server that another process has taken over its server
 /// id. The code is used for nothing else.
 const PROCESS_REPLACED: tonic::Code = tonic::Code::Aborted;
-/// The metadata key of the `TunnelRequest` of a `Tunnel` call.
+/// The gRPC metadata key under which a `Tunnel` call carries its encoded `TunnelRequest`.
 const TUNNEL_REQUEST: &str = "muster-tunnel-bin";
 
 #[cfg(test)]

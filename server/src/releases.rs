@@ -29,8 +29,8 @@ pub struct Releases(Arc<OnceLock<Vec<Release>>>);
 /// The network boot files of one release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Release {
-    /// The version plus a prefix of the digest of all files, so that a name always identifies the
-    /// same content.
+    /// The release's name: its version plus a short digest of its files. The same name always
+    /// identifies the same content.
     pub name: String,
     /// The release's files.
     pub files: Vec<ReleaseFile>,

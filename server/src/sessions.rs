@@ -1,5 +1,5 @@
-//! Tracks the agents connected to this server, and their recent output. This is not replicated:
-//! each stream belongs to the server that holds it.
+//! Tracks the agents connected to this server, and their recent output. This data is local to the
+//! server and is not replicated.
 
 use serde::{Deserialize, Serialize};
 use std::{
@@ -62,7 +62,8 @@ struct Inner {
     streams: Mutex<Streams>,
     lines: Mutex<BTreeMap<NodeId, VecDeque<OutputLine>>>,
     logged: watch::Sender<u64>,
-    /// The idle tunnels opened by agents, at most one per control plane node.
+    /// The idle tunnels by node. A tunnel is a stream over which the agent of a control-plane node
+    /// can relay a connection to its API server or etcd.
     tunnels: Mutex<BTreeMap<NodeId, Tunnel>>,
     offered: watch::Sender<()>,
 }

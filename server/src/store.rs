@@ -144,9 +144,8 @@ impl StateStore {
         Ok(V::reply(reply).ok_or(Refusal::RequestReused(id))?)
     }
 
-    /// Submits a command to Raft and waits for its reply. Rejects the command before it enters the
-    /// Raft log if some server's binary may be too old to apply it. Not generic, so that it is
-    /// compiled only once.
+    /// Submits a command to Raft and waits for its reply. Rejects the command up front if some
+    /// server's binary may be too old to apply it.
     async fn submit(&self, envelope: CommandEnvelope) -> Result<Reply, ProposeError> {
         let started = Instant::now();
         let span = traces::command(envelope.command.name());

@@ -36,8 +36,7 @@ use connection::{GRACE, serve_connection};
 use connection_limits::{ConnectionSlot, ConnectionSlots};
 pub use health::{Check, Health, HealthReporter};
 
-/// Maximum number of open connections, including those that have sent no request yet, which are
-/// closed within seconds.
+/// Maximum number of open connections, including those that have not sent a request yet.
 pub(crate) const OPEN_MAX: usize = 16_384;
 /// Maximum open connections from one network.
 const OPEN_PER_NETWORK_MAX: usize = 4_096;
@@ -85,8 +84,8 @@ pub async fn serve(
     let _ = timeout(GRACE, async { while connections.join_next().await.is_some() {} }).await;
 }
 
-/// Serves only `/readyz`, over plain HTTP, on a listener that has no TLS key yet, so that clients
-/// can see why it is not ready. Runs until the future is dropped.
+/// Serves only `/readyz`, over plain HTTP, until the future is dropped. Used on a TLS listener
+/// whose key is not available yet, so that clients can see why the server is not ready.
 pub async fn serve_readiness_only(listener: &TcpListener, health: &Health) -> Infallible {
     let health = health.clone();
     let router = Router::new().route("/readyz", get(move |query| health_response("readyz", health.readiness(), query)));
@@ -143,8 +142,8 @@ impl ConnectionLimiter {
     }
 }
 
-/// A connection's permit under the limit on active connections. The permit is acquired at the first
-/// request, so a connection that sends nothing does not count towards that limit.
+/// A connection's permit to be active. It is acquired at the first request, so connections that
+/// send nothing do not count towards the limit on active connections.
 struct LazySlot {
     pub(crate) from: IpAddr,
     active: Arc<ConnectionSlots>,

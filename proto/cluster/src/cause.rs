@@ -25,7 +25,8 @@ pub enum Cause {
     ApiServerUntrusted,
     /// The `kubeadm-certs` Secret no longer exists.
     CertificateKeyGone,
-    /// The `kubeadm-certs` Secret was encrypted with a different key.
+    /// The `kubeadm-certs` Secret cannot be decrypted with the certificate key that the joining
+    /// node was given.
     CertificateKeyMismatch,
     /// The certificate key is not 32 bytes in hexadecimal.
     MalformedCertificateKey,
@@ -58,7 +59,8 @@ pub enum Cause {
     ImagePull,
     /// The machine has already joined a cluster.
     AlreadyJoined,
-    /// The control plane endpoint already serves this cluster, so `kubeadm init` was not run.
+    /// `kubeadm init` was not run because the cluster already exists: its control plane endpoint
+    /// presented a certificate signed by the cluster's CA.
     ClusterExists,
     /// Files from an earlier installation block the join.
     Leftovers,
@@ -72,7 +74,8 @@ pub enum Cause {
     ContainerRuntime,
     /// A kubeadm preflight check failed, and no more specific cause applies.
     PreflightFailed,
-    /// The cluster uses an external CA, so the machine has no CA key to upload.
+    /// kubeadm cannot upload the CA key to the `kubeadm-certs` Secret, because the cluster uses an
+    /// external CA.
     ExternalCa,
     /// kubeadm is not installed.
     KubeadmMissing,
@@ -90,7 +93,8 @@ pub enum Cause {
     Interrupted,
     /// `kubeadm reset` failed.
     ResetFailed,
-    /// The job payload is malformed, or was addressed to another machine or join step.
+    /// The agent cannot read the job's input data. The data is malformed, or was meant for another
+    /// machine or join step.
     PayloadUnreadable,
     /// A file could not be written.
     FilesNotWritten,

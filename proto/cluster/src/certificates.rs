@@ -11,7 +11,7 @@ pub const DEFAULT_LIFETIME_MS: u64 = 365 * DAY_MS;
 /// The time by which kubeadm backdates a certificate's `NotBefore`, in milliseconds
 /// (`CertificateBackdate` in kubeadm's constants.go).
 pub const BACKDATED_MS: u64 = 5 * 60 * 1000;
-/// The maximum time before a certificate's expiry at which its renewal becomes due, in
+/// The earliest that a certificate becomes due for renewal: 90 days before it expires, in
 /// milliseconds.
 const MARGIN_MAX_MS: u64 = 90 * DAY_MS;
 
@@ -52,8 +52,9 @@ impl CertificateValidity {
     }
 }
 
-/// The cluster file's settings for renewed certificates. Their JSON form is the argument of the
-/// `renew-certificates` job. Unset fields keep the machine's current values.
+/// The key algorithm and validity period to use when renewing certificates. If a field is unset,
+/// the machine keeps its current value. The `renew-certificates` job receives these settings as
+/// JSON.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RenewalSettings {

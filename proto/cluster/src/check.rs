@@ -98,9 +98,9 @@ impl ClusterSpec {
         faults.0
     }
 
-    /// Checks a pool's security rules. A control plane node receives CA keys, so it must be
-    /// approved by a user or admitted by a token created for that node. CA verification may be
-    /// skipped only on explicit request.
+    /// Validates a pool's admission and discovery settings, and records errors in `faults`. For
+    /// example, a shared pool token may not admit control plane nodes, because they receive the CA
+    /// keys.
     fn check_trust(&self, pool: &Pool, field: &str, faults: &mut Faults) {
         if pool.role == Role::ControlPlane && self.admission(pool) == Admission::Token {
             let problem = format!(

@@ -6,8 +6,8 @@ pub const MALFORMED_TOKEN: &str = "malformed";
 
 /// The maximum length of a single reported value (a UUID, host name or label), in bytes.
 pub const CLAIM_MAX: usize = 256;
-/// The maximum length in bytes of a stored message or reason that originates outside Muster's
-/// servers.
+/// The maximum length of a message that the servers store from an external source, such as an
+/// agent, in bytes.
 pub const TEXT_MAX: usize = 2048;
 
 /// The maximum number of characters that [`word`] keeps, enough for a DNS label.
@@ -39,9 +39,10 @@ pub fn clip_to(text: &str, max: usize) -> String {
     text[..end].to_owned()
 }
 
-/// Formats Muster's message `own` and a machine's untrusted text `claim` as `<own>. Agent reported:
-/// <claim>`. Do not append to the result, because users would attribute the appended text to the
-/// machine.
+/// Appends a machine's untrusted text, `claim`, to Muster's message, `own`. The format is `<own>.
+/// Agent reported: <claim>`.
+///
+/// Do not add text after the result. It would look like part of the machine's report.
 #[must_use]
 pub fn quote(own: &str, claim: &str) -> String {
     format!("{own}. Agent reported: {claim}")

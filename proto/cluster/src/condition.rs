@@ -25,7 +25,8 @@ impl ConditionStatus {
     }
 }
 
-/// The types of a cluster's conditions, ordered so that causes precede their effects.
+/// The types of a cluster's health conditions. A condition is listed before the conditions that its
+/// failure can affect.
 #[derive(
     Clone,
     Copy,
@@ -42,7 +43,8 @@ impl ConditionStatus {
     VariantArray,
 )]
 pub enum ClusterCondition {
-    /// No control plane certificate has expired or needs a user's attention.
+    /// No control plane certificate has expired, and no certificate renewal has failed or is
+    /// overdue.
     CertificatesValid,
     /// etcd serves linearizable reads.
     EtcdQuorum,

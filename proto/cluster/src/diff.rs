@@ -36,8 +36,9 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
     }
 }
 
-/// Returns the children of a value, keyed by field name for an object and by `name` for a list. An
-/// absent value has no children. Returns `None` for a leaf.
+/// Returns the children of a JSON value, keyed by path segment: `.field` for an object's field, and
+/// `[name]` for a list item. Returns an empty map if `value` is `None`. Returns `None` for a
+/// scalar, or for a list with an item that has no `name`.
 fn parts(value: Option<&Value>) -> Option<BTreeMap<String, &Value>> {
     match value {
         None => Some(BTreeMap::new()),

@@ -1,5 +1,5 @@
-//! Settings that Muster checks for drift in clusters and on machines, because `kubeadm upgrade`
-//! reverts them. See docs/concepts/drift-correction.md.
+//! Cluster and machine settings that `kubeadm upgrade` reverts and that Muster then restores. See
+//! docs/concepts/drift-correction.md.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -14,8 +14,8 @@ pub const APPROVES_RENEWALS: &str = "kubeadm:node-autoapprove-certificate-rotati
 /// The RoleBinding in `kube-public` that allows anonymous access to `cluster-info`.
 pub const OPENS_CLUSTER_INFO: &str = "kubeadm:bootstrap-signer-clusterinfo";
 
-/// The [`check`](crate::facts::Finding::check) name that is reported when kubeadm has dropped a CA
-/// from a kubeconfig that trusted several CAs, as during a CA rotation.
+/// The name of the [preflight check](crate::facts::Finding::check) that fails when kubeadm has
+/// removed a trusted CA certificate from a kubeconfig.
 pub const CA_LOST: &str = "CaLost";
 
 /// Substrings of the keys of startup taints, such as `node.cilium.io/agent-not-ready`. A controller
@@ -59,8 +59,8 @@ pub struct ClusterSettings {
     pub closed: bool,
     /// The add-ons that `kubeadm init` skipped.
     pub excluded: Vec<Addon>,
-    /// Whether an API server's version has changed since the last drift check. Only then may drift
-    /// correction delete an excluded add-on that `kubeadm upgrade` installed.
+    /// Whether an API server has changed version since the last drift check. If true, Muster may
+    /// delete the add-ons in `excluded`, because `kubeadm upgrade` may have installed them.
     pub upgraded: bool,
 }
 
@@ -102,9 +102,12 @@ impl ClusterSpec {
 }
 
 impl Labelling {
-    /// Returns a [`Relabel`] that adds these labels and taints back to Nodes that lack them, or
-    /// `None` if there is nothing to add. The caller fills in the Nodes. `NoExecute` taints and
-    /// startup taints, such as `node.cilium.io/agent-not-ready`, are not restored.
+    /// Returns a [`Relabel`] request that restores these labels and taints on Nodes, or `None` if
+    /// there is nothing to restore. The request's list of Nodes is empty, and the caller must fill
+    /// it in.
+    ///
+    /// `NoExecute` taints and startup taints, such as `node.cilium.io/agent-not-ready`, are never
+    /// restored.
     pub fn restoring(&self) -> Option<Relabel> {
         let stays_off = |taint: &&String| {
             let key = taint.split(['=', ':']).next().unwrap_or_default();

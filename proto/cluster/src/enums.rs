@@ -73,11 +73,11 @@ words! {
     /// The approval mode for the CSRs of joining nodes.
     #[derive(Default)]
     CsrApproval {
-        /// Muster approves each CSR after checking it against the machine's record.
+        /// Muster approves a kubelet's CSR if it matches the node that Muster expects to join.
         #[default]
         Muster = "muster",
-        /// Muster checks and approves CSRs, but first waits until the node's bootstrap token is no
-        /// longer usable. It approves a CSR only if no other CSR was submitted with the same token.
+        /// Muster delays approving a kubelet's CSR until the node's bootstrap token can no longer
+        /// be used. It then approves the CSR only if no other CSR used that token.
         Strict = "strict",
         /// Kubernetes auto-approves CSRs, so the holder of a bootstrap token can get a certificate
         /// for any node name.
@@ -109,7 +109,8 @@ words! {
     /// The method by which nodes discover and authenticate their cluster.
     #[derive(Default)]
     Discovery {
-        /// A discovery file that contains the CA. A Muster server sends it to the node's agent.
+        /// The node discovers its cluster from a kubeconfig file that contains the CA certificate.
+        /// A Muster server sends this file to the node's agent.
         #[default]
         File = "file",
         /// Discovery with a bootstrap token. The cluster's CA is verified against public key

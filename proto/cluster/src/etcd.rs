@@ -26,7 +26,8 @@ pub struct MemberReport {
     pub peer_urls: Vec<String>,
     /// Whether the member is a non-voting learner.
     pub learner: bool,
-    /// The member's status, or `None` if it did not respond with the expected member ID.
+    /// The etcd member's status. `None` if the member did not respond, or responded with a
+    /// different member ID.
     pub status: Option<MemberStatus>,
 }
 

@@ -1,10 +1,7 @@
 //! Data that a machine reports about itself: its hardware [`Facts`] and its [`Preflight`] report.
-//! The agent, the wire format, the replicated state and the CLI all use these types.
 //!
-//! Servers cannot verify this data. They use it to match a machine to known nodes and pools, but
-//! never admit a machine because of it. Each field declares its display label and whether it
-//! identifies a machine. Size limits follow from the field's type. See CONTRIBUTING.md for how to
-//! add a field.
+//! Servers cannot verify this data. They use it to match a machine to a node or pool, but never as
+//! a credential. See CONTRIBUTING.md for how to add a field.
 
 mod fields;
 mod placeholder;
@@ -23,7 +20,8 @@ pub use placeholder::is_placeholder;
 
 /// The maximum number of entries per list that a server accepts from an agent.
 pub const LIST_MAX: usize = 64;
-/// The maximum number of entries per list in the replicated state, from any source.
+/// The maximum length of a list in the facts or preflight report that the replicated state stores
+/// for a machine.
 pub const STORED_LIST_MAX: usize = 512;
 /// The maximum size of one machine's facts, in bytes of JSON. A large machine's facts take 3 KiB.
 /// The limit is kept low because the replicated state must have room for 10,000 unapproved
@@ -53,8 +51,8 @@ fields! {
         /// `/etc/machine-id`. It identifies the OS installation, so it is not a hardware
         /// identifier.
         machine_id: String = ("Machine ID", As("uuid")),
-        /// The MAC addresses of the machine's own ports, sorted, in lower case with colons.
-        /// InfiniBand ports report their GUID.
+        /// The MAC addresses of the machine's network interfaces, sorted, in lower case with
+        /// colons. For an InfiniBand port, the value is the port's GUID.
         macs: Vec<String> = ("MACs", As("mac")),
         /// The MAC address from `BOOTIF=` on the kernel command line.
         boot_mac: String = ("Boot MAC", As("mac")),
@@ -70,14 +68,15 @@ fields! {
         labels: BTreeMap<String, String> = ("Labels", As("label")),
         /// Firmware values that were ignored because they are vendor placeholders.
         dropped: Vec<Dropped> = ("Dropped", No),
-        /// Whether the agent's keys are lost on reboot.
+        /// Whether the agent's state is not persistent, so that it loses its private keys when the
+        /// machine reboots.
         ephemeral_state: bool = ("State", No, "ephemeral: keys are lost at a reboot"),
-        /// The node ID under which the machine previously joined, as recorded on disk by its agent.
-        /// After Muster's servers are restored from a backup, they use this ID to detect that the
-        /// machine has already joined. Sent only at enrolment.
+        /// The node ID that the machine had when it last joined a cluster. The agent sends it only
+        /// at enrolment. Servers restored from an old backup use it to recognise a machine that has
+        /// already joined.
         was_node: String = ("Was node", No),
-        /// The date on the machine's clock, such as 2016-12-19. Sent only at enrolment, and only if
-        /// none of the fleet's certificates is valid on that date.
+        /// The date on the machine's clock, such as 2016-12-19, if the clock is so wrong that the
+        /// servers' certificates appear invalid. Otherwise empty. Sent only at enrolment.
         wrong_clock: String = ("Wrong clock", No),
         /// The public ID of an enrolment token that the server rejected, or `malformed` if the
         /// token could not be parsed. Sent only when the machine falls back to enrolling without a
@@ -101,8 +100,8 @@ fields! {
         /// Control plane only: the controller manager's `--cluster-signing-duration`, such as
         /// `720h`. Empty if the flag is not set.
         signing_duration: String = ("", No),
-        /// The time of the last write by `kubeadm upgrade`, in milliseconds since the Unix epoch on
-        /// the machine's clock. 0 if it has never run.
+        /// When `kubeadm upgrade` last ran on the machine, in Unix milliseconds by the machine's
+        /// clock. 0 if it has never run.
         upgraded_ms: u64 = ("", No),
         /// The container runtime and version, such as `containerd 2.1.9`. Empty if no CRI socket
         /// responds.
@@ -169,8 +168,8 @@ pub struct Finding {
 }
 
 impl Facts {
-    /// Validates and normalises the facts sent by an agent. Values used in comparisons are
-    /// canonicalised, and values used in server messages are sanitised.
+    /// Validates the hardware facts sent by an agent and normalises them. For example, the UUID,
+    /// host name and MAC addresses are converted to lower case.
     ///
     /// # Errors
     /// Returns a message if a string, a list or the facts as a whole exceed their size limit.
@@ -233,8 +232,8 @@ impl Facts {
 }
 
 impl Preflight {
-    /// Normalises a report sent by an agent. Truncates it to the size limits and replaces the
-    /// machine's clock with its offset from the server's clock, `now_ms`.
+    /// Prepares an agent's preflight report for storage. Truncates oversized values, and replaces
+    /// the machine's timestamp with its offset from the server's time, `now_ms`.
     #[must_use]
     pub fn accepted(self, now_ms: u64) -> Self {
         let offset = i128::from(self.agent_unix_ms) - i128::from(now_ms);

@@ -1,13 +1,15 @@
-//! Detects inventory mistakes that would silently leave a machine unmatched: two entries for one
-//! machine, or an entry with one wrong hardware identifier.
+//! Detects mistakes in the inventory, which is the list of named nodes in a cluster file. It finds
+//! two entries that describe the same machine, and entries with a wrong hardware identifier.
 
 use crate::{ClusterSpec, Facts, NamedNode, Selector};
 
-/// The maximum number of inventory entries that a machine may partially match. If more entries
-/// share one of its hardware identifiers, that identifier is assumed not to be unique.
+/// The maximum number of near matches to report for a machine. A near match is a node in the
+/// cluster file that has only some of the machine's hardware identifiers. If there are more near
+/// matches, none is reported, because the shared identifier is probably not unique.
 const NEAR_MATCHES_MAX: usize = 2;
 
-/// An inventory entry that a machine partially matches.
+/// A node in the cluster file whose selector almost matches a machine: they share a hardware
+/// identifier, but another field differs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NearMatch<'a> {
     /// The name of the entry's pool.
@@ -66,7 +68,8 @@ impl Selector {
 }
 
 impl ClusterSpec {
-    /// Returns `(earlier, later)` pairs of declared nodes that identify the same machine.
+    /// Returns the pairs of nodes in the cluster file whose selectors identify the same machine.
+    /// Each pair is in file order.
     #[must_use]
     pub fn duplicate_entries(&self) -> Vec<(&NamedNode, &NamedNode)> {
         let all = self.named_nodes().map(|(_, node)| node);
@@ -78,8 +81,9 @@ impl ClusterSpec {
         pairs.collect()
     }
 
-    /// Returns the inventory entries that share a UUID, serial number or MAC address with a
-    /// machine. The result is empty if the machine fully matches one of those entries.
+    /// Returns the nodes in the cluster file that almost match a machine: they share its UUID,
+    /// serial number or a MAC address, but differ in another field. Returns nothing if one such
+    /// node matches the machine exactly.
     #[must_use]
     pub fn near_matches(&self, facts: &Facts) -> Vec<NearMatch<'_>> {
         let has_mark = |it: &Selector| {

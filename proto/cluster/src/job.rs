@@ -37,8 +37,8 @@ pub enum JobKind {
     /// Verifies that the machine is already a control plane node of the cluster. Runs instead of a
     /// join.
     Adopt,
-    /// Corrects drift on a control plane node: reapplies the kubeadm patches, and restores any CA
-    /// that kubeadm dropped from a kubeconfig that trusted several CAs.
+    /// Corrects drift on a control plane node. Reapplies the kubeadm patches, and restores CA
+    /// certificates that kubeadm removed from kubeconfig files.
     ReconcileControlPlane,
     /// Corrects drift on a worker by reapplying its kubelet patches.
     ReconcileWorker,
@@ -55,11 +55,12 @@ pub enum JobKind {
     Reboot,
 }
 
-/// The path of the kubeadm configuration that resumes a [`JobKind::JoinWhole`]. It discovers the
-/// cluster through `admin.conf`, because the bootstrap token may have expired.
+/// The path of the kubeadm configuration file used to resume an interrupted control plane join
+/// ([`JobKind::JoinWhole`]). The file uses `admin.conf` for cluster discovery, because the
+/// bootstrap token may have expired.
 pub const RESUME_CONFIG: &str = "/run/muster/resume.yaml";
 
-/// The purpose of a job kind, which determines who starts it.
+/// The category of a job: a join step, cluster-wide work, or work that a user requests on one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobScope {
     /// A step in joining the machine to its cluster. Started by Muster's controller.
@@ -71,7 +72,7 @@ pub enum JobScope {
     Node(SubmissionRules),
 }
 
-/// The requirements for a job that a user can request.
+/// The role that a user needs to submit a job, and the argument that the job takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SubmissionRules {
     /// Whether requesting the job always needs the `admin` role. If false, the `approver` role is
@@ -89,8 +90,8 @@ pub enum LockKind {
     Init,
     /// The lock that a control plane node holds to add its etcd member.
     EtcdJoin,
-    /// Work that may briefly stop a control plane node. A node holds this lock while it has an
-    /// unfinished job that needs it. Mutually exclusive with [`Self::EtcdJoin`].
+    /// The lock that a control plane node holds during a job that may briefly stop its components,
+    /// such as an upgrade. It cannot be held at the same time as [`Self::EtcdJoin`].
     ControlPlane,
 }
 
@@ -98,8 +99,10 @@ impl JobKind {
     /// All job kinds.
     pub const ALL: &[Self] = Self::VARIANTS;
 
-    /// Returns the scope and the timeout in minutes. Join timeouts exceed the sum of kubeadm's own
-    /// timeouts: 14 minutes for a worker and 23 for a control plane node.
+    /// Returns the job kind's [`JobScope`] and its timeout in minutes.
+    ///
+    /// A join's timeout must be longer than the sum of kubeadm's own timeouts. That sum is 14
+    /// minutes for a worker and 23 minutes for a control plane node.
     const fn scope_and_timeout(self) -> (JobScope, u64) {
         match self {
             Self::Init | Self::JoinPrepare | Self::JoinFinish | Self::JoinWhole => (JobScope::Join, 30),
@@ -134,12 +137,14 @@ impl JobKind {
         self.scope_and_timeout().1 * 60_000
     }
 
-    /// Returns the requirements for requesting the job, or `None` if users cannot request it.
+    /// Returns the role and argument that a user needs to submit this job, or `None` if users
+    /// cannot submit it.
     pub const fn submission_rules(self) -> Option<SubmissionRules> {
         if let JobScope::Node(rules) = self.scope() { Some(rules) } else { None }
     }
 
-    /// Returns the lock that the job needs, if it is exclusive within its cluster.
+    /// Returns the cluster-wide lock that a node must hold to run this job, or `None` if no lock is
+    /// needed.
     pub const fn lock(self) -> Option<LockKind> {
         match self {
             Self::Init => Some(LockKind::Init),
@@ -193,15 +198,15 @@ impl JobKind {
         matches!(self, Self::WaitReady)
     }
 
-    /// Returns whether this join step is retried in place after a failure, instead of restarting
-    /// the join from its first step. True for the steps during which the machine's etcd member may
-    /// already be a voter. Applies only if the machine has not been reset.
+    /// Returns whether a join that fails at this step can resume from this step, provided that the
+    /// machine has not been reset. This is true for steps during which the machine may already be a
+    /// voting etcd member.
     pub const fn is_resumable(self) -> bool {
         matches!(self, Self::Init | Self::JoinEtcd | Self::JoinFinish | Self::JoinWhole)
     }
 
-    /// Returns whether the job is read-only. A read-only job may run for a long time, so the agent
-    /// allows one other job to run alongside it.
+    /// Returns whether the job changes nothing on the machine. The agent can run one other job at
+    /// the same time as such a job.
     pub const fn is_read_only(self) -> bool {
         matches!(self, Self::WaitReady)
     }

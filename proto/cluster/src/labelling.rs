@@ -1,9 +1,8 @@
-//! A pool's labels and taints, and the patches that apply changes to existing Nodes.
+//! A pool's labels and taints, and the patches that apply them to existing Nodes.
 //!
-//! The labels that a kubelet may set follow `--node-labels` and the NodeRestriction admission
-//! plugin (kubernetes `staging/src/k8s.io/kubelet/pkg/apis/well_known_labels.go`). Any label
-//! outside the Kubernetes namespaces is allowed. Inside them, only the well-known labels and 2
-//! sub-namespaces are allowed.
+//! The NodeRestriction admission plugin limits the labels that a kubelet may set on its own Node.
+//! This module follows the same rules (kubernetes
+//! `staging/src/k8s.io/kubelet/pkg/apis/well_known_labels.go`).
 
 use std::collections::BTreeMap;
 
@@ -80,9 +79,9 @@ pub struct Relabel {
 }
 
 impl Relabel {
-    /// Returns the JSON merge patch for a Node object, or `None` if the Node is up to date. The
-    /// patch covers only differences between `from` and `to`. It preserves entries added by others,
-    /// and does not restore a taint that a controller removed.
+    /// Returns a JSON merge patch that updates the Node's labels and taints, or `None` if the Node
+    /// is up to date. The patch changes only the labels and taints that differ between `self.from`
+    /// and `self.to`.
     pub fn patch(&self, node: &Value) -> Option<Value> {
         let (from, to) = (&self.from.labels, &self.to.labels);
         let changed = from.keys().chain(to.keys()).filter(|key| from.get(*key) != to.get(*key));

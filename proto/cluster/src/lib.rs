@@ -94,9 +94,9 @@ pub struct ClusterSpec {
     /// reboots may start; see [`maintenance`]. If empty, they may start at any time.
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Vec<String>,
-    /// Paths of Kubernetes manifests, relative to the cluster file. This field is set only in the
-    /// cluster file. The CLI sends the manifests' contents separately from the spec, because the
-    /// spec is stored unencrypted.
+    /// The paths of Kubernetes manifests, relative to the cluster file. This field is never
+    /// serialised. Specs are stored unencrypted, so the CLI sends the manifests to the server
+    /// separately.
     #[serde(skip_serializing)]
     pub manifests: Option<Vec<String>>,
 }
@@ -108,11 +108,12 @@ pub struct Kubernetes {
     /// The desired Kubernetes version, such as `v1.36.2`.
     #[serde(skip_serializing_if = "is_default")]
     pub version: String,
-    /// The control plane endpoint as `HOST:PORT`. It must not depend on a single machine.
+    /// The control plane endpoint as `HOST:PORT`. It must stay reachable if any one control plane
+    /// node fails.
     #[serde(skip_serializing_if = "is_default")]
     pub endpoint: String,
-    /// The Pod CIDR, or one per IP family. If empty, none is passed to kubeadm. The server fills in
-    /// its default when it creates a cluster.
+    /// The Pod CIDR, or two comma-separated CIDRs for dual-stack. The server sets a default when it
+    /// creates a cluster. If the field is still empty, kubeadm gets no Pod CIDR.
     #[serde(skip_serializing_if = "is_default")]
     pub pod_subnet: String,
     /// The Service CIDR, or one per IP family. Empty selects kubeadm's default.
@@ -165,9 +166,9 @@ pub struct Pool {
     /// The nodes that are declared by name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub nodes: Vec<NamedNode>,
-    /// Whether a worker with neither a disk nor a TPM may store its device key in firmware
-    /// variables. The device key identifies the worker across reboots. The root user can copy a key
-    /// from firmware variables.
+    /// Whether a worker that has no disk and no TPM may store its device key in firmware variables.
+    /// The device key is the private key that identifies the machine across reboots. Anyone with
+    /// root access can copy a key stored this way.
     #[serde(default, skip_serializing_if = "is_default")]
     pub firmware_keys: bool,
     /// The method by which control plane nodes receive the PKI.
@@ -194,8 +195,8 @@ pub struct Pool {
 pub struct NamedNode {
     /// The Kubernetes node name.
     pub name: NodeName,
-    /// The address that the node advertises and its kubelet registers, or one per IP family:
-    /// `192.0.2.11,2001:db8::11`. If empty, the machine chooses.
+    /// The node's IP address. For dual-stack, give one address per IP family, as in
+    /// `192.0.2.11,2001:db8::11`. If empty, the machine selects its own address.
     #[serde(default, skip_serializing_if = "is_default")]
     pub address: String,
     /// The `providerID` in the cloud provider's format. If empty, the pool's setting applies.

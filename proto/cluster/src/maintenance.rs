@@ -14,7 +14,8 @@ const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 const DAY_MINUTES: i64 = 24 * 60;
 /// The default `maxUnavailable` of a pool, in percent.
 const DEFAULT_PERCENT: u64 = 10;
-/// The maximum number of `maintenance:` entries (4 per day).
+/// The maximum number of maintenance windows in a cluster file, enough for 4 on each day of the
+/// week.
 const WINDOWS_MAX: usize = 28;
 
 /// One `maintenance:` entry, such as `Mon-Fri 22:00-04:00 +01:00`. The days and the offset are
@@ -74,8 +75,8 @@ fn minutes(text: &str) -> Option<i64> {
     Some(i64::from(hours) * 60 + i64::from(minutes)).filter(|all| *all <= DAY_MINUTES)
 }
 
-/// Converts the `maxUnavailable` setting `value` to a number of machines, for a pool of size
-/// `machines`. Returns `None` if `value` is not a positive number or a valid percentage.
+/// Converts a pool's `maxUnavailable` setting to a number of machines. `machines` is the size of
+/// the pool. Returns `None` if `value` is not a positive number or a valid percentage.
 fn budget(value: &Value, machines: u64) -> Option<u64> {
     let percent = match value {
         Value::Null => DEFAULT_PERCENT,

@@ -14,7 +14,7 @@ pub const HOSTNAME: &str = "hostname";
 
 /// The maximum pattern length in bytes.
 const PATTERN_MAX: usize = 253;
-/// The maximum name length in bytes. The kubelet uses the name as the value of the
+/// The maximum length of a generated node name, in bytes. The name must fit in the value of the
 /// `kubernetes.io/hostname` label.
 pub const NAME_MAX: usize = 63;
 /// Default host names. A machine that reports one of these has no configured host name.
@@ -27,8 +27,8 @@ pub struct NamePattern<'a>(Vec<Part<'a>>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Part<'a> {
     Text(&'a str),
-    /// A placeholder such as `{hostname:worker-*}`: the machine-reported value to insert, and the
-    /// prefix and suffix that this value must have.
+    /// A placeholder such as `{hostname:worker-*}`. The first field selects the machine's value to
+    /// insert. The second is the prefix and suffix that the value must have.
     Claim(Source<'a>, (&'a str, &'a str)),
 }
 
@@ -54,8 +54,8 @@ pub enum NameError<'a> {
     Missing(Source<'a>),
     /// The machine's value for a placeholder has characters other than letters, digits and '-'.
     InvalidCharacters(Source<'a>),
-    /// The machine's value for a placeholder lacks the required prefix or suffix, which are the
-    /// second and third fields.
+    /// The value that the machine reported for a placeholder does not have the required prefix or
+    /// suffix. Contains the placeholder's source, the prefix and the suffix.
     Mismatch(Source<'a>, &'a str, &'a str),
     /// The generated node name is too long, is an IP address, or begins or ends with '-'.
     InvalidName,
@@ -171,8 +171,8 @@ impl ClusterSpec {
             || all.any(|host| host.eq_ignore_ascii_case(name) || host_label(host).eq_ignore_ascii_case(name))
     }
 
-    /// Checks that a node with this role may use `name`. Only workers are restricted, because
-    /// control plane nodes already have the API server's key.
+    /// Checks that a worker's node name is not one of the API server's host names. A control plane
+    /// node may use any name, because it already has the API server's key.
     ///
     /// # Errors
     /// Returns a message if a worker would get one of the API server's names.

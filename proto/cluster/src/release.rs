@@ -8,9 +8,9 @@ use crate::{
     maintenance::upgrade::{NamedFile, Survey},
 };
 
-/// The image tag of the intermediate etcd version that older members must run before they are
-/// upgraded to etcd 3.6. A direct upgrade to 3.6 from a version before 3.5.26 can make removed
-/// members reappear (etcd.io/blog/2025/zombie_members_upgrade).
+/// The image tag of the etcd 3.5 release that members must run before they upgrade to etcd 3.6.
+/// Upgrading from an older release can make removed members reappear
+/// (etcd.io/blog/2025/zombie_members_upgrade).
 pub const ETCD_STEP_TAG: &str = "3.5.26-0";
 /// The first Kubernetes minor version whose kubeadm installs etcd 3.6.
 const FIRST_MINOR_WITH_ETCD_3_6: u32 = 34;
@@ -19,7 +19,7 @@ const FIRST_MINOR_WITH_ETCD_3_6: u32 = 34;
 const FILES_MAX: usize = 24;
 const URL_MAX: usize = 512;
 
-/// One target version of an upgrade.
+/// A Kubernetes version to upgrade to, with the files to install for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Release {
@@ -30,7 +30,8 @@ pub struct Release {
     pub files: Vec<NamedFile>,
 }
 
-/// The parts of a version that determine its ordering. Vendor suffixes are ignored.
+/// The major, minor and patch numbers of a version, used to compare versions. Vendor suffixes are
+/// ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VersionNumbers {
     /// The major version: 1 in `v1.34.3`.
@@ -121,7 +122,7 @@ impl Survey {
 }
 
 impl Release {
-    /// Returns a message for each validation error.
+    /// Validates the release's Kubernetes version and files. Returns a message for each error.
     #[must_use]
     pub fn faults(&self) -> Vec<String> {
         let version = claim::word(&self.version);

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Role, is_default};
 
-/// The [`Finding::check`](crate::facts::Finding::check) name that an agent reports if it ran its
-/// preflight checks before receiving the cluster's [`Requirements`]. The server does not evaluate
-/// such a report.
+/// The name of the [finding](crate::facts::Finding::check) that marks a preflight report as
+/// incomplete. An agent adds it until it has received the cluster's [`Requirements`]. The server
+/// does not evaluate an incomplete report.
 pub const NOT_CHECKED: &str = "NotChecked";
 
 /// The cluster settings that a machine's preflight checks test against. An empty field means that
@@ -40,7 +40,8 @@ pub struct Requirements {
     /// The cluster file's `ignorePreflightErrors`.
     #[serde(skip_serializing_if = "is_default")]
     pub ignored: Vec<String>,
-    /// The kubelet flags that identify the node, keyed by name without leading dashes.
+    /// The flags that Muster will pass to the kubelet to identify the node, such as
+    /// `hostname-override` and `node-ip`. The keys have no leading dashes.
     pub kubelet_flags: BTreeMap<String, String>,
     /// Whether the kubelet will refuse to start while swap is enabled.
     #[serde(skip_serializing_if = "is_default")]
@@ -63,14 +64,16 @@ pub struct Requirements {
     /// The control plane endpoint as `HOST:PORT`.
     #[serde(skip_serializing_if = "is_default")]
     pub endpoint: String,
-    /// Whether the cluster is already running or this machine may initialise it. Determines how
-    /// preflight checks test the control plane endpoint.
+    /// Whether the cluster is already running, will be initialised by this machine, or is waiting
+    /// for another machine. Preflight checks use this to decide how to test the control plane
+    /// endpoint.
     #[serde(skip_serializing_if = "is_default")]
     pub stage: Stage,
     /// The Pod CIDR, or two comma-separated CIDRs for dual-stack.
     #[serde(skip_serializing_if = "is_default")]
     pub pod_subnet: String,
-    /// The `HOST:PORT` of each etcd listener on other machines that this machine must reach.
+    /// The etcd addresses on other machines that this machine must be able to reach, each as
+    /// `HOST:PORT`.
     #[serde(skip_serializing_if = "is_default")]
     pub etcd: Vec<String>,
     /// The repository of the Kubernetes images. Empty if kubeadm should not pull images.

@@ -13,15 +13,14 @@ const MAC_OCTETS: [usize; 3] = [6, 8, 20];
 const LIST_MAX: usize = 64;
 /// The maximum length of a selector value, in bytes.
 const TEXT_MAX: usize = 2048;
-/// The valid keys of a machine selector. Where the Matchbox provisioning service has an equivalent
-/// selector, the key has the same name.
+/// The valid keys of a machine selector, separated by commas.
 const KEYS: &str = "uuid, mac, hostname, serial, asset, product, manufacturer, board-serial, label.NAME";
 
-/// Selects machines by the hardware and identity values that they report. All fields that are set
-/// must match. Keys are named as in the Matchbox provisioning service, where it has an equivalent.
+/// Selects machines by the hardware details that they report, such as a serial number or MAC
+/// address. A machine must match every field that is set.
 ///
-/// A pool with an empty selector is not assigned machines automatically. A machine enters that pool
-/// only through approval or with the pool's token.
+/// If a pool's selector is empty, no machine is assigned to the pool automatically. A machine then
+/// needs a user's approval or the pool's token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Selector {
@@ -138,7 +137,8 @@ impl Selector {
         Ok(selector)
     }
 
-    /// Returns the single-valued fields with their keys.
+    /// Returns the selector's string fields as `(key, value)` pairs. Excludes the MAC addresses and
+    /// labels.
     fn texts(&mut self) -> [(&'static str, &mut String); 7] {
         [
             ("uuid", &mut self.uuid),

@@ -55,8 +55,7 @@ impl CertificateKey {
         Ok(key)
     }
 
-    /// Returns the raw key bytes, for use as an encryption key or to encrypt the key itself for
-    /// storage.
+    /// Returns the raw bytes of the certificate key. The bytes are secret.
     pub fn expose_bytes(&self) -> &[u8; LENGTH] {
         &self.0
     }

@@ -1,9 +1,9 @@
-//! The `kubeadm-certs` Secret, which distributes the cluster's CAs to control-plane nodes,
-//! encrypted with the certificate key.
+//! The `kubeadm-certs` Secret, which distributes the cluster's CAs to control-plane nodes.
 //!
-//! As in kubeadm, each value is encrypted with AES-256-GCM, prefixed with its 12-byte nonce, and
-//! has no associated data. Anyone with write access to the Secret can therefore swap values between
-//! entries. This is a limitation of stock kubeadm; deliver the files directly where it matters.
+//! As in kubeadm, each value is encrypted with the certificate key using AES-256-GCM, and is
+//! prefixed with its 12-byte nonce. The encryption does not authenticate an entry's name, so anyone
+//! who can write the Secret can swap its values. To avoid this risk, set `certificates: direct` on
+//! the pool.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use base64::Engine as _;
@@ -16,8 +16,8 @@ use super::certificate_key::CertificateKey;
 
 /// The name of the Secret in the `kube-system` namespace.
 pub const NAME: &str = "kubeadm-certs";
-/// The description that kubeadm sets on the token that owns the Secret. The token has no usages.
-/// When it expires, the Secret is garbage-collected.
+/// The description that kubeadm gives to the bootstrap token that owns the `kubeadm-certs` Secret.
+/// The token exists only so that the Secret is garbage-collected when the token expires.
 pub const OWNER_DESCRIPTION: &str = "Proxy for managing TTL for the kubeadm-certs secret";
 
 /// The etcd topology of a cluster, which determines the files that control-plane nodes share.
@@ -81,8 +81,8 @@ impl EtcdTopology {
     }
 }
 
-/// Plaintext file contents by Secret data key. An empty or absent file is not stored, which is how
-/// the key of an external CA is omitted.
+/// The unencrypted files of the `kubeadm-certs` Secret, keyed by their name in the Secret's `data`.
+/// A file may be empty or absent, such as the key of an external CA.
 pub type Files = BTreeMap<String, Zeroizing<Vec<u8>>>;
 
 /// The bootstrap token Secret that owns `kubeadm-certs`. Deleting the owner also deletes

@@ -12,9 +12,11 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// Returns all validation errors in a spec: those from [`ClusterSpec::faults`] and those that
-/// depend on the Kubernetes version. If the spec contains secrets, returns only the errors about
-/// those secrets, because other error messages could quote them.
+/// Validates a cluster spec and returns all errors. Runs [`ClusterSpec::faults`] and the checks
+/// that depend on the Kubernetes version.
+///
+/// A spec must not contain secrets. If it does, no other errors are reported, because their
+/// messages could reveal the secrets.
 #[must_use]
 pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     let secrets = spec_secrets::faults(spec);

@@ -40,9 +40,9 @@ pub struct Rendered {
     pub file: SecretText,
     /// The same documents with Muster's tokens and keys redacted, for display.
     pub masked: String,
-    /// The kubeadm phases to skip, from both Muster and the cluster file. The rendered
-    /// configuration also lists them, except in `v1beta2`. A caller that passes `--skip-phases`
-    /// must include these phases, because the flag *replaces* the configured list.
+    /// The kubeadm phases that Muster or the cluster file skips. A caller that passes
+    /// `--skip-phases` must include all of them, because the flag overrides the list in the
+    /// configuration file. A `v1beta2` file has no such list.
     pub skip_phases: Vec<String>,
 }
 
@@ -83,8 +83,8 @@ pub enum ConfigError {
         /// The number of tokens given.
         found: usize,
     },
-    /// A token lacks the `authentication` usage or a group. kubeadm would fill empty lists with
-    /// both usages and its default group, which can read `kubeadm-certs`.
+    /// A bootstrap token lacks the `authentication` usage or has no group. kubeadm would apply its
+    /// defaults, which let the token read the `kubeadm-certs` Secret.
     #[error(
         "bootstrap token {id} needs the authentication usage and a group; otherwise kubeadm init adds its default \
          group"
@@ -93,7 +93,8 @@ pub enum ConfigError {
         /// The token's id.
         id: String,
     },
-    /// Token discovery has no CA pin, so the node would trust any server at the endpoint.
+    /// Token discovery is configured without a CA public key hash, so the node would trust any
+    /// server at the endpoint.
     #[error("token discovery requires a CA pin unless unsafeSkipCAVerification is set")]
     Unpinned,
     /// A flag is repeated, but the target API version allows only one value per flag.

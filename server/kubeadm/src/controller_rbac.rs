@@ -1,17 +1,15 @@
-//! RBAC manifests for the connection from Muster's leader to a cluster's Kubernetes API. The
-//! permissions are granted to one group, which the leader's short-lived client certificates name.
+//! RBAC manifests that give Muster's Raft leader access to a cluster's Kubernetes API. The
+//! permissions are granted to the group in the leader's short-lived client certificates.
 //!
-//! The leader may read and patch Nodes, read CSRs and approve those of kubelets, and read
-//! `kubeadm-config`. It lists and evicts Pods for drains, and reads Leases and EndpointSlices for
-//! conditions. In `kube-public` it may read `cluster-info`, to see which tokens are signed, and
-//! revoke public access to that ConfigMap. In a cluster that Muster created, it may also delete
-//! kubeadm's two CSR auto-approval bindings.
+//! The leader may read and patch Nodes, read CSRs, approve kubelet CSRs, and read `kubeadm-config`.
+//! It may list and evict Pods to drain a node, and read Leases and EndpointSlices to report the
+//! cluster's health. It may read `cluster-info` and revoke public access to it. In a cluster that
+//! Muster created, it may also delete kubeadm's two CSR auto-approval bindings.
 //!
-//! The leader cannot read any Secret, but it creates, replaces and deletes bootstrap tokens and
-//! `kubeadm-certs` by name. RBAC cannot restrict `create`, or names that are not known in advance.
-//! An admission policy therefore limits these writes to bootstrap tokens of this cluster's own
-//! groups, tokens without usages, and `kubeadm-certs`. Before Kubernetes 1.30 there are no
-//! admission policies, so these writes are unrestricted.
+//! The leader cannot read Secrets, but it must write bootstrap tokens and `kubeadm-certs`. RBAC
+//! cannot limit writes to those Secrets, so an admission policy does. The policy allows only
+//! `kubeadm-certs`, tokens for this cluster's bootstrap groups, and tokens without usages. Before
+//! Kubernetes 1.30 there is no such policy, and the leader may write any Secret in `kube-system`.
 
 use std::str::FromStr;
 
@@ -48,7 +46,7 @@ pub fn supports_admission_policies(version: &KubernetesVersion) -> bool {
 /// The RBAC subject that Muster's leader authenticates as to a cluster's API server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// A group. In a cluster that Muster created, the leader belongs to [`GROUP`].
+    /// A Kubernetes group, by name. Muster uses [`GROUP`] in the clusters that it creates.
     Group(String),
     /// A user.
     User(String),
@@ -56,7 +54,8 @@ pub enum Subject {
     ServiceAccount(String, String),
 }
 
-/// The error returned when a subject is malformed or can't be used in the admission policy.
+/// The error returned when an RBAC subject is malformed or cannot be used in Muster's admission
+/// policy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} must be user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME; names may contain letters, digits and . \
@@ -145,9 +144,12 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
         .fold(objects_of(cluster, policies, &Subject::of_link())?, with_rule))
 }
 
-/// Returns the RBAC objects that give Muster's leader access to an imported cluster as `subject`,
-/// the identity in the imported kubeconfig. The subject may also read roles and bindings, so that
-/// the leader can check the permissions of Muster's bootstrap groups.
+/// Returns the RBAC objects that give Muster's leader access to an imported cluster. `subject` is
+/// the identity in the imported kubeconfig. If `policies` is set, the result includes the admission
+/// policy that restricts writes to Secrets.
+///
+/// The subject may also read roles and bindings, so that Muster can check the permissions of its
+/// bootstrap tokens.
 ///
 /// # Errors
 /// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.

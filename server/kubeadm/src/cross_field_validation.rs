@@ -1,12 +1,11 @@
 //! Cross-field validation of a cluster spec: finds values that are valid on their own but conflict
 //! with each other.
 //!
-//! `kubeadm config validate` accepts nearly all of them. They surface later, when the API server,
-//! the controller manager, etcd or a kubelet fails to start, or when Pods have no network. The
-//! tests quote each component's error.
+//! `kubeadm config validate` misses most of these conflicts. They show up later, when a component
+//! fails to start or Pods have no network.
 //!
-//! These rules run before a spec is stored, never when it is read or rendered. A new rule therefore
-//! can't break an existing cluster: problems that it already had only cause warnings.
+//! The checks run only before a spec is stored. Adding a check cannot break an existing cluster,
+//! because problems that are already in the stored spec are only warnings.
 
 mod components;
 mod kubelet;
@@ -23,7 +22,7 @@ pub use nodes::check_node_name;
 
 use crate::node_specific_flags::{self, ClusterHosts};
 
-/// The severity of a finding.
+/// The severity of a validation problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Severity {
     /// The configuration can't work and is rejected.
@@ -44,12 +43,14 @@ impl Findings {
         self.0.push((severity, Fault { field: format!("spec.{field}"), problem: problem.into() }));
     }
 
-    /// Adds an error. `path` is relative to `kubeadm:`.
+    /// Records a validation error for the field at `path`, which is relative to `kubeadm:` in the
+    /// cluster file.
     fn refuse(&mut self, path: &str, problem: impl Into<String>) {
         self.add(Severity::Refused, &format!("kubeadm.{path}"), problem);
     }
 
-    /// Adds a warning. `path` is relative to `kubeadm:`.
+    /// Records a validation warning for the field at `path`, which is relative to `kubeadm:` in the
+    /// cluster file.
     fn warn(&mut self, path: &str, problem: impl Into<String>) {
         self.add(Severity::Warning, &format!("kubeadm.{path}"), problem);
     }
@@ -79,9 +80,10 @@ pub(crate) fn known(spec: &ClusterSpec) -> ClusterHosts {
     ClusterHosts { nodes: nodes.collect(), endpoint: spec.endpoint_host().to_owned() }
 }
 
-/// Returns the cross-field errors that cause `spec` to be rejected. For a cluster that already has
-/// a control plane, pass its stored spec as `running`. Only new errors are then returned, so that
-/// existing ones do not block every change.
+/// Returns the cross-field validation errors in `spec`.
+///
+/// When updating a running cluster, pass its stored spec as `running`. Errors that the stored spec
+/// already has are then ignored.
 #[must_use]
 pub fn refusals(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Vec<Fault> {
     // List entries may be reordered, so ignore their indices.
@@ -102,10 +104,10 @@ pub fn warnings(spec: &ClusterSpec) -> Vec<Fault> {
     findings(spec).into_iter().map(|(_, fault)| fault).collect()
 }
 
-/// The maximum number of findings in one message. A node inventory can have an error in every row.
+/// The maximum number of validation problems listed in one message.
 const SHOWN_MAX: usize = 10;
 
-/// Formats the first 10 findings as messages, followed by a count of the rest.
+/// Formats the first 10 validation problems as messages, followed by a count of the rest.
 #[must_use]
 pub fn format_faults(faults: &[Fault]) -> Vec<String> {
     let more = (faults.len() > SHOWN_MAX).then(|| format!("and {} more", faults.len() - SHOWN_MAX));

@@ -1,8 +1,8 @@
-//! Discovery kubeconfigs for joining nodes: the file that Muster sends to a node, and the public
-//! `cluster-info`.
+//! Renders the kubeconfigs that `kubeadm join` uses for discovery: the discovery file, and the
+//! kubeconfig in the `cluster-info` ConfigMap.
 //!
-//! They are formatted by hand instead of with a YAML serializer, because `cluster-info` is signed
-//! byte for byte. Every value is base64, an endpoint or a token, so no further quoting is needed.
+//! They are formatted by hand, not with a YAML serializer, because the `cluster-info` signature
+//! depends on the exact bytes. None of the values needs escaping.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -24,16 +24,15 @@ pub const CLUSTER_INFO_KEY: &str = "kubeconfig";
 /// The endpoint and CA that a joining node needs to discover its cluster.
 #[derive(Debug, Clone, Copy)]
 pub struct Discovery<'a> {
-    /// The cluster's CA certificates in PEM. They are embedded in the kubeconfig, so no pin is
-    /// needed.
+    /// The cluster's CA certificates in PEM, to embed in the discovery kubeconfig.
     pub ca_pem: &'a str,
     /// The API server endpoint.
     pub endpoint: &'a Endpoint,
 }
 
 impl Discovery<'_> {
-    /// Renders a discovery file with the token as its credential. It works with anonymous requests
-    /// disabled and needs no separate `tlsBootstrapToken`.
+    /// Renders a kubeconfig for `kubeadm join --discovery-file` that authenticates with `token`.
+    /// The join then needs neither anonymous API access nor a separate `tlsBootstrapToken`.
     pub fn file_with_token(&self, token: &BootstrapToken) -> SecretText {
         SecretText::from(format!(
             "apiVersion: v1\nkind: Config\n{}  name: cluster\n\

@@ -1,4 +1,4 @@
-//! Access to the per-component flags in kubeadm configuration fields.
+//! Reads the command-line flags of Kubernetes components from a cluster file's `kubeadm` section.
 
 use std::path::Path;
 
@@ -28,7 +28,7 @@ pub(crate) fn at<'a>(fields: &'a KubeadmFields, path: &str) -> &'a Value {
 
 /// The flags of one component, in their configured order.
 pub(crate) struct Flags {
-    /// The path of the flags field, relative to `kubeadm:`.
+    /// The path of the field that lists these flags, relative to `kubeadm:` in the cluster file.
     pub(crate) path: String,
     /// The flags. Empty if the field is malformed, which schema validation reports.
     pub(crate) all: Vec<Arg>,
@@ -54,7 +54,7 @@ impl Flags {
     }
 }
 
-/// Flags that name a file that the component needs in order to start.
+/// The flags whose value is the path of a file that must exist at startup, grouped by component.
 const FILES: [(&str, &[&str]); 3] = [
     (
         API_SERVER,

@@ -9,8 +9,8 @@ const PREFIX: &str = "system:bootstrappers:";
 /// The maximum number of characters in a bootstrap group name after `system:bootstrappers:`.
 const REST_MAX: usize = 256;
 
-/// kubeadm's default group for bootstrap tokens. It can read `kubeadm-certs`, and its CSRs are
-/// approved automatically.
+/// kubeadm's default group for bootstrap tokens. Its members can read `kubeadm-certs`, and their
+/// CSRs are approved automatically.
 pub const KUBEADM_DEFAULT: &str = "system:bootstrappers:kubeadm:default-node-token";
 
 /// A group name that the API server accepts: `\Asystem:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]\z`.
@@ -23,7 +23,8 @@ pub enum GroupError {
     /// The group name does not start with `system:bootstrappers:`.
     #[error("group {0:?} does not begin with {PREFIX:?}")]
     Prefix(String),
-    /// The part after the prefix is empty, too long, or has a character that is not allowed.
+    /// The group name after `system:bootstrappers:` is empty, is too long, or contains an invalid
+    /// character.
     #[error(
         "group {0:?} must have 1 to {REST_MAX} characters after {PREFIX:?}, each of a-z, 0-9, ':' or '-', the last a letter or digit"
     )]

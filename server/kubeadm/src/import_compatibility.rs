@@ -1,11 +1,10 @@
-//! Compatibility checks for importing an existing cluster. They compare kubeadm's stored
-//! configuration with the running components.
+//! Compatibility checks for importing an existing cluster.
 //!
-//! `kubeadm join` configures a node only from the `kubeadm-config` and `kubelet-config` ConfigMaps.
-//! A new node therefore matches the existing ones only if those ConfigMaps are accurate.
+//! `kubeadm join` configures a new node from the `kubeadm-config` and `kubelet-config` ConfigMaps.
+//! These checks verify that the ConfigMaps match the running components.
 //!
-//! Messages include text from the cluster only as single, length-limited words, and flag values
-//! only if they are paths or subnets.
+//! To keep messages safe to print, they quote only single, length-limited words from the cluster.
+//! They quote a flag's value only if it is a path or a subnet.
 
 mod control_planes;
 mod distributions;
@@ -77,7 +76,8 @@ pub struct Survey {
     pub api_servers: Vec<Value>,
     /// The Pods of all control-plane components.
     pub static_pods: Vec<Value>,
-    /// The paths in [`REQUIRED_OBJECTS`] for which the API server returned 404.
+    /// The API paths of the objects that `kubeadm join` needs but the cluster lacks (see
+    /// [`REQUIRED_OBJECTS`]).
     pub absent: Vec<&'static str>,
     /// The cluster IP of the `kubernetes` Service.
     pub api_service: Option<IpAddr>,
@@ -101,7 +101,7 @@ impl From<ClusterConfiguration> for Survey {
 pub struct CompatibilityReport {
     /// The reasons why no control-plane node can be added. Empty if one can.
     pub workers_only: Vec<String>,
-    /// Warnings to show the user before a node joins, apart from the reasons in `workers_only`.
+    /// Warnings to show the user before a node joins the imported cluster.
     pub notes: Vec<String>,
 }
 
@@ -135,16 +135,17 @@ impl Survey {
         }
     }
 
-    /// Returns the Kubernetes version that new nodes must match: the version in `kubeadm-config`,
-    /// or the API server's version if that differs. Returns `None` if `kubeadm-config` was not
-    /// read.
+    /// Returns the Kubernetes version that new nodes must match, or `None` if `kubeadm-config`
+    /// could not be read. If `kubeadm-config` and the running API server disagree, the API server's
+    /// version is used.
     #[must_use]
     pub fn cluster_version(&self) -> Option<&str> {
         let written = &self.configuration.as_found()?.kubernetes_version;
         Some(if self.runs_other_release(written) { &self.version } else { written })
     }
 
-    /// Checks whether the API server runs a different release than `version`, ignoring suffixes.
+    /// Checks whether the API server's version differs from `version`. Pre-release and build
+    /// suffixes are ignored.
     #[must_use]
     pub fn runs_other_release(&self, version: &str) -> bool {
         let Ok(running) = KubernetesVersion::parse(&self.version) else { return false };
@@ -166,9 +167,8 @@ impl Survey {
         self.published_endpoint().filter(is_bare).or_else(|| written.endpoint())
     }
 
-    /// Compares kubeadm's stored configuration with the running cluster. If `has_pki` is set,
-    /// meaning that Muster has the cluster's CA keys, also reports the prerequisites for new
-    /// control-plane nodes.
+    /// Compares kubeadm's stored configuration with the running cluster. Set `has_pki` if Muster
+    /// has the cluster's CA keys. The report then also covers adding control-plane nodes.
     #[must_use]
     pub fn verdict(&self, has_pki: bool) -> CompatibilityReport {
         let mut verdict = CompatibilityReport::default();
@@ -201,8 +201,8 @@ impl Survey {
         verdict
     }
 
-    /// Returns an error message if the PKI `files`, keyed by name, differ from those that the API
-    /// servers use, for example because they were copied before a rotation.
+    /// Returns an error message if the imported service account key or front-proxy CA is not the
+    /// one that the API servers use. `files` maps PKI file names to their contents.
     #[must_use]
     pub fn pki_mismatch(&self, files: &BTreeMap<String, Vec<u8>>) -> Option<String> {
         let public = files.get("sa.pub").and_then(|pem| SubjectPublicKeyInfoDer::from_pem_slice(pem).ok());

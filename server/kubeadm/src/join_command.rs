@@ -33,8 +33,7 @@ pub enum DiscoveryMethod<'a> {
     Token {
         /// The API server endpoint.
         endpoint: &'a Endpoint,
-        /// The CA verification: one pin for each certificate in the CA bundle. One match is
-        /// sufficient.
+        /// How to verify the cluster's CA during token discovery.
         trust: Trust<'a>,
     },
     /// Discovery through a file downloaded over HTTPS.
@@ -106,9 +105,10 @@ impl JoinCommand<'_> {
         Ok(line)
     }
 
-    /// Renders a POSIX shell command for discovery over HTTPS. kubeadm verifies the server only
-    /// against the system trust store, to which Go adds the file named by `SSL_CERT_FILE`. The
-    /// command therefore writes the root certificate to a temporary file.
+    /// Renders a POSIX shell command that runs `kubeadm join` with an HTTPS discovery file.
+    ///
+    /// If the HTTPS server has a custom root certificate, the command writes it to a temporary file
+    /// and sets `SSL_CERT_FILE`, so that kubeadm trusts it.
     fn by_https(&self, https: Https<'_>) -> String {
         let trusted = https.root.map(|root| {
             let root = STANDARD.encode(root);

@@ -19,8 +19,8 @@ use crate::{
 pub struct ConvertedConfig {
     /// The cluster spec, with one pool for each role.
     pub spec: ClusterSpec,
-    /// The fields that were dropped, each with the reason. Their values are omitted, because some
-    /// are tokens and keys.
+    /// The kubeadm fields that were left out of the converted spec, each with the reason. Field
+    /// values are not included, because they may be secret.
     pub excluded: Vec<String>,
     /// The validation errors and warnings for the converted spec, each with its field path.
     pub warnings: Vec<String>,
@@ -36,7 +36,8 @@ pub enum KubeadmFileError {
          or template syntax"
     )]
     Yaml(usize),
-    /// The file has no `ClusterConfiguration`, which holds the version and the endpoint.
+    /// The file has no `ClusterConfiguration` document. Muster needs it for the Kubernetes version
+    /// and the control-plane endpoint.
     #[error(
         "the file has no ClusterConfiguration; to get it from a cluster, run: kubectl -n kube-system get \
          configmap kubeadm-config -o jsonpath='{{.data.ClusterConfiguration}}'"
@@ -46,7 +47,7 @@ pub enum KubeadmFileError {
     /// determine.
     #[error("the ClusterConfiguration has no version: add kubernetesVersion with the desired version")]
     NoVersion,
-    /// `kubernetesVersion` is invalid. The version determines which fields exist.
+    /// The file's `kubernetesVersion` is invalid.
     #[error("kubernetesVersion: {0}; set it to the desired version")]
     Version(#[from] VersionError),
 }
@@ -164,8 +165,8 @@ fn documents(text: &str) -> Vec<String> {
     documents
 }
 
-/// Creates one pool for each role. The node that the kubeadm file describes is listed in the
-/// control-plane pool.
+/// Creates a control-plane pool and a worker pool. If the `InitConfiguration` names a node, adds
+/// that node to the control-plane pool.
 fn pools(fields: &mut KubeadmFields, excluded: &mut Vec<String>) -> Vec<Pool> {
     let name = take(&mut fields.init, "/nodeRegistration/name").filter(|name| !name.is_empty());
     let name = name.and_then(|name| {
@@ -192,7 +193,7 @@ fn take(tree: &mut Value, pointer: &str) -> Option<String> {
     value.as_str().map(str::to_owned)
 }
 
-/// Removes the fields that a cluster file may not have.
+/// Removes the kubeadm fields that are not allowed in a Muster cluster file.
 fn drop_unsupported_fields(
     mut fields: KubeadmFields,
     version: &KubernetesVersion,

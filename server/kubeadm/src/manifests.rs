@@ -49,7 +49,7 @@ impl Objects {
         &self.0
     }
 
-    /// Serializes and compresses the objects for sealing and storage.
+    /// Serializes and compresses the objects, so that they can be encrypted and stored.
     ///
     /// # Errors
     /// Returns a message if the JSON or the compressed data exceeds its size limit.

@@ -1,10 +1,8 @@
-//! Detects node-specific addresses and names in flags and fields that kubeadm applies to all nodes.
-//! With such a value, the second control-plane node advertises the first one's address or fails to
-//! bind it.
+//! Detects a single node's address or name in kubeadm settings that apply to all nodes. For
+//! example, a fixed `advertise-address` would make every API server advertise the same node.
 //!
-//! The same tables are used for cluster files, converted kubeadm files and imported clusters. The
-//! flags that Muster sets per node (`node-ip`, `hostname-override`, `provider-id`) are rejected by
-//! the schema instead.
+//! The flags that Muster itself sets on each node (`node-ip`, `hostname-override`, `provider-id`)
+//! are not checked here. Schema validation rejects them.
 
 use std::net::IpAddr;
 
@@ -13,22 +11,24 @@ use serde_json::Value;
 
 use crate::flags::{API_SERVER, CONTROLLER_MANAGER, ETCD, Flags, KUBELETS, SCHEDULER, at};
 
-/// The rule that decides whether a value is node-specific.
+/// The type of a flag or field, which determines how to check whether its value applies to only one
+/// node.
 #[derive(Clone, Copy)]
 enum Kind {
-    /// The value lists hosts or URLs to listen on. It is node-specific unless every node has each
-    /// address, as with a loopback address.
+    /// A list of listen addresses or URLs. Any host other than `localhost`, a loopback address or
+    /// an unspecified address (`0.0.0.0`, `::`) is reported as node-specific.
     Listens,
-    /// The value is an address to advertise. It is node-specific unless it is valid on every node,
-    /// like the address of the control-plane endpoint.
+    /// An address that a component advertises, such as `advertise-address`. A node's own address is
+    /// reported as node-specific. The control-plane endpoint's address is reported as possibly
+    /// node-specific.
     Announces,
-    /// A value that is always node-specific.
+    /// A setting that always differs between nodes, such as the etcd member name.
     Own,
     /// The value is a list of node labels. It is node-specific if it includes
     /// `kubernetes.io/hostname`.
     Labels,
-    /// The value is a path or a host. It is reported as possibly node-specific if it contains the
-    /// name or address of exactly one node.
+    /// A file path or host name. It is reported as possibly node-specific if it contains one node's
+    /// name or address.
     Mentions,
 }
 
@@ -51,8 +51,7 @@ const CONTROLLER_FLAGS: &[(&str, Kind)] = &[
     ("tls-private-key-file", Mentions),
 ];
 
-/// The flags that may hold a node-specific value, grouped by component, each with the rule for
-/// checking it.
+/// The component flags to check for values that apply to only one node, grouped by component.
 const FLAGS: [(&str, &[(&str, Kind)]); 6] = [
     (
         API_SERVER,
@@ -93,8 +92,8 @@ const FLAGS: [(&str, &[(&str, Kind)]); 6] = [
     (KUBELETS[1], KUBELET_FLAGS),
 ];
 
-/// The kubeadm fields that may hold a node-specific value, each as its path relative to `kubeadm:`
-/// and the rule for checking it.
+/// The kubeadm fields to check for values that apply to only one node. Paths are relative to
+/// `kubeadm:` in the cluster file.
 const FIELDS: [(&str, Kind); 12] = [
     ("cluster.etcd.external.certFile", Mentions),
     ("cluster.etcd.external.keyFile", Mentions),
@@ -127,10 +126,10 @@ pub(crate) struct ClusterHosts {
 pub(crate) struct NodeSpecificValue {
     /// The path relative to `kubeadm:`, such as `cluster.apiServer.extraArgs.bind-address`.
     pub(crate) path: String,
-    /// The explanation and suggested fix. It does not include the value.
+    /// A message that explains why the value is node-specific and how to fix it. The message never
+    /// quotes the value.
     pub(crate) reason: &'static str,
-    /// Whether the value is certain to fail on a second node. If `false`, it only appears to be
-    /// node-specific.
+    /// `true` if the value is definitely node-specific, and `false` if that is only suspected.
     pub(crate) is_certain: bool,
 }
 
@@ -201,8 +200,7 @@ pub(crate) fn host(text: &str) -> &str {
     }
 }
 
-/// Checks whether `host` refers to the local machine on every node: empty, `localhost`, a loopback
-/// address or an unspecified address.
+/// Checks whether `host` is empty, `localhost`, a loopback address or an unspecified address.
 pub(crate) fn is_local_host(host: &str) -> bool {
     let is_local = |address: IpAddr| address.is_unspecified() || address.is_loopback();
     host.is_empty() || host == "localhost" || host.parse().is_ok_and(is_local)

@@ -1,5 +1,7 @@
-//! CA pins: `sha256:` and the lower-case hex of SHA-256 over a certificate's SubjectPublicKeyInfo
-//! in DER. A CA that is issued again with the same key keeps its pin.
+//! Computes CA public key pins, as used by `kubeadm join --discovery-token-ca-cert-hash`.
+//!
+//! A pin is `sha256:` followed by the lower-case hex SHA-256 digest of the certificate's
+//! DER-encoded SubjectPublicKeyInfo. Reissuing a CA with the same key does not change its pin.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_trust::Pin;

@@ -2,8 +2,9 @@
 //!
 //! A node's token authenticates as `system:bootstrappers:muster:<cluster>:<role>`. That group gets
 //! only what a join needs: it may submit a CSR, look up its Node by name and read two ConfigMaps.
-//! The worker group cannot read `kubeadm-certs`, and its CSRs are not approved automatically.
-//! kubeadm's default group has both permissions, which is why Muster does not use it for nodes.
+//!
+//! Muster does not use kubeadm's default group for nodes, because that group can read
+//! `kubeadm-certs` and has its CSRs approved automatically.
 //!
 //! The Roles bound here are created by `kubeadm init`.
 
@@ -20,7 +21,8 @@ const API_GROUP: &str = "rbac.authorization.k8s.io";
 /// The ClusterRole that enables automatic approval of client CSRs from joining nodes.
 const AUTO_APPROVAL: &str = "system:certificates.k8s.io:certificatesigningrequests:nodeclient";
 
-/// Returns the bindings for the bootstrap group of a node role, to be applied after `kubeadm init`.
+/// Returns the RBAC bindings that let a node with `role` join the cluster using a bootstrap token.
+/// Apply them after `kubeadm init`.
 pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<Value>, GroupError> {
     let group = BootstrapGroup::for_cluster_role(cluster, role)?;
     let mut bindings = vec![
@@ -38,9 +40,9 @@ pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<
     Ok(bindings)
 }
 
-/// Returns all RBAC objects for a cluster's bootstrap groups. These are the worker bindings and, if
-/// `control_planes` is set, the control-plane bindings and the Role that reads `kubeadm-certs`.
-/// kubeadm creates that Role only when it uploads the Secret itself.
+/// Returns the RBAC objects that let worker nodes join a cluster using Muster's bootstrap tokens.
+/// If `control_planes` is set, also returns those for control-plane nodes, including the Role that
+/// reads `kubeadm-certs`.
 ///
 /// # Errors
 /// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
@@ -55,9 +57,10 @@ pub fn rights(cluster: &str, control_planes: bool, approval: CsrApproval) -> Res
 
 const AUTO_APPROVAL_NAME: &str = "node-autoapprove";
 
-/// The names of kubeadm's CSR auto-approval bindings (kubeadm cmd/phases/bootstraptoken/node): one
-/// for initial certificates requested with a token of its default group, and one for renewals. They
-/// are deleted in clusters that use explicit approval.
+/// The names of kubeadm's two bindings that auto-approve kubelet CSRs: one for initial certificates
+/// and one for renewals. Muster deletes them in clusters where CSRs must be approved explicitly.
+///
+/// Source: kubeadm `cmd/phases/bootstraptoken/node`.
 pub const KUBEADM_APPROVAL_BINDINGS: [&str; 2] = [APPROVES_TOKENS, RENEWALS];
 
 const RENEWALS: &str = APPROVES_RENEWALS;
@@ -75,7 +78,8 @@ pub fn renewals_binding() -> Value {
     })
 }
 
-/// Returns the kubectl command that creates the binding of [`renewals_binding`].
+/// Returns the kubectl command that creates the binding for auto-approving kubelet certificate
+/// renewals ([`renewals_binding`]).
 #[must_use]
 pub fn renewals_command() -> String {
     format!("kubectl create clusterrolebinding {RENEWALS} --clusterrole={RENEWALS_ROLE} --group=system:nodes")

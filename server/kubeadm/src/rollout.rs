@@ -21,8 +21,8 @@ const REREAD_FIELDS: [&str; 4] = [
     "spec.kubeadm.init.patches",
 ];
 
-/// Lists the changes from `old` to `new` that have no effect on a running cluster, one line for
-/// each, in the form of [`ClusterSpec::changes`].
+/// Describes the `kubeadm` field changes between `old` and `new` that have no effect on a running
+/// cluster. Returns one line per change, formatted like [`ClusterSpec::changes`].
 #[must_use]
 pub fn ineffective_changes(old: &ClusterSpec, new: &ClusterSpec) -> Vec<String> {
     let version = KubernetesVersion::parse(&new.kubernetes.version).ok();
@@ -33,8 +33,8 @@ pub fn ineffective_changes(old: &ClusterSpec, new: &ClusterSpec) -> Vec<String> 
     changes
 }
 
-/// Normalizes the fields so that changes required by a Kubernetes upgrade do not count as
-/// differences: converts flag maps to lists, and drops feature gates that `version` no longer has.
+/// Normalizes kubeadm fields for comparison. Converts flag maps to lists, and drops the feature
+/// gates that Kubernetes `version` no longer supports.
 fn normalize(fields: &KubeadmFields, version: Option<&KubernetesVersion>) -> KubeadmFields {
     let mut fields = fields.clone();
     if let (Some(version), Some(Value::Object(gates))) = (version, fields.cluster.get_mut("featureGates")) {

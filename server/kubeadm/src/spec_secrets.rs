@@ -1,8 +1,8 @@
-//! Detects secrets in a cluster spec, which is stored unencrypted and readable by every user.
+//! Detects secrets in a cluster spec. A spec must not contain any, because it is stored unencrypted
+//! and every user can read it.
 //!
-//! Secrets are recognised by their format in any field, and in kubeadm fields also by the field
-//! name. The rules match fewer values than the redaction rules of `muster support`, because a false
-//! positive here blocks the creation of a cluster.
+//! Every value is checked against known secret formats. In the `kubeadm` section, field names are
+//! checked too. The checks are conservative, because a false positive blocks cluster creation.
 
 use std::sync::LazyLock;
 
@@ -14,8 +14,7 @@ use serde_json::Value;
 pub const PROBLEM: &str = "this looks like a secret, but a cluster file is stored unencrypted and visible to every user: move it to a \
      file on the machines and reference that (a file flag with extraVolumes, or patches.directory)";
 
-/// Suffixes of field names that hold secrets, ignoring case and punctuation. `token-auth-file` and
-/// `tokenTTL` do not match.
+/// Name suffixes that mark a field as holding a secret. Matching ignores case and punctuation.
 const NAMES: [&str; 13] = [
     "password",
     "passwd",
@@ -72,7 +71,7 @@ pub(crate) fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     found
 }
 
-/// Removes the secrets and returns their paths, relative to `kubeadm:`.
+/// Removes all secrets from `fields`, and returns a validation error with the path of each one.
 pub(crate) fn remove_secrets(fields: &mut KubeadmFields) -> Vec<Fault> {
     let KubeadmFields { init, cluster, join, kubelet, proxy } = fields;
     let mut found = Vec::new();

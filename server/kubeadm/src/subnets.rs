@@ -11,13 +11,13 @@ use crate::flags::{CONTROLLER_MANAGER, Flags};
 
 /// The default Service subnet (kubeadm's `DefaultServicesSubnet`).
 const DEFAULT_SERVICE_SUBNET: &str = "10.96.0.0/12";
-/// The default Pod subnet of a new cluster. It matches Flannel's default, because kubeadm has none.
+/// The default Pod subnet of a new cluster. kubeadm has no default, so Muster uses Flannel's.
 const DEFAULT_POD_SUBNET: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16);
-/// Minimum host bits: kubeadm requires at least 10 service addresses.
+/// The minimum number of host bits in a Service subnet. kubeadm requires at least 10 addresses.
 const SERVICE_BITS_MIN: u8 = 4;
 /// Maximum host bits of a Service subnet, because the API server tracks its addresses in a bitmap.
 const SERVICE_BITS_MAX: u8 = 20;
-/// Minimum host bits: kubeadm requires at least 50 pod addresses.
+/// The minimum number of host bits in a Pod subnet. kubeadm requires at least 50 addresses.
 const POD_BITS_MIN: u8 = 6;
 /// Maximum difference between the prefix lengths of the node CIDRs and the Pod subnet, because the
 /// controller manager tracks node CIDRs in a bitmap.
@@ -89,8 +89,9 @@ pub fn service_subnets(spec: &ClusterSpec) -> &str {
     services.map_or(DEFAULT_SERVICE_SUBNET, |(_, text)| text)
 }
 
-/// Sets the default Pod subnet if the spec has none. Does nothing if the cluster has IPv6 Services,
-/// if the default overlaps configured addresses, or if it is too small for the number of nodes.
+/// Sets the Pod subnet to the default if the spec has none. Leaves it unset if the Service subnet
+/// is IPv6 or dual-stack, if the default would overlap other addresses in the spec, or if the
+/// default is too small for the cluster.
 pub fn apply_default_pod_subnet(spec: &mut ClusterSpec) {
     let default = IpNet::V4(DEFAULT_POD_SUBNET);
     let is_apart = |other: Ipv4Net| !other.contains(&DEFAULT_POD_SUBNET) && !DEFAULT_POD_SUBNET.contains(&other);
@@ -112,9 +113,8 @@ pub fn apply_default_pod_subnet(spec: &mut ClusterSpec) {
     }
 }
 
-/// Returns a warning if the Pod subnet has too few node CIDRs for the current node count, `nodes`,
-/// or for the desired size of the pools, or if no CIDR is left for another node. With most network
-/// plugins, a Node without a CIDR gets no Pod addresses.
+/// Returns a warning if the Pod subnet has run out of node CIDRs, or will run out when the pools
+/// reach their desired size. `nodes` is the current number of nodes.
 #[must_use]
 pub fn node_cidr_shortage(spec: &ClusterSpec, nodes: usize) -> Option<String> {
     let wanted = spec.pools.iter().map(|pool| u64::from(pool.count).max(pool.nodes.len() as u64));
@@ -150,7 +150,7 @@ pub(crate) fn configured_subnets(spec: &ClusterSpec) -> [Option<(&'static str, &
     })
 }
 
-/// Adds a fault for each subnet that is too small or too large.
+/// Adds a validation error for each Pod or Service subnet that is too small or too large.
 pub(crate) fn check(spec: &ClusterSpec, faults: &mut Faults) {
     let mut check_setting = |written: Option<(&str, &str)>, problem: &dyn Fn(&Subnet<'_>) -> Option<String>| {
         let Some((field, text)) = written else { return };

@@ -26,11 +26,11 @@ pub struct Usages {
 impl Usages {
     /// Signing and authentication, which is kubeadm's default.
     pub const BOTH: Self = Self { signing: true, authentication: true };
-    /// Authentication only, which is Muster's default for a node's token. File discovery needs no
-    /// signature.
+    /// Only the `authentication` usage. This is Muster's default for a node's token, because file
+    /// discovery does not need the `signing` usage.
     pub const AUTHENTICATION: Self = Self { signing: false, authentication: true };
-    /// No usages. Used for the token that owns the `kubeadm-certs` Secret, so that the Secret is
-    /// deleted when the token expires.
+    /// No usages. A token without usages serves as the owner of the `kubeadm-certs` Secret, so
+    /// Kubernetes deletes that Secret when the token expires.
     pub const NONE: Self = Self { signing: false, authentication: false };
 
     /// Returns the names of the enabled usages, spelled and ordered as in kubeadm's configuration

@@ -33,8 +33,8 @@ pub const fn group(role: UserRole) -> Group {
     }
 }
 
-/// Returns the Kubernetes user name of a Muster user. The prefix avoids collisions with the users
-/// of Kubernetes and kubeadm.
+/// Returns the Kubernetes user name for a Muster user. The name is prefixed so that it cannot
+/// collide with a built-in user.
 #[must_use]
 pub fn user(user: &str) -> String {
     format!("muster:user:{user}")

@@ -64,8 +64,8 @@ pub enum VersionWarning {
 /// An unsupported version skew between a machine and its cluster.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SkewError {
-    /// The kubelet is newer than the control plane. Kubernetes does not support this, and `kubeadm
-    /// join` does not detect it.
+    /// The kubelet is newer than the control plane. Kubernetes does not support this skew, but
+    /// `kubeadm join` does not check for it.
     #[error("kubelet {kubelet} is newer than the control plane's version, {control_plane}")]
     KubeletNewer {
         /// The machine's kubelet version.
@@ -130,14 +130,13 @@ impl KubernetesVersion {
         (self.minor, self.patch) == (other.minor, other.patch)
     }
 
-    /// Checks whether the version has a vendor suffix, one that upstream Kubernetes releases never
-    /// use.
+    /// Checks whether the version has a vendor-specific suffix, such as `-eks-1-34-7`.
     pub fn has_vendor_suffix(&self) -> bool {
         let is_upstream = ["alpha.", "beta.", "rc."].iter().any(|prefix| self.pre_release.starts_with(prefix));
         !self.build.is_empty() || !(self.pre_release.is_empty() || is_upstream)
     }
 
-    /// Returns the kubeadm configuration API that this version reads without deprecation warnings.
+    /// Returns the kubeadm configuration API version to use with this Kubernetes version.
     pub fn config_api(&self) -> ConfigApi {
         match self.minor {
             ..=21 => ConfigApi::V1Beta2,

@@ -1,14 +1,15 @@
-//! Authorization of RPCs by listener and role.
+//! Authorizes RPCs based on the listener that received the call and on the caller's role.
 //!
-//! Access is denied by default: a path that is not in the table is rejected, and a test fails if an
-//! RPC has no entry.
+//! Access is denied by default, so every RPC must be listed in this module. A test checks that none
+//! is missing.
 
 use muster_state::record::UserRole;
 
-/// A gRPC listener, which determines the kind of client that may connect.
+/// One of the server's gRPC listeners. Each serves one kind of client on its own port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Listener {
-    /// Port 9443: any client. Clients authenticate inside the RPC.
+    /// The enrolment listener (port 9443). It requires no client certificate: clients authenticate
+    /// within the RPC.
     Enrolment,
     /// Port 9444: clients with a node certificate.
     Nodes,

@@ -21,7 +21,8 @@ pub struct NodeCaller {
 /// A user, identified by their client certificate.
 #[derive(Clone, Debug)]
 pub struct UserCaller {
-    /// The SPIFFE id, used in the audit log and to scope request ids.
+    /// The user's SPIFFE ID. It identifies the user in the audit log, and keeps different users'
+    /// idempotency keys apart.
     pub spiffe: String,
     /// The user name from the SPIFFE id.
     pub name: String,

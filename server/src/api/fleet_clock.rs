@@ -6,9 +6,8 @@ use rustls::{pki_types::UnixTime, time_provider::TimeProvider};
 
 use crate::store::StateStore;
 
-/// A rustls time provider that returns the local time, corrected if a quorum of voters disagrees
-/// with it (`StateStore::clock_ms`). A server whose own clock has jumped therefore still accepts
-/// the same certificates as its peers.
+/// A rustls time provider that tolerates a wrong local clock. It returns the local time, but
+/// corrects it if a quorum of Raft voters reports a different time (see `StateStore::clock_ms`).
 pub struct FleetClock(pub StateStore);
 
 impl fmt::Debug for FleetClock {

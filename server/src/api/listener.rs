@@ -1,13 +1,12 @@
-//! Accepts connections (TCP, TLS, then gRPC) and limits the resources that an unauthenticated peer
-//! can hold.
+//! Accepts TLS connections for the gRPC services, and limits the resources that unauthenticated
+//! clients can use.
 //!
-//! A new connection must complete its TLS handshake within a few seconds. A semaphore limits
-//! concurrent handshakes. A connection takes a permit only after its whole `ClientHello` has
-//! arrived, and holds it only briefly, for the server's part of the work. A client that stalls in
-//! the handshake therefore does not block others.
+//! Each handshake has a timeout, and a semaphore limits concurrent handshakes. A connection
+//! acquires a permit only after its whole `ClientHello` has arrived, and holds it only briefly. A
+//! stalled client therefore cannot block others.
 //!
-//! After the handshake and certificate verification, the connection takes one of the listener's
-//! connection slots. It keeps the slot as long as it has active calls.
+//! After the handshake, the connection counts against the listener's connection limit until it
+//! closes.
 
 mod accepted;
 mod idle;
@@ -49,11 +48,12 @@ use crate::{
 /// The maximum number of connections per listener that have not completed their handshake. Each may
 /// hold an incomplete handshake message in memory.
 pub(crate) const ARRIVING_MAX: usize = 6_144;
-/// The part of [`ARRIVING_MAX`] that is reserved for client networks (IPv4 addresses or IPv6 /64s)
-/// with few pending handshakes. An attacker needs 128 more networks to exhaust this reserve.
+/// The number of pending-handshake slots, out of [`ARRIVING_MAX`], that are reserved for clients
+/// with few pending handshakes. The reserve lets them connect while another client floods the
+/// listener. Clients are grouped by IPv4 address or IPv6 /64.
 const ARRIVING_RESERVE: usize = 1_024;
-/// The maximum number of connections from one client network that have not completed their
-/// handshake. It is high because thousands of machines behind one address may reconnect at once.
+/// The maximum number of pending TLS handshakes from one IPv4 address or IPv6 /64. It is high
+/// because thousands of machines behind one address may reconnect at once.
 const ARRIVING_PER_NETWORK_MAX: usize = 4_096;
 /// The timeout for each of the two phases of a TLS handshake: receiving the `ClientHello`, and
 /// completing the handshake. It allows 10 round trips on a slow network.
@@ -67,18 +67,17 @@ const HANDSHAKES_MAX: usize = 1_024;
 /// enough for about 1,000 handshakes per second. A network that reaches this limit does not delay
 /// other networks.
 const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
-/// The maximum time for which a TLS handshake counts against the limits on concurrent handshakes.
-/// After that it releases its semaphore permits and continues, because the server's work takes
-/// about 1 ms and the rest is waiting for the client.
+/// The maximum time for which a TLS handshake holds its concurrency permits. A slower handshake
+/// releases them and continues, so that a stalled client cannot block others.
 ///
-/// This is short enough that, even if all other connections from a network stall, a new one gets
-/// its permits within [`HANDSHAKE_STEP_TIMEOUT`].
+/// It is short enough that a new connection gets its permits within [`HANDSHAKE_STEP_TIMEOUT`],
+/// even if all other connections from its network stall.
 const HANDSHAKE_LOCK_HOLD_MAX: Duration = Duration::from_millis(50);
 /// How long a connection that has sent its `ClientHello` may wait for the server to start the
 /// handshake. Clients give up after 10 s.
 const HANDSHAKE_QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The minimum interval between warnings that a client rejected the validity period of this
-/// server's certificate. Such clients retry constantly.
+/// The minimum interval between log warnings that a client rejected this server's certificate as
+/// expired or not yet valid.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The grace period for active calls when their connection must be closed.
 const CLOSE_GRACE_PERIOD: Duration = Duration::from_secs(1);
@@ -111,7 +110,7 @@ pub struct Connection {
     /// The client's verified identity. `None` on the enrolment listener.
     pub peer: Option<Arc<Peer>>,
     calls: Calls,
-    /// Cancelled when the connection has closed or must be closed.
+    /// A token that is cancelled when the connection has closed or must be closed.
     close_signal: CancellationToken,
     is_watched: Arc<AtomicBool>,
     /// The time of the last activity from the client.
@@ -222,7 +221,7 @@ async fn accept_loop(
     }
 }
 
-/// The semaphore that limits one network's concurrent handshakes.
+/// The semaphore that limits concurrent TLS handshakes from one IPv4 address or IPv6 /64.
 struct NetworkHandshakeLimit(Semaphore);
 
 impl Default for NetworkHandshakeLimit {
@@ -258,7 +257,8 @@ impl LogThrottle {
 }
 
 impl Acceptor {
-    /// Runs the TLS handshake and reserves a connection slot. Returns `None` if either fails.
+    /// Runs the TLS handshake and counts the connection against the listener's limits. Returns
+    /// `None` if the handshake fails or a limit is reached.
     async fn establish(
         &self,
         stream: TcpStream,

@@ -1,5 +1,5 @@
-//! Middleware that authorizes calls before they reach a service and adds fleet headers to
-//! responses.
+//! Middleware that authorizes gRPC calls and adds the `muster-*` response headers, such as the list
+//! of server URLs.
 
 use std::{
     convert::Infallible,
@@ -28,20 +28,18 @@ use crate::context::{NotAVoter, Server};
 /// The response header with the comma-separated admin API URLs of all voters. The CLI uses it to
 /// discover new servers.
 pub const SERVERS: &str = "muster-servers";
-/// The response header that lists removed servers: the fleet id, a slash, and comma-separated
-/// server ids. The CLI uses it to reject those servers, as agents do.
+/// The response header that lists the servers removed from the fleet, so that the CLI stops
+/// trusting them. Its format is `FLEET_ID/SERVER_ID,SERVER_ID,…`.
 pub const REMOVED: &str = "muster-removed-servers";
-/// The response header that reports how many milliseconds ago a quorum last confirmed that this
-/// server's state is current. It is sent only if that is longer than a leader failover takes, and
-/// warns that the response may be stale.
+/// The response header that warns that a response may be stale. Its value is the number of
+/// milliseconds since a Raft quorum last confirmed this server's state. It is omitted for short
+/// gaps, such as a normal leader failover.
 pub const UNCONFIRMED: &str = "muster-unconfirmed-ms";
 /// The maximum size of the URL list header, in bytes. 64 servers need 3 KiB, and clients accept 16
 /// KiB of headers.
 const SERVERS_BYTES_MAX: usize = 8 * 1024;
-/// The only RPC that is served while the server is still starting. It reads local state.
-///
-/// If a server restarts without a quorum, this RPC shows users which peers it is waiting for. A
-/// request for quorum-confirmed data still fails, because there is no leader.
+/// The path of the `ListServers` RPC, the only RPC that is served before the server is ready. It
+/// lets users see which peers a server without a quorum is waiting for.
 const LIST_SERVERS_PATH: &str = "/muster.admin.v1.AdminService/ListServers";
 /// How long a call waits for the server to become ready. Longer than a normal start in a running
 /// fleet, and shorter than the client's timeout.
@@ -65,10 +63,8 @@ impl<S> Grpc for S where
 {
 }
 
-/// A service wrapped in its listener's access checks. Cheap to clone.
-///
-/// Only RPCs in the access table are served, and an active call keeps its connection from timing
-/// out.
+/// A gRPC service wrapped in its listener's access checks. The wrapper also tracks active calls, so
+/// that a busy connection is not closed as idle. Cheap to clone.
 #[derive(Clone)]
 pub struct Guarded<S> {
     service: S,
@@ -88,9 +84,9 @@ pub fn guard<S: Grpc>(service: S, listener: Listener) -> Guarded<S> {
     Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), users: None }) }
 }
 
-/// Wraps the admin service in its access checks, which include the caller's role, and adds the
-/// `muster-*` headers to responses. Most calls wait until the server is ready, which the caller
-/// signals by cancelling `serves`.
+/// Wraps the admin service in access and role checks, and adds the `muster-*` headers to its
+/// responses. Cancel `serves` once the server is ready. Until then, all calls except `ListServers`
+/// wait.
 pub fn guard_users<S: Grpc>(service: S, server: Server, serves: CancellationToken) -> Guarded<S> {
     let (listener, users) = (Listener::Users, Some((Arc::new(server), serves)));
     Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), users }) }
@@ -170,7 +166,8 @@ fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
     }
 }
 
-/// Waits until `key` is no longer accepted for the user `name`.
+/// Waits until the user `name` can no longer authenticate with the public key `key`, for example
+/// because the user was revoked.
 pub async fn until_revoked(server: &Server, name: &str, key: &Digest) {
     let mut fleet = server.store.watch_fleet();
     while server.store.read(|state| state.role_of_user(name, key)).is_some() {

@@ -29,13 +29,13 @@ pub(crate) const PEERS: Limits = Limits { connections: 256, per_network: 128, id
 /// The maximum number of concurrent calls per connection, such as heartbeats, forwarded commands
 /// and reads.
 const STREAMS_PER_CONNECTION: u32 = 256;
-/// The HTTP/2 flow-control window per stream, in bytes. It and the per-connection window are large
-/// enough to send one batch of Raft log entries without waiting for a window update.
+/// The HTTP/2 flow-control window per stream, in bytes. It is large enough for a whole batch of
+/// Raft log entries.
 const WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
-/// The maximum number of HTTP/2 streams that a peer may reset before this server has accepted them.
-/// After this server stalls, the peer's cancelled calls arrive all at once. The limit covers 10
-/// calls per second for 1 minute.
+/// The maximum number of HTTP/2 streams that a peer may reset before this server accepts them. It
+/// allows for the calls that a peer cancels while this server is paused: 10 per second for 1
+/// minute.
 const RESETS_MAX: usize = 600;
 /// The maximum size of a request's headers, in bytes. Peer requests have small headers.
 const HEADERS_MAX: u32 = 8 * 1024;
@@ -44,13 +44,14 @@ const HEADERS_MAX: u32 = 8 * 1024;
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Serves the peer gRPC `service` (see [`crate::peers::service::service`]) on `socket`. `servers`
-/// verifies client certificates, and `own` supplies this server's TLS identity and the clock for
-/// validity checks.
+/// Serves the peer gRPC `service` (see [`crate::peers::service::service`]) on `socket`. The
+/// returned future completes after a graceful shutdown.
+///
+/// `own` supplies this server's TLS identity and clock. `servers` verifies client certificates.
+/// `disconnected` is called when a peer's connection ends.
 ///
 /// A connection is closed when its peer's certificate is no longer trusted (see
-/// [`Credentials::until_refused`]). `disconnected` is called when a peer's connection ends. The
-/// returned future completes when the listener has drained.
+/// [`Credentials::until_refused`]).
 ///
 /// # Errors
 /// Returns an error if no TLS configuration can be built from this server's identity.
@@ -102,7 +103,8 @@ where
     })
 }
 
-/// Checks that the caller's key is the one recorded for its server id, and logs a mismatch.
+/// Checks that the public key in the calling server's certificate matches the key registered for
+/// that server. Logs an error if it does not.
 fn has_recorded_key(connection: &Connection, verifier: &CurrentVerifier) -> bool {
     let checked = connection.peer.as_ref().map_or(Ok(()), |peer| verifier.get().check_key(peer));
     checked.inspect_err(|err| tracing::error!(remote = %connection.remote, %err, "refused a peer")).is_ok()

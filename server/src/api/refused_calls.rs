@@ -15,12 +15,11 @@ use tonic::{Code, Status};
 
 use super::{access::rpc_name, listener::Connection};
 
-/// The time window in which repeated denials are aggregated. A quarantined (locked) node may retry
-/// every few seconds for days.
+/// The period over which repeated denials of an RPC are counted together, to limit log volume.
 const WINDOW: Duration = Duration::from_secs(600);
-/// The maximum number of (caller's public key, RPC) pairs that get their own denial counter in each
-/// [`WINDOW`]. Further pairs share one counter. One caller produces about 60 pairs at most, so it
-/// cannot use up the limit.
+/// The maximum number of denial counters kept in each [`WINDOW`]. There is one counter for each
+/// combination of caller and RPC. Once the limit is reached, new combinations share one overflow
+/// counter.
 const PAIRS_MAX: usize = 1024;
 /// The maximum number of characters of a denial's message that are logged. The message may echo
 /// client input.
@@ -75,7 +74,7 @@ struct Counts {
 }
 
 impl Counts {
-    /// Counts a denial. Returns a line to log on the 1st, 10th, 100th occurrence and so on.
+    /// Counts a denied call. Returns a line to log when the count reaches 1, 10, 100 and so on.
     fn count(&mut self, key: Pin, call: &'static str, now: Instant) -> Option<Line> {
         if self.since.is_none_or(|since| now.duration_since(since) >= WINDOW) {
             *self = Self { since: Some(now), ..Self::default() };

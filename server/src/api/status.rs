@@ -61,8 +61,8 @@ fn membership_status(error: &MembershipError) -> Status {
     with_reason(code, error.to_string(), reason_code)
 }
 
-/// Converts the error of a read that no quorum confirmed to `UNAVAILABLE`, so that the client tries
-/// another server.
+/// Converts a failed linearizable read to an `UNAVAILABLE` status, so that the client tries another
+/// server.
 pub fn read_status(error: &ReadError) -> Status {
     let reason_code = match error {
         ReadError::NotLeader { .. } => "NotLeader",
@@ -122,7 +122,7 @@ pub fn refusal_status(refusal: &Refusal) -> Status {
     with_reason(code, refusal.to_string(), refusal.reason_code())
 }
 
-/// Converts an error from issuing a certificate or sealing a payload to a gRPC status.
+/// Converts a certificate signing or payload encryption error to a gRPC status.
 pub fn signing_status(error: SignError) -> Status {
     match error {
         SignError::Refused(refusal) => refusal_status(&refusal),
@@ -136,8 +136,8 @@ pub fn signing_status(error: SignError) -> Status {
     }
 }
 
-/// Returns the `ABORTED` status that ends a node's stream when a newer stream or agent of the same
-/// node takes over.
+/// Returns the `ABORTED` status for a node's gRPC stream that a newer one has replaced. `by` names
+/// the replacement in the message, such as "stream" or "agent".
 pub fn superseded(by: &str) -> Status {
     with_reason(Code::Aborted, format!("another {by} of this node has taken over"), "TakenOver")
 }

@@ -9,19 +9,19 @@ use tokio::{sync::mpsc, time::sleep};
 use crate::{clusters::renew_ca_certificates, context::Server, peers::Peer, store::StateStore};
 use crate::{fleet::data_keys::reseal, servers::raft_group};
 
-/// The interval between checks that the CA certificates of uninitialised clusters are still valid.
-/// It is shorter than the time that a new machine takes to reach `kubeadm init`.
+/// The interval between checks that the CA certificates of uninitialised clusters are valid. A bad
+/// certificate is thus reissued before a newly booted machine runs `kubeadm init`.
 const CA_CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// The minimum interval between reports that a second process is using a server's identity. That
-/// process's supervisor keeps restarting it, so the reports would otherwise repeat.
+/// The minimum interval between reports of a cloned server (a second process with the same
+/// identity). It stops a clone in a restart loop from flooding the log.
 const CLONE_REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// The interval between checks that the leader has a quorum.
 const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a voter may go without responding before it no longer counts towards the quorum. Voters
 /// normally respond several times a second.
 const VOTER_SILENCE_MAX_MS: u64 = 1_000;
-/// The retry interval for re-encrypting the data keys after the seal key has changed. A retry needs
-/// a Raft leader, so a shorter interval would not help.
+/// The interval between attempts to re-encrypt the fleet's data keys with this server's new seal
+/// key.
 const RESEAL_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// The retry interval for saving a Raft snapshot, which may have failed because the disk is full.
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(30);
@@ -40,8 +40,8 @@ pub(super) async fn renew_unused_cluster_cas(server: Server) {
     server.store.while_leading(|store| lead(Server { store, ..server.clone() })).await;
 }
 
-/// Logs and records processes that claim the identity of a running server, for example on a cloned
-/// machine. They are already rejected, but an administrator should be informed.
+/// Logs an error and records an event when a cloned server is detected. A clone is a second process
+/// that uses the identity of a running server.
 pub(super) async fn report_clones(store: StateStore, mut seen: mpsc::Receiver<(u64, Peer)>) {
     while let Some((server, Peer { address })) = seen.recv().await {
         tracing::error!(
@@ -70,9 +70,8 @@ pub(super) async fn monitor_quorum(server: Server) {
     }
 }
 
-/// Saves a Raft snapshot as soon as the schema version of the replicated state changes. Later
-/// Muster releases then never replay log entries from the old schema version, and can drop support
-/// for it.
+/// Saves a Raft snapshot whenever the schema version of the replicated state changes. This way,
+/// later Muster releases never have to replay log entries of the old version.
 pub(super) async fn snapshot_on_version_change(server: Server) {
     let mut watch = server.store.watch(|change| *change == Change::Fleet);
     // Start from the default, not the current version: the server may have stopped before that
@@ -96,8 +95,8 @@ pub(super) async fn snapshot_on_version_change(server: Server) {
     }
 }
 
-/// Re-wraps this server's data keys in the state after its seal key has changed, and logs when that
-/// is done. Does nothing unless `seal.previous` is set.
+/// Re-encrypts this server's copies of the fleet's data keys with its new seal key, retrying until
+/// it succeeds. Does nothing unless `seal.previous` is configured.
 pub(super) async fn reseal(server: Server) {
     while server.keyring.own().before.is_some() {
         match reseal::replace_copies(&server).await {

@@ -95,9 +95,8 @@ impl LocalIdentity {
 
     /// Issues a new certificate for this server's existing key, stores it and starts using it.
     ///
-    /// If the current certificate is not due for renewal, the new one gets the same validity period
-    /// instead of starting at `now_ms`. A freshly booted machine may have a wrong clock, and peers
-    /// would reject a certificate that is not valid yet.
+    /// The new certificate keeps the old validity period unless renewal is due. This guards against
+    /// a wrong clock just after boot.
     ///
     /// # Errors
     /// Fails if the certificate cannot be signed or stored. The old one then stays in use.
@@ -114,8 +113,8 @@ impl LocalIdentity {
         self.adopt(|membership| membership.chain = chain)
     }
 
-    /// Returns whether the current certificate is a voter's, was issued by these CAs, and is in the
-    /// first two thirds of its lifetime.
+    /// Returns whether this server can keep its certificate. The certificate must be a voter
+    /// certificate issued by `pki`, and must not be due for renewal.
     pub(super) fn is_current(&self, pki: &FleetPki, now_ms: u64) -> bool {
         let (peer, above) = (self.0.cell.peer(), pki.issuer_chain(Role::Server));
         let chains_to_ca =
@@ -136,8 +135,7 @@ impl LocalIdentity {
         })
     }
 
-    /// Returns whether this server's certificate was issued by the intermediate CA for servers in
-    /// `anchors`.
+    /// Returns whether this server's certificate was issued by the server CA in `anchors`.
     fn is_issued_by(&self, anchors: &FleetAnchors) -> bool {
         let issuer = self.membership().ok().and_then(|membership| membership.chain().into_iter().nth(1));
         issuer.as_ref() == Some(anchors.intermediate(Role::Server))
@@ -156,9 +154,8 @@ impl LocalIdentity {
         self.change(|membership| membership.servers = servers)
     }
 
-    /// Renews the certificate of a server that has no CA keys: after two thirds of its lifetime,
-    /// after expiry, or after a CA rotation. This task may start before the peers have allowed this
-    /// server into the Raft group.
+    /// Runs the certificate renewal loop of a server that has no CA keys. Renews after two thirds
+    /// of the certificate's lifetime, or after a CA rotation.
     pub(super) async fn renew(self, server: Server) {
         loop {
             let (peer, now_ms) = (self.0.cell.peer(), server.store.clock_ms());
@@ -184,8 +181,8 @@ impl LocalIdentity {
         }
     }
 
-    /// Requests a new certificate from the other servers through the protocol of `muster server
-    /// join`, which works even if the current certificate has expired.
+    /// Requests a new certificate from another server. Uses the same RPC as `muster server join`,
+    /// so it works even if the current certificate has expired.
     async fn request_renewal(&self, server: &Server) -> anyhow::Result<()> {
         let applicant = Applicant {
             pin: server.anchors.get().pin(),
@@ -243,8 +240,7 @@ impl LocalIdentity {
     }
 }
 
-/// Issues this server's certificate. Only voters get the CA keys, so it is always a voter's
-/// certificate.
+/// Issues a voter certificate for this server, signed by the fleet's CA.
 fn certify(
     config: &Config,
     key: &IdentityKey,
@@ -256,8 +252,8 @@ fn certify(
     Ok(pki.certify(&key.request()?, &terms, now_ms)?.chain)
 }
 
-/// Returns the SANs for this server's certificate: the advertised host, and the host of the kubeadm
-/// discovery endpoint unless that endpoint is configured with its own certificate.
+/// Returns the SANs for this server's certificate. They always include the advertised host. They
+/// also include the discovery listener's host if that listener uses this certificate.
 fn names(config: &Config) -> Vec<String> {
     let mut names = vec![config.server.advertised_host()];
     let discovery = config.discovery.authority(&config.server).filter(|_| config.discovery.files().is_none());

@@ -18,22 +18,21 @@ use crate::{
 
 /// The interval of the health loop.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The number of nodes that adds 1 second to the interval between node metrics scans, so that
-/// larger fleets are scanned less often.
+/// The number of nodes that the metrics scan covers per second. A larger fleet is scanned less
+/// often.
 const NODES_PER_SCAN_SECOND: usize = 1_000;
 /// The maximum interval between node scans, in seconds. Prometheus usually scrapes every 15
 /// seconds.
 const SCAN_INTERVAL_MAX_S: usize = 5;
-/// The maximum number of entries by which the state may lag behind the log before this server
-/// counts as stale.
+/// The maximum number of Raft log entries that may be waiting to be applied. Above this, the
+/// readiness check fails.
 const LAG_MAX: u64 = 1_000;
 
-/// The maximum offset between this server's clock and the other voters' clocks before the clock
-/// health check fails, in milliseconds. Certificates are backdated by 5 minutes, so a server that
-/// is more than 5 minutes behind would reject newly issued ones.
+/// The clock skew from the other voters at which the clock health check fails, in milliseconds. It
+/// is less than the 5 minutes by which certificates are backdated.
 const CLOCK_OFF_MAX_MS: u64 = 4 * 60 * 1000;
 
-/// The startup progress, as input for health checks and metrics.
+/// A shared record of how far server startup has progressed. Health checks and metrics read it.
 #[derive(Clone)]
 pub(super) struct Stage(watch::Sender<HealthInputs>);
 
@@ -45,8 +44,7 @@ struct HealthInputs {
     store: Option<StateStore>,
     /// This server's certificate, once it is known.
     own_identity: Option<Arc<IdentityCell>>,
-    /// Whether the server is serving: it has passed its peers' startup checks and its state has
-    /// caught up.
+    /// Whether the server has finished starting and is serving clients.
     serves: bool,
 }
 

@@ -18,15 +18,17 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use crate::{context::Server, identity::keys::IdentityKey};
 
-/// Manages the administrator credentials that the CLI uses on this server's host, and issues their
-/// certificate on demand.
+/// Manages the administrator credentials that the CLI uses on this server's host.
 ///
-/// The root user of a voter's host may always administer the fleet, so the server registers a
-/// Muster user for it and records an event. To replace that user's key, delete the key file. If the
-/// user was revoked, truncate the key file instead: this requests a new key and restores the user.
+/// Root on a voter's host may always administer the fleet, so the server registers a Muster user
+/// for the host.
+///
+/// To replace that user's key, delete the key file. To restore the user after revocation, truncate
+/// the key file.
 pub struct FirstContext<'a> {
     server: &'a Server,
-    /// The user's name and key fingerprint, once the files are written.
+    /// The name and key fingerprint of this host's CLI user. `None` until the credential files are
+    /// written.
     written: Mutex<Option<(String, Digest)>>,
 }
 
@@ -36,13 +38,14 @@ impl<'a> FirstContext<'a> {
         server.keys().is_ok().then_some(Self { server, written: Mutex::default() })
     }
 
-    /// Writes the certificate, the key (mode 0600) and the CLI context `name`. The context uses
-    /// relative paths, so that the directory can be copied. If the context exists, its server list
-    /// is updated and its certificate is renewed when due. A context that refers to another fleet
-    /// or other credentials is not modified.
+    /// Writes the CLI context `name` to the file `config`, with its certificate and key (mode 0600)
+    /// in the same directory.
+    ///
+    /// If the context already exists, updates its server list and renews its certificate when due.
     ///
     /// # Errors
-    /// Fails if the context name is taken or a file cannot be written.
+    /// Fails if a file cannot be written, or if an existing context of that name uses another fleet
+    /// or other credentials.
     pub fn write(&self, config: &Path, name: &str) -> anyhow::Result<()> {
         let server = self.server;
         let directory = config.parent().context("the configuration file has no parent directory")?;
@@ -98,8 +101,8 @@ impl<'a> FirstContext<'a> {
         self.server.store.read(revoked)
     }
 
-    /// Returns whether the user `name` was created for the host of a server that has since been
-    /// removed.
+    /// Returns whether `name` is the administrator user of a removed server. Such a user is created
+    /// automatically for the CLI on a server's host.
     fn belongs_to_removed_server(&self, name: &str) -> bool {
         let server = name.strip_prefix(HOST_USER_PREFIX).and_then(|id| id.parse::<u64>().ok());
         let is_removed = |state: &State| Some(state.servers.get(&server?)?.approval_status.is_removed());

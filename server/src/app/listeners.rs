@@ -35,28 +35,26 @@ use crate::{
     web::certificate::WebCertificate,
 };
 
-/// Limits for unapproved machines. A whole rack behind one address may boot at once and wait hours
-/// for approval.
+/// Connection limits for the enrolment listener. They are high because many machines may share one
+/// IP address and wait hours for approval.
 const ENROLMENT: Limits = Limits { connections: 16_000, per_network: 2_048, idle: Some(IDLE_MAX) };
-/// Connection limits for the node listener. Each agent has 1 connection, or 2 while it renews its
-/// certificate. Up to 4,000 nodes may share one IP address, but one address cannot use up the total
-/// limit.
+/// Connection limits for the listener that agents use. The per-address limit allows 4,000 nodes
+/// behind one IP address, with 2 connections each.
 const NODES: Limits = Limits { connections: 24_000, per_network: 8_000, idle: Some(IDLE_MAX) };
 /// Connection limits for the admin API, whose clients are users and CI pipelines.
 const USERS: Limits = Limits { connections: 512, per_network: 256, idle: Some(IDLE_MAX) };
-/// Limits for agentless machines, which each fetch one file within seconds. A rack may share one
-/// address.
+/// Connection limits for the listener that serves kubeadm discovery files. Many machines may share
+/// one IP address.
 const DISCOVERY: Limits = Limits { connections: 4_096, per_network: 512, idle: None };
-/// Limits for browsers, which each open several connections. A site may share one address.
+/// Connection limits for the web dashboard. Each browser opens several connections, and many
+/// browsers may share one IP address.
 const BROWSERS: Limits = Limits { connections: 512, per_network: 128, idle: None };
-/// The idle timeout for a connection without an active call. Clients connect only when they have a
-/// request, and agents and watches keep a call open.
+/// The time after which a connection with no RPC in progress is closed.
 const IDLE_MAX: Duration = Duration::from_secs(15);
-/// The maximum size of a message from an unapproved machine. Its facts and CSR may total 24 KiB,
-/// and its signatures and keys need less than 1 KiB.
+/// The maximum size of an enrolment message, in bytes. It allows 24 KiB for the machine's hardware
+/// facts and CSR, plus signatures and keys.
 const ENROLMENT_MESSAGE_MAX: usize = 32 * 1024;
-/// The maximum message size from agents. It is many times the size of a CSR, facts or a batch of
-/// log lines.
+/// The maximum size of a message from an agent, in bytes. It is far larger than any normal message.
 const FROM_AGENTS_MAX: usize = 256 * 1024;
 /// The maximum size of a message from a user. It fits an imported PKI, and a cluster file that
 /// lists thousands of nodes.
@@ -116,9 +114,10 @@ pub(super) struct Listen<'a> {
 }
 
 impl Listen<'_> {
-    /// Starts the admin API listener. Most calls wait for the `serves` token, which is cancelled to
-    /// signal that the server is ready. The returned future completes when the listener has
-    /// drained.
+    /// Starts the admin API listener. The returned future completes when the listener has drained.
+    ///
+    /// Most RPCs block until the server is ready. The caller signals readiness by cancelling
+    /// `serves`.
     pub(super) fn to_users(
         &self,
         socket: TcpListener,

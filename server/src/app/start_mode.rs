@@ -1,6 +1,5 @@
-//! Determines whether this server creates a new fleet or resumes as a member. It reads the data
-//! directory, and the marker file that shows whether this host has run a server before. Has no side
-//! effects.
+//! Determines whether this server creates a new fleet or resumes as a member. The decision uses the
+//! data directory and a marker file, which records that this host has run a server before.
 
 use std::{num::NonZeroU64, path::Path};
 
@@ -36,8 +35,8 @@ impl Start {
         }
     }
 
-    /// Returns whether this is the server's first start. Only then may a seal key be generated,
-    /// because nothing is encrypted with one yet.
+    /// Returns whether this is the server's first start. A seal key may be generated only on the
+    /// first start.
     pub(super) const fn is_first(&self) -> bool {
         matches!(self, Self::Found)
     }
@@ -55,7 +54,8 @@ pub(super) fn detect(config: &Config) -> anyhow::Result<Start> {
     Ok(start)
 }
 
-/// The paths of the data directory and the marker file, for use in startup error messages.
+/// The paths shown in startup error messages: the data directory, and the marker file that records
+/// that this host has run a server.
 #[derive(Clone, Copy)]
 struct DataPaths<'a> {
     data_dir: &'a Path,

@@ -11,19 +11,20 @@ use tokio::{sync::watch, time::Instant};
 use super::{certificate::LocalIdentity, threads::StopReason};
 use crate::{context::Server, identity::KnownServer};
 
-/// The interval between checks of whether this server has been removed. Polling is needed because
-/// the server leaves the Raft membership only after the replicated state marks it as removed, and
-/// that later change sends no notification.
+/// The interval at which this server polls for its own removal from the Raft group. Raft membership
+/// changes send no notification.
 const TICK: Duration = Duration::from_secs(1);
-/// The time without a leader after which a removed voter assumes that its vote is no longer needed,
-/// and stops.
+/// How long a voter that is marked as removed waits without a Raft leader before it shuts down.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Watches the state until the future is dropped or the server is removed.
+/// Watches the replicated state and applies changes to this server. Returns when the server is
+/// removed.
 ///
-/// Signals `reverify`, so that peer certificates are checked again, once at the start and whenever
-/// the fleet's CAs or server keys change. Call this only after the state has caught up: with
-/// outdated CAs, this server could reject the leader's connection.
+/// Signals `reverify` at the start and whenever the fleet's CAs or server keys change, so that peer
+/// certificates are verified again.
+///
+/// Call this only after the state has caught up. Outdated CAs could make this server reject the
+/// leader.
 pub(super) async fn run(
     server: Server,
     own: LocalIdentity,
@@ -54,9 +55,8 @@ pub(super) async fn run(
     }
 }
 
-/// Keeps this server's certificate valid while it waits for its peers at startup. Never returns. If
-/// the clock was wrong, peers may reject this server until the certificate is reissued with the
-/// corrected time.
+/// Reissues this server's certificate as needed while the server waits for its peers at startup.
+/// This replaces a certificate that was issued while the clock was wrong. Never returns.
 pub(super) async fn keep_certificate(server: &Server, own: &LocalIdentity) {
     loop {
         tokio::time::sleep(TICK).await;
@@ -64,9 +64,8 @@ pub(super) async fn keep_certificate(server: &Server, own: &LocalIdentity) {
     }
 }
 
-/// Loads the fleet's data keys and CA keys from the replicated state, if this server has received
-/// new ones. The server then issues itself a voter certificate, which the leader requires before it
-/// promotes the server.
+/// Loads the fleet's data keys and CA keys from the replicated state, if this server has access to
+/// them. Then issues this server a voter certificate if it needs one.
 pub(super) fn load_keys(server: &Server, own: &LocalIdentity) {
     let Some(fleet) = server.store.read(|state| state.fleet.clone()) else { return };
     server.refresh_trust_anchors();

@@ -1,6 +1,5 @@
-//! The server's second Tokio runtime (the work threads), and the signal that stops the server. The
-//! main runtime runs only the Raft log and peer connections; everything else runs on the work
-//! threads.
+//! The Tokio runtime for client requests and background tasks, and the signal that stops the
+//! server. Raft and peer connections run separately, on the main runtime.
 
 use std::{io, thread, time::Duration};
 

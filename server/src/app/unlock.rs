@@ -56,8 +56,8 @@ pub(super) async fn wait(
     }
 }
 
-/// Tries once to decrypt this server's private keys. Returns `Ok(Err(..))` with `start` and the
-/// error if the caller should retry, and `Err` if retrying cannot help.
+/// Makes one attempt to decrypt this server's private keys. The inner `Err` is a retryable failure
+/// and hands `start` back to the caller. The outer `Err` is fatal.
 fn unlock(
     config: &Config,
     start: Start,

@@ -91,8 +91,8 @@ fn page(state: &State, after: u64) -> Vec<AuditRecord> {
     state.audit.latest.range(first..).take(PAGE).cloned().collect()
 }
 
-/// Checks whether the state has a different record at `last`'s sequence number. If so, the on-disk
-/// log belongs to another fleet, or to a history that was abandoned after a loss of quorum.
+/// Returns whether the on-disk audit log conflicts with the replicated state. `last` is the newest
+/// record on disk. They conflict if the state has a different record with the same sequence number.
 fn has_diverged(state: &State, last: Option<&AuditRecord>) -> bool {
     let Some(last) = last else { return false };
     let at = state.audit.latest.binary_search_by_key(&last.sequence, |record| record.sequence);

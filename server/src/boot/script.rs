@@ -7,8 +7,7 @@ use muster_common::boot::ipxe;
 
 use crate::config::BootProfile;
 
-/// Maximum length of each query parameter, in bytes. A DHCP option holds 255 bytes, and an iPXE
-/// file name a few thousand.
+/// Maximum length of each query parameter of the iPXE script URL, in bytes.
 const BYTES_MAX: usize = 1024;
 
 /// Query parameters of `/boot/ipxe`: a custom kernel, initrds and extra kernel arguments.
@@ -41,8 +40,8 @@ impl FromIterator<(String, String)> for ScriptQuery {
     }
 }
 
-/// Query parameters describing the machine, which the iPXE scripts of other provisioning tools add
-/// when they chain-load this one. They are accepted and ignored.
+/// Query parameters that are accepted and ignored. Other provisioning tools add them when they
+/// chain-load Muster's iPXE script.
 const IGNORED_PARAMS: [&str; 10] =
     ["arch", "asset", "buildarch", "domain", "hostname", "ip", "mac", "platform", "serial", "uuid"];
 
@@ -65,9 +64,10 @@ pub(super) struct Script {
 }
 
 impl Script {
-    /// Renders a script that boots the configured kernel and initrds together with the agent. A
-    /// query with a kernel or initrd replaces `profile`. A query with only arguments appends them
-    /// to the profile's.
+    /// Renders an iPXE script that boots a kernel and initrds together with the agent.
+    ///
+    /// Uses `profile` unless `query` names a kernel or initrd. Kernel arguments in `query` are
+    /// always appended.
     ///
     /// # Errors
     /// Returns a message for the user if the query is invalid, or if the kernel or initrd is

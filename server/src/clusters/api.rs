@@ -51,11 +51,10 @@ pub(crate) async fn create(server: &Server, mut request: Request<CreateClusterRe
 /// A cluster's manifest files, as pairs of file name and content.
 type Files = Vec<(String, Zeroizing<String>)>;
 
-/// Moves the manifest contents out of an API request, so that the request's digest does not cover
-/// them.
+/// Removes the manifest contents from an API request and returns them.
 ///
-/// The digest is stored unencrypted. If it covered the contents, an attacker with a voter's disk
-/// could brute-force passwords in the manifests' Secrets.
+/// This keeps them out of the request's hash, which is stored unencrypted. An attacker could
+/// otherwise use the hash to brute-force passwords in the manifests.
 fn take_contents(manifest_files: Option<&mut ManifestFiles>) -> Option<Files> {
     let files = manifest_files?.files.iter_mut();
     Some(files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect())
@@ -102,11 +101,10 @@ pub(crate) async fn apply(
     }))
 }
 
-/// Checks whether `spec` changes the control-plane endpoint of a running cluster. If it does, fails
-/// unless the cluster already uses the new endpoint.
+/// Returns whether `spec` changes the control-plane endpoint of a running cluster.
 ///
-/// Joining machines connect to the stored endpoint, so it must not change before the cluster has
-/// been reconfigured.
+/// Fails if the cluster does not use the new endpoint yet, because joining machines would be unable
+/// to connect to it.
 async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
     // An invalid endpoint is rejected later, when the whole spec is validated.
     let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };

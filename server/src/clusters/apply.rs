@@ -53,14 +53,14 @@ pub struct ApplyClusterParams {
     pub tokens: NodeTokens,
     /// Whether to run all checks without changing anything.
     pub dry_run: bool,
-    /// Whether to apply the spec even if it invalidates enrolment tokens that are still usable, or
-    /// evicts Pods.
+    /// Whether to apply the spec even if doing so would evict Pods or invalidate usable enrolment
+    /// tokens.
     pub force: bool,
-    /// Whether the running cluster was verified to already use the control-plane endpoint in the
-    /// spec.
+    /// Whether Muster has verified that the running cluster already uses the spec's new
+    /// control-plane endpoint.
     pub endpoint_confirmed: bool,
-    /// Whether the user has already reconfigured the running cluster by hand. Settings that Muster
-    /// cannot roll out are then recorded instead of rejected.
+    /// Whether the user has already made the changes to the running cluster by hand. If so, Muster
+    /// accepts changes that it cannot roll out itself.
     pub already_applied: bool,
 }
 
@@ -116,8 +116,8 @@ fn warnings(server: &Server, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<
     warnings.iter().map(|warning| format!("warning: {warning}")).collect()
 }
 
-/// Returns a warning for the user if there are still valid `kubeadm join` commands, which contain
-/// the cluster's old control-plane endpoint.
+/// Returns a warning if unexpired `kubeadm join` commands still point to the cluster's old
+/// control-plane endpoint.
 fn stale_join_commands_note(state: &State, cluster: &ClusterId) -> Option<String> {
     let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state.is_wanted());
     let lines = tokens.filter(|token| token.purpose.join_command_name().is_some());
@@ -126,8 +126,8 @@ fn stale_join_commands_note(state: &State, cluster: &ClusterId) -> Option<String
         .then(|| format!("existing join commands use the old endpoint; print them again for {}", names.join(", ")))
 }
 
-/// Returns a note if another cluster has the same endpoint, which usually means that the cluster
-/// was renamed in its file.
+/// Returns a warning if an existing cluster already uses `endpoint`. This usually means that the
+/// user renamed the cluster in its spec file.
 fn duplicate_endpoint_note(state: &State, endpoint: &str) -> Option<String> {
     let mut same_endpoint = state.clusters.values().filter(|cluster| cluster.spec.kubernetes.endpoint == endpoint);
     let other = &same_endpoint.next()?.spec.name;

@@ -44,8 +44,9 @@ pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCr
         .map(LinkCredential::Certificate))
 }
 
-/// Issues a 5-minute administrator certificate and logs its `purpose`. Without the CA key, returns
-/// the kubeconfig's credentials, if any.
+/// Issues a `system:masters` client certificate that is valid for 5 minutes, and logs `purpose`.
+/// Falls back to the imported kubeconfig's credentials if Muster does not have the cluster's CA
+/// key.
 ///
 /// # Errors
 /// Returns the same errors as [`issue`].
@@ -62,8 +63,8 @@ pub fn issue_for_administrator(
     Ok(Some(LinkCredential::Certificate(identity)))
 }
 
-/// Issues a 1-hour client certificate for the cluster's etcd, which accepts any certificate from
-/// its CA. It is held in memory only. Returns `None` if Muster does not have the etcd CA key.
+/// Issues an etcd client certificate that is valid for 1 hour and is kept only in memory. Returns
+/// `None` if Muster does not have the cluster's etcd CA key.
 ///
 /// # Errors
 /// Returns an error if this server has no data keys, or the stored etcd CA is invalid.

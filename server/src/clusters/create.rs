@@ -33,7 +33,8 @@ pub struct ImportedCluster {
     pub files: PkiFiles,
     /// Credentials for the cluster's Kubernetes API.
     pub kubeconfig: Option<Kubeconfig>,
-    /// The reason control planes cannot be added to the cluster, or empty if they can.
+    /// The reason why control-plane nodes cannot be added to the imported cluster. Empty if they
+    /// can be added.
     pub workers_only: String,
 }
 
@@ -47,8 +48,8 @@ impl Drop for PkiFiles {
     }
 }
 
-/// Creates the cluster's record, with a PKI, a certificate key and a first bootstrap token. A retry
-/// returns the cluster from the first request and discards the newly generated secrets.
+/// Creates a cluster's record, with its PKI, kubeadm certificate key and first bootstrap token. A
+/// retried request returns the cluster that was already created.
 pub async fn run(
     server: &Server,
     request: Request,

@@ -22,8 +22,7 @@ use crate::{
 
 /// A request to import an existing cluster.
 pub struct Import {
-    /// The user's spec. If it has no pools, a worker pool is added, plus a control plane pool if
-    /// control planes can join.
+    /// The cluster spec that the user supplied. Default pools are added if it has none.
     pub spec: ClusterSpec,
     /// The cluster's PKI files. May be empty.
     pub files: PkiFiles,
@@ -33,13 +32,13 @@ pub struct Import {
     pub found: Option<Survey>,
 }
 
-/// Hint on how to enable control plane joins for a cluster imported as workers-only.
+/// A hint that tells the user how to allow control-plane nodes to join an imported cluster that
+/// accepts only workers.
 const REIMPORT_HINT: &str = "to add control planes after fixing that, delete the cluster in Muster and import it again, ideally before \
      machines join";
 
-/// Creates the record of an imported cluster. Returns its ID and notes for the user about the
-/// cluster's current state. The notes are not stored, because Muster would not notice when their
-/// causes are fixed.
+/// Creates the record of an imported cluster. Returns its ID and messages for the user about the
+/// cluster's current state. The messages are not stored.
 ///
 /// # Errors
 /// Fails if the cluster was not created by kubeadm, the PKI and kubeconfig do not match, or the
@@ -73,7 +72,8 @@ pub async fn run(
     Ok((id, notes))
 }
 
-/// Fills in missing spec fields from the cluster, and rejects fields that contradict it.
+/// Fills in the empty fields of `spec` from the running cluster's configuration. Fails if a field
+/// that is set differs from that configuration.
 fn merge_cluster_config(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Result<(), OperationError> {
     let differs = |field: &str, own: &str, theirs: &str| {
         OperationError::invalid(field, format!("is {own:?} here, but {theirs:?} in the cluster: omit it"))
@@ -122,7 +122,8 @@ fn is_same(own: &str, theirs: &str) -> bool {
     own == theirs || parse(own).zip(parse(theirs)).is_some_and(|(own, theirs)| own.is_same_release(&theirs))
 }
 
-/// Determines whether control planes can be added to the cluster, given the imported PKI files.
+/// Determines whether the imported PKI files are sufficient to add control-plane nodes to the
+/// cluster.
 fn assess_control_plane_support(files: &PkiFiles, found: &Survey, spec: &ClusterSpec) -> CompatibilityReport {
     let has_keys = files.0.contains_key(file::SA_KEY);
     let mut verdict = found.verdict(has_keys);
@@ -167,9 +168,11 @@ fn ca(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationErro
     Err(OperationError::invalid("kubeconfig", problem))
 }
 
-/// Returns the default pools of an imported cluster. Every machine needs manual approval. New
-/// control planes receive the PKI directly from Muster, so that no further copy of the keys is
-/// stored in the cluster.
+/// Returns the default pools of an imported cluster: a worker pool and, if `control_planes` is set,
+/// a control-plane pool. Both require manual approval of each machine.
+///
+/// New control-plane nodes get the PKI directly from Muster, so no keys are uploaded to the
+/// cluster.
 fn pools(control_planes: bool) -> Vec<Pool> {
     let pool = |role: Role| Pool {
         certificates: if role == Role::ControlPlane { Certificates::Direct } else { Certificates::default() },

@@ -40,8 +40,8 @@ pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<ValidatedM
 }
 
 impl ValidatedManifests {
-    /// Returns a one-line summary of how these manifests differ from the cluster's, without their
-    /// content, or `None` if they are equal.
+    /// Compares these manifests with the cluster's stored ones. Returns a one-line summary of the
+    /// changes, or `None` if there are none. The summary never includes manifest content.
     fn change(&self, server: &Server, cluster: &Cluster) -> anyhow::Result<Option<String>> {
         let list = |files: &[String]| if files.is_empty() { "(none)".to_owned() } else { files.join(", ") };
         let before = cluster.manifests().map_or(&[][..], |manifests| &manifests.files);
@@ -75,8 +75,8 @@ impl ValidatedManifests {
         Ok(Some(change))
     }
 
-    /// Stores the manifests once the cluster spec that came with them has been applied, and adds
-    /// the change to `applied`. A dry run stores nothing.
+    /// Stores the manifests, except in a dry run, and adds a summary of the change to `applied`.
+    /// Call this after applying the cluster spec.
     ///
     /// # Errors
     /// Returns the same errors as [`ValidatedManifests::store`].

@@ -32,8 +32,8 @@ pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
     Ok(())
 }
 
-/// Runs cross-field validation on a spec. `running` is the stored spec of an initialised cluster.
-/// Conflicts that already exist in `running` are not reported.
+/// Checks that the fields of a spec do not conflict with each other. For an initialised cluster,
+/// `running` is the stored spec, and conflicts that it already has are ignored.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] with all conflicts in one message.
@@ -45,9 +45,8 @@ pub fn check_cross_field(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> R
     Err(OperationError::invalid(&first.field, all.join(". ")))
 }
 
-/// Returns warnings about a spec's values, including subnets that overlap known addresses. The
-/// addresses checked are those of the cluster's nodes, the servers and, for an uninitialised
-/// cluster, unassigned machines.
+/// Returns warnings about questionable values in a cluster spec. An example is a subnet that
+/// contains the address of a known machine or Muster server.
 pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
     let own = || id.into_iter().flat_map(|id| state.nodes_of(id));
     let is_new = !id.and_then(|id| state.clusters.get(id)).is_some_and(|cluster| cluster.initialised);
@@ -63,8 +62,8 @@ pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>)
     warnings
 }
 
-/// Returns warnings about a cluster, such as expiring certificates, unverified discovery or an
-/// untested Kubernetes version.
+/// Returns warnings about a cluster, for example that a CA certificate expires soon or that the
+/// Kubernetes version is untested.
 pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     const SOON_MS: u64 = muster_secrets::pki::EXPIRES_SOON_MS;
     let mut warnings = Vec::new();
@@ -149,7 +148,8 @@ fn shared_cas(cluster: &Cluster) -> impl Iterator<Item = String> + '_ {
     shared.map(|(one, other, risk)| format!("{one} and {other} share a CA: {risk}"))
 }
 
-/// How long before a kubeconfig's client certificate expires Muster starts to warn about it.
+/// The remaining lifetime at which Muster starts to warn that a kubeconfig's client certificate
+/// will expire, in milliseconds.
 const CREDENTIALS_SOON_MS: u64 = 30 * 86_400_000;
 
 fn credentials_warning(cluster: &Cluster, now_ms: u64) -> Option<String> {

@@ -22,8 +22,8 @@ pub(super) fn loopback(listen: IpAddr) -> IpAddr {
     if listen.is_ipv4() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { IpAddr::V6(std::net::Ipv6Addr::LOCALHOST) }
 }
 
-/// Returns the source address of the default route. It connects a UDP socket to an address reserved
-/// for documentation, which sends nothing but makes the kernel choose a source address.
+/// Returns the source address of the default route. The kernel selects it when a UDP socket is
+/// connected; no packet is sent.
 pub(super) fn outward_address(listen: IpAddr) -> Option<IpAddr> {
     let target = if listen.is_ipv4() { "192.0.2.1:9" } else { "[2001:db8::1]:9" };
     let socket = std::net::UdpSocket::bind(SocketAddr::new(listen, 0)).ok()?;

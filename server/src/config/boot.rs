@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// The maximum length of `args`. The kernel command line is limited to 2,048 bytes, and Muster's
-/// own arguments need the rest.
+/// The maximum length of the configured kernel arguments, in bytes. It leaves room for Muster's own
+/// arguments in the 2,048-byte kernel command line.
 const ARGS_MAX: usize = 1536;
 
 /// The `[boot]` section, which configures network boot.
@@ -16,8 +16,8 @@ pub struct Boot {
     /// The directory with the boot files of this Muster release, as installed by its package. It
     /// may be missing.
     pub files: PathBuf,
-    /// The `HOST:PORT` of every voter's HTTP listener, as written into boot scripts. Defaults to
-    /// the enrolment hosts with this server's HTTP port.
+    /// The addresses (`HOST:PORT`) from which machines download boot files. By default, each
+    /// enrolment address is used, with its port replaced by this server's HTTP port.
     pub urls: Vec<String>,
     /// The URL of the kernel that `/boot/ipxe` boots. If empty, the request must name one.
     pub kernel: String,
@@ -51,8 +51,8 @@ impl Default for Boot {
 }
 
 impl Boot {
-    /// Returns the named profile. Without a name, returns the section's top-level settings, which
-    /// may be empty.
+    /// Returns the boot profile called `name`. If `name` is `None`, returns the default profile,
+    /// which is set directly under `[boot]` and may be empty.
     #[must_use]
     pub fn profile(&self, name: Option<&str>) -> Option<BootProfile> {
         let own = || BootProfile { kernel: self.kernel.clone(), initrd: self.initrd.clone(), args: self.args.clone() };

@@ -1,4 +1,4 @@
-//! Settings for the HTTPS listeners, whose clients do not trust the fleet's CAs by default.
+//! Settings for the HTTPS listeners that serve the web dashboard and kubeadm discovery files.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Renders the settings as a file with a comment on each.
+//! Renders the server configuration as TOML, with a comment that explains each setting.
 
 use std::num::NonZeroU64;
 use std::path::PathBuf;

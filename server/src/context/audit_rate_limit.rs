@@ -1,7 +1,7 @@
-//! Rate-limits the audited API calls that any user may make, regardless of role.
+//! Rate-limits API calls that need no special role but write an audit record.
 //!
-//! The limit is needed because the audit log is never truncated. It applies per server and is not
-//! replicated, so that a rejected call adds no Raft log entry.
+//! Without a limit, any user could grow the audit log, which is never truncated. Each server
+//! enforces the limit locally, so a rejected call adds no Raft log entry.
 
 use std::{
     collections::HashMap,
@@ -13,8 +13,7 @@ use parking_lot::Mutex;
 
 /// Maximum burst of audited calls per user. Enough to get certificates for many clusters at once.
 pub const BURST: u32 = 100;
-/// Interval at which a user's rate limit regains one audited call. For comparison, kubectl needs
-/// one certificate per hour for each cluster.
+/// The interval at which each user's rate limiter allows one more audited API call.
 const REFILL: Duration = Duration::from_secs(20);
 
 /// A leaky-bucket rate limiter per user. Each bucket is stored as the time at which it will be

@@ -24,8 +24,8 @@ pub struct Keys {
     pub sealer: Sealer,
     /// The fleet's CAs, which sign certificates.
     pub pki: FleetPki,
-    /// The root CA for which these keys were loaded, and the start time of the CA rotation if one
-    /// was in progress.
+    /// The root CA and the start time of any CA rotation at the time these keys were loaded. Used
+    /// to detect that the keys are outdated.
     of: (Bytes, Option<u64>),
 }
 
@@ -43,7 +43,7 @@ impl Keyring {
         Self { server, own, keys: Arc::new(watch::Sender::new(None)) }
     }
 
-    /// Returns this server's own keys, with which it decrypts its copies of the fleet's data keys.
+    /// Returns this server's private keys, which decrypt the fleet's data keys.
     pub fn own(&self) -> &Arc<OwnKeys> {
         &self.own
     }

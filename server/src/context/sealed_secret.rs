@@ -7,16 +7,16 @@ use zeroize::Zeroizing;
 
 use muster_secrets::seal::{Sealer, SecretContext};
 
-/// Identifies an encrypted secret. The AEAD associated data consists of this value and the secret's
-/// revision, plus the fleet ID, data key version and format.
+/// Identifies an encrypted secret. The value is part of the AEAD associated data, so one secret's
+/// ciphertext cannot be substituted for another's.
 #[derive(Clone, Copy, Debug)]
 pub enum Secret<'a> {
     /// A private key of the fleet's PKI, identified by the role of its CA, such as `root`.
     FleetKey(&'a str),
     /// A private key of a cluster, by kubeadm's file name.
     ClusterKey(&'a ClusterId, &'a str),
-    /// The kubeadm certificate key with which joining control planes decrypt a cluster's uploaded
-    /// certificates.
+    /// A cluster's kubeadm certificate key, which joining control-plane nodes use to decrypt the
+    /// uploaded certificates.
     CertificateKey(&'a ClusterId),
     /// The kubeconfig of an imported cluster.
     Credentials(&'a ClusterId),
@@ -24,7 +24,7 @@ pub enum Secret<'a> {
     BootstrapToken(&'a ClusterId, &'a TokenId),
     /// The manifests of a cluster.
     Manifests(&'a ClusterId),
-    /// The private key of an etcd snapshot, by key ID.
+    /// The private key that decrypts an etcd snapshot, identified by cluster and key ID.
     SnapshotKey(&'a ClusterId, &'a str),
 }
 

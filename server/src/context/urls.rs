@@ -13,8 +13,8 @@ pub const DISCOVERY_PATH: &str = "/discovery/v1/clusters/";
 /// The URL configuration from one server's settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UrlSettings {
-    /// The URL lists that are set explicitly in this server's configuration. They take precedence;
-    /// where a list is empty, the URLs that the servers advertise are used.
+    /// The server URLs that are set explicitly in this server's configuration. A non-empty list
+    /// overrides the URLs that the servers advertise.
     pub configured: Urls,
     /// The URLs of this server's own listeners.
     pub own: Urls,
@@ -27,8 +27,8 @@ pub struct UrlSettings {
 /// The location of the network boot files: the voters' HTTP listeners.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BootLocation {
-    /// Explicitly configured `http://HOST:PORT` URLs. If empty, the enrolment hosts are used with
-    /// this server's port.
+    /// The configured network boot URLs (`http://HOST:PORT`). If empty, they are derived from the
+    /// hosts of the enrolment URLs.
     pub configured: Vec<String>,
     /// The port of this server's HTTP listener.
     pub port: u16,
@@ -65,9 +65,11 @@ impl DiscoveryLocation {
 }
 
 impl UrlSettings {
-    /// Returns the fleet's URLs. Each list comes from the first source that is not empty: the
-    /// settings, all voters in ID order, or this server alone. The URLs of this server (`id`) come
-    /// from its current settings, since its recorded addresses may be outdated.
+    /// Returns the URLs at which clients reach the fleet. Configured URLs take precedence.
+    /// Otherwise, returns the URLs of all voters, or of this server if there are none.
+    ///
+    /// `id` is this server's ID. Its URLs are read from its configuration, because those in the
+    /// state may be outdated.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
         Urls {
             enrolment: self.list(state, id, |urls| &urls.enrolment),
@@ -103,8 +105,7 @@ impl UrlSettings {
     }
 }
 
-/// Checks whether `server` is a voter. A server that is being promoted counts as a voter once it
-/// has a copy of a data key.
+/// Returns whether `server` is recorded as a voter and has received one of the fleet's data keys.
 fn is_voter(state: &State, server: &ServerRecord) -> bool {
     server.approval_status == ServerStatus::Voter && state.holds_any_data_key(server.id)
 }

@@ -51,9 +51,8 @@ impl PlannedAction {
         Self::Propose(Box::new(command.into()))
     }
 
-    /// Reports a job as failed on behalf of its agent, so that it is retried. `attempt` identifies
-    /// which try at joining the job belongs to; it matters only for jobs that are part of a node's
-    /// join or init.
+    /// Returns an action that marks `job` as failed, so that it is retried. `attempt` is the node's
+    /// join attempt number, and is used only for join and init jobs.
     pub(crate) fn fail_job(job: &Job, attempt: u32, cause: Cause, why: &str) -> Self {
         let outcome = JobOutcome::Failed { cause: cause.to_string(), message: why.to_owned(), clean: true };
         Self::propose(Report { attempt, ..Report::new(job.node.clone(), job.id.clone(), outcome) })
@@ -69,7 +68,8 @@ pub struct PlanInput<'a> {
     pub now_ms: u64,
     /// Checks whether a node's agent is connected to a live server.
     pub is_attached: &'a dyn Fn(&Node) -> bool,
-    /// Whether to also run the periodic checks, such as expiry, which scans every token.
+    /// Whether this planning pass also runs the periodic checks, such as the scan for expired
+    /// tokens.
     pub sweeps: bool,
 }
 
@@ -93,11 +93,10 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
     planned
 }
 
-/// Plans to mark as disconnected the agents that were connected to the `lost` (unresponsive)
-/// servers.
+/// Returns actions that mark agents as disconnected if their server is in `lost`, the set of
+/// unresponsive servers.
 ///
-/// Agents that are still alive have already reconnected to another server. Without this, a machine
-/// that failed together with its server would still count as connected.
+/// Without this, an agent that failed together with its server would count as connected forever.
 pub fn end_streams_of_lost_servers(state: &State, lost: &BTreeSet<u64>) -> Vec<PlannedAction> {
     let ended = state.nodes.values().filter_map(|node| {
         let stream = node.attached.filter(|at| lost.contains(&at.server))?;

@@ -20,14 +20,14 @@ use crate::{
     store::{ProposeError, StateStore},
 };
 
-/// The interval between checks for due retries and expiries, which no state change triggers.
+/// The interval at which the planner checks for time-based work, such as retries and expired
+/// tokens.
 const TICK: Duration = Duration::from_secs(1);
 /// How long a server may go without responding before the agents connected to it no longer count as
 /// connected.
 const SILENCE_MAX_MS: u64 = 5_000;
-/// The additional delay, after a server has been unresponsive for `SILENCE_MAX_MS`, before its
-/// agents are recorded as disconnected. The two delays together equal the time that an agent needs
-/// to detect an unresponsive server.
+/// How long a server must stay marked as unresponsive before its agents are recorded as
+/// disconnected. This gives the agents time to reconnect to another server.
 const LOST_AFTER: Duration = Duration::from_secs(25);
 /// The minimum pause between planning passes, so that one pass covers a burst of changes, such as
 /// 1,000 agents connecting.
@@ -35,11 +35,10 @@ const PAUSE_MIN: Duration = Duration::from_millis(5);
 /// The minimum pause after a planning pass, as a multiple of the pass's duration. A pass scans
 /// every node and blocks the state machine, which takes milliseconds with 10,000 nodes.
 const PAUSE_FACTOR: u32 = 10;
-/// The base limit on the pause between planning passes. The pause doubles after each pass that
-/// finds nothing to do, up to this value plus [`PAUSE_PER_NODE`] for each node.
+/// The maximum pause between planning passes while there is nothing to do. [`PAUSE_PER_NODE`] is
+/// added for each node.
 const IDLE_PAUSE_MAX: Duration = Duration::from_millis(40);
-/// The time added to the maximum pause between planning passes for each node in the fleet (0.2 s in
-/// total for 10,000 nodes). After a pass that found work, the pause is half of that total.
+/// The time that each node in the fleet adds to the maximum pause between planning passes.
 const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
 
 /// Runs the controller loop during each Raft term in which this server is the leader.

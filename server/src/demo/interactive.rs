@@ -9,8 +9,8 @@ use rustix::{process::getpgrp, termios::tcgetpgrp};
 
 /// How long the demo waits for its dashboard to be opened.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
-/// Minimum and maximum duration of a kubeadm phase in interactive mode. 11 machines then take about
-/// 45 seconds.
+/// The minimum and maximum duration of a simulated kubeadm phase in interactive mode. Phases are
+/// slowed down so that the user can follow them.
 const SLOW_PHASE: (Duration, Duration) = (Duration::from_millis(1500), Duration::from_millis(2500));
 /// Maximum number of machines for which the demo is slowed down. Larger runs are benchmarks.
 const SLOW_MACHINES_MAX: u32 = 40;

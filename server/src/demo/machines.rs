@@ -33,8 +33,8 @@ const TMPFS_PATH: &str = "/dev/shm";
 /// Generous estimate of the tmpfs space per machine: a handful of files of one page each.
 const MACHINE_BYTES: u64 = 64 * 1024;
 
-/// Creates a private tmpfs directory for the machines' files (a network-booted machine also keeps
-/// them in memory). Returns `None` if there are at most `ON_DISK_MAX` machines or not enough space.
+/// Creates a private tmpfs directory for the simulated machines' files. Returns `None` if the demo
+/// is small enough to use the disk (`ON_DISK_MAX`), or if tmpfs has too little space.
 pub(super) fn directory_in_memory(machines: u32) -> Option<TempDir> {
     let fs_stats = rustix::fs::statvfs(TMPFS_PATH).ok()?;
     let fits = fs_stats.f_bavail.saturating_mul(fs_stats.f_frsize) >= u64::from(machines) * MACHINE_BYTES;
@@ -46,7 +46,8 @@ pub(super) fn directory_in_memory(machines: u32) -> Option<TempDir> {
 /// All simulated machines of a demo.
 pub(super) struct Machines {
     base_dir: PathBuf,
-    /// Random number that keeps the machines of two demos on one fleet distinct.
+    /// A random ID for this demo run. It goes into the hardware facts of each simulated machine, so
+    /// that machines from different runs never look identical.
     simulator: u16,
     all: Vec<Machine>,
     running: JoinSet<anyhow::Result<()>>,

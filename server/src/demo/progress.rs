@@ -1,5 +1,5 @@
-//! Progress output of the demo: a progress bar on a terminal, otherwise a line per change, at most
-//! once per second.
+//! Progress output of the demo. Shows a progress bar on a terminal, and otherwise prints at most
+//! one line per second.
 
 use std::{
     collections::BTreeMap,
@@ -38,8 +38,8 @@ pub(super) struct Progress<'a> {
     pages: Option<&'a DemoPages>,
 }
 
-/// Watches resources of `kind` until `pick` returns a value. `what` describes the awaited
-/// condition, for use in the timeout error.
+/// Watches resources of `kind` and calls `pick` on each update. Returns the first `Some` value that
+/// `pick` produces. If the wait times out, the error reads "waiting for `what`".
 pub(super) async fn watch_until<T>(
     session: &Session,
     kind: Kind,
@@ -87,9 +87,8 @@ impl<'a> Progress<'a> {
         Self { session, cluster, total, started: Instant::now(), phases: Phases::new(), last_printed: None, bar, pages }
     }
 
-    /// Watches the cluster until `reached` returns true for the number of machines in each phase
-    /// and their total. Retries while the servers are unreachable, as they are for about a second
-    /// during a failover.
+    /// Waits until `reached` returns `true`. Its arguments are the number of machines in each phase
+    /// and the total number of machines. Keeps retrying while the servers are unreachable.
     ///
     /// # Errors
     /// Fails if there is no progress for `STALL_TIMEOUT`.

@@ -11,7 +11,7 @@ use muster_proto::admin::v1::Node;
 
 use super::servers::Usage;
 
-/// Maximum number of machines that are listed individually.
+/// Maximum number of machines that the demo's final report lists individually.
 const LISTED_MAX: usize = 40;
 
 /// Measurements of a running demo.
@@ -22,13 +22,14 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Starts the report. `before` is the servers' resource usage so far, or `None` if they do not
-    /// run on this host.
+    /// Starts measuring a demo run. `before` is the servers' resource usage at the start, or `None`
+    /// if the servers run on other hosts.
     pub(super) fn begin(before: Option<Usage>) -> Self {
         Self { started: Instant::now(), before, nothing_lost: None }
     }
 
-    /// Compares the nodes with their records from before the fault.
+    /// Checks that the fault injected by the demo lost no node state. Compares the node records
+    /// from `before` the fault with those from `now`.
     ///
     /// # Errors
     /// Fails if a node is missing, has a different phase history, or had to restart its join.
@@ -100,8 +101,8 @@ fn list(nodes: &[Node]) {
     println!();
 }
 
-/// Returns the milliseconds that each machine spent in each phase, with phases ordered by when they
-/// were first entered.
+/// Returns, for each lifecycle phase, the milliseconds that each machine spent in it. The phases
+/// are in chronological order.
 fn phases(nodes: &[Node]) -> Vec<(String, Vec<u64>)> {
     let (mut spans, mut first): (BTreeMap<&str, Vec<u64>>, BTreeMap<&str, u64>) = Default::default();
     for span in nodes.iter().flat_map(|node| &node.timeline).filter(|span| span.left_unix_ms != 0) {

@@ -62,8 +62,8 @@ fn process_usage(process: &Child) -> Option<Usage> {
     Some(Usage { processor, memory: Some(stat.rss * procfs::page_size()) })
 }
 
-/// A server stopped with SIGSTOP, which looks like lost packets to others. It resumes when this is
-/// dropped.
+/// A guard for a server process that is suspended with SIGSTOP. Dropping the guard resumes the
+/// process.
 pub(super) struct Frozen(Pid);
 
 impl Drop for Frozen {
@@ -117,7 +117,8 @@ impl Servers {
         self.write_full_context(&session, first).await
     }
 
-    /// Starts the first server, which creates the fleet, and waits for the administrator's context.
+    /// Starts the first server, which creates the fleet. Returns the administrator's CLI context
+    /// once the server has written it.
     async fn start_first(&mut self) -> anyhow::Result<Context> {
         self.serve(1)?;
         let file = self.founder_context_file();
@@ -178,8 +179,8 @@ impl Servers {
         self.base_dir.join("config.toml")
     }
 
-    /// Returns the path where the first server writes its CLI context. The server rewrites this
-    /// file whenever another server joins, so the demo keeps its own context in a separate file.
+    /// Returns the path of the CLI context file that the first server writes. This is not the
+    /// demo's own context file, because the server overwrites it whenever another server joins.
     fn founder_context_file(&self) -> PathBuf {
         self.base_dir.join("founder.toml")
     }
@@ -270,8 +271,8 @@ impl Servers {
         Ok((config, ports))
     }
 
-    /// Returns a command that runs the current binary with its output in the server's log and
-    /// without the caller's `MUSTER_*` variables.
+    /// Returns a command that runs the current binary. Its output goes to the log file in
+    /// `directory`, and it inherits no `MUSTER_*` environment variables.
     #[expect(clippy::disallowed_methods, reason = "the child must not inherit the caller's settings")]
     fn command(&self, directory: &Path) -> Command {
         let mut command = Command::new(&self.program);

@@ -26,10 +26,9 @@ use super::{
 
 /// Target version: one minor version above that of the simulated cluster.
 const TARGET_VERSION: &str = "v1.37.0";
-/// Name prefix of the control-plane nodes. The simulated cluster reads the faults to inject from
-/// these nodes' preflight reports.
+/// Name prefix of the demo's control-plane nodes.
 const CONTROL_PLANES: &str = "control-plane-";
-/// The worker with a Pod that cannot be evicted.
+/// Name of the worker on which the demo simulates a Pod that cannot be evicted.
 const BLOCKED: &str = "worker-1";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -101,8 +100,8 @@ impl Upgrade<'_> {
         Ok(message)
     }
 
-    /// Waits until a control-plane node lists `faults` in its preflight report. The simulated
-    /// cluster reads the faults to inject from that report.
+    /// Waits until the injected `faults` take effect in the simulated cluster. They take effect
+    /// once a control-plane node lists them in its preflight report.
     async fn wait_for_fault_report(&self, faults: &str) -> anyhow::Result<()> {
         let (cluster, role) = (self.spec.name.clone(), Role::ControlPlane.word().to_owned());
         let (request, started) = (ListNodesRequest { cluster, role, ..ListNodesRequest::default() }, Instant::now());

@@ -97,8 +97,8 @@ impl EnrolmentService for Enrolment {
     }
 }
 
-/// Increments the authentication failure metric if the rejection concerns the machine's identity
-/// and not a temporary condition.
+/// Increments the authentication failure metric if an enrolment was rejected for a bad token, a bad
+/// signed request or a quarantined node. Ignores other reasons.
 fn count_authentication_failure(reason: Reason) {
     let failure = match reason {
         Reason::TokenUnknown
@@ -195,8 +195,8 @@ async fn run_enrolment(
     Ok(issued(server, &node, certificate))
 }
 
-/// Waits for a change to the record of the machine or server that is awaiting approval. Fails if
-/// the client disconnects, this server stops or the `closing` deadline passes.
+/// Waits for `changed`, which signals an update to a pending enrolment. Fails if the client
+/// disconnects, this server stops or the `closing` deadline passes.
 async fn wait_for_change<A>(
     server: &Server,
     responses: &mpsc::Sender<A>,
@@ -260,9 +260,9 @@ async fn next(requests: &mut Streaming<EnrolRequest>, deadline: Instant) -> Resu
     }
 }
 
-/// Returns the machine's node id once it is approved, or `None` while approval is pending. The
-/// machine is looked up by `id`, or else by the key in `csr`. Fails if it was denied, locked
-/// (quarantined) or removed.
+/// Returns the node ID of an enrolling machine once it is approved, or `None` while approval is
+/// pending. If node `id` no longer exists, looks the machine up by the public key in `csr`. Fails
+/// if the machine was denied, quarantined or removed.
 fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId>, EnrolError> {
     server.store.read(|state| {
         // A returning worker continues on this stream, so that its TPM does not have to sign again.

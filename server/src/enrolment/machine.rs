@@ -95,9 +95,8 @@ async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -
     proof::check_known(server, is_for_log, Refusal::TokenUnknown).await
 }
 
-/// Records that the fleet's state was rolled back if a machine's `certificate` proves it: this
-/// fleet issued the certificate, but the state has no record of it. An expired certificate also
-/// counts.
+/// Detects and records a rollback of the replicated state. The evidence is a `certificate`, even an
+/// expired one, that this fleet issued but no longer has a record of.
 async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
     let leaf = CertificateDer::from(certificate);
     let Ok(presented) = Peer::of_certificate(&leaf) else { return Ok(()) };

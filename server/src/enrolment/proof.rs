@@ -53,8 +53,8 @@ pub(crate) fn check_nonce(received: &[u8], nonce: &[u8; 32]) -> Result<(), SignE
     Err(SignError::Statement("the signed statement has the wrong nonce; start again".to_owned()))
 }
 
-/// Verifies a signed enrolment request. It also checks everything that could prevent issuing the
-/// certificate, so that a token is not used up by a request that would fail later.
+/// Verifies the signatures, CSR and keys in an enrolment request. Runs before the token is
+/// redeemed, so that an invalid request cannot use up the token.
 pub(crate) fn verify(
     server: &Server,
     purpose: Purpose,
@@ -88,9 +88,9 @@ fn verify_token(token: &TokenProof, purpose: Purpose, statement: &[u8]) -> Resul
     Ok((token.id.as_str().into(), Digest(key)))
 }
 
-/// Returns the error `unknown` unless `is_known` finds the client's token or key in the replicated
-/// state. Runs before anything is written to the Raft log, so that made-up tokens and keys cannot
-/// grow the log.
+/// Checks that a client's token or key exists in the replicated state, using the predicate
+/// `is_known`. If it does not, fails with the error given in `unknown`. The check writes nothing,
+/// so invalid tokens cannot grow the Raft log.
 pub(crate) async fn check_known(
     server: &Server,
     is_known: impl Fn(&State) -> bool + Copy + Send,
@@ -107,8 +107,8 @@ pub(crate) async fn check_known(
     }
 }
 
-/// Records that a spent, expired or revoked token was presented. Administrators need to know, and
-/// the refusal itself leaves no record.
+/// Records an attempt to enrol with a used, expired or revoked token, so that administrators can
+/// see it.
 pub(crate) async fn record_token_misuse(server: &Server, ProvenIdentity { key, token }: ProvenIdentity, from: String) {
     let Some((token, key_sha256)) = token else { return };
     let misuse = RecordTokenMisuse { token: token.clone(), key_sha256, key, from };

@@ -87,8 +87,8 @@ fn invalid_request(error: impl std::fmt::Display) -> SignError {
     SignError::Request(error.to_string())
 }
 
-/// Registers the new key from a renewal request as the node's next identity key, and returns its
-/// generation, fingerprint and CSR.
+/// Registers the new identity key from a node's renewal request. Returns the new key's generation
+/// (version number), fingerprint and CSR.
 async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(u64, Digest, Bytes), SignError> {
     let Renewal { key, generation, ref csr, .. } = renewal;
     let request = CertificateRequest::parse(&csr.0).map_err(invalid_request)?;
@@ -106,9 +106,10 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     }
 }
 
-/// Builds the payload of a join step and encrypts it for the node. Call this only after the
-/// disclosure of its secrets has been committed to Raft. If the payload cannot be built, records
-/// the step as failed and returns `None`.
+/// Builds the files and secrets that a join step needs, and encrypts them for the node. If they
+/// cannot be built, marks the step as failed and returns `None`.
+///
+/// The caller must first record in the Raft log that the node receives these secrets.
 ///
 /// # Errors
 /// Returns [`SignError::Unavailable`] if this server has no keys, or the failure could not be

@@ -55,7 +55,7 @@ pub fn parse_server(signed: &[u8]) -> Result<admit::Claims, String> {
     })
 }
 
-/// Builds the response with everything that the approved server `id` needs to run as a member.
+/// Builds the response that tells server `id` that its request to join the fleet was approved.
 pub fn admitted(state: &State, fleet: &Fleet, id: u64, certificate: Certificate) -> ServerAdmitted {
     let others = state.servers.values().filter(|server| server.id != id && server.approval_status.is_member());
     let known = |server: &muster_state::record::ServerRecord| KnownServer {

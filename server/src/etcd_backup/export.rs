@@ -25,13 +25,14 @@ pub struct Export {
     pub snapshot: Snapshot,
     source: Source,
     decryptor: Decryptor,
-    /// The archive entries that precede `etcd.db`, or `None` once they have been sent.
+    /// The entries of the exported tar archive that come before the database file `etcd.db`. `None`
+    /// once they have been sent.
     first: Option<Builder<Vec<u8>>>,
 }
 
 impl Export {
-    /// Starts exporting etcd snapshot `number`: records in the audit log that it is disclosed to
-    /// `caller`, and then decrypts its key. Number 0 selects the newest snapshot.
+    /// Starts exporting etcd snapshot `number`, or the newest snapshot if `number` is 0. Records
+    /// the export in the audit log before decrypting anything.
     ///
     /// # Errors
     /// Returns an error if the snapshot does not exist, or no reachable server has a copy.

@@ -1,4 +1,4 @@
-//! Receives the chunks of an etcd snapshot from a control plane.
+//! Receives the chunks of an etcd snapshot from a control-plane node.
 
 use muster_state::{Bytes, ClusterId, Digest, NodeId, State, command::RecordSnapshot, record::SnapshotContent};
 
@@ -11,7 +11,7 @@ use crate::{
 /// One chunk of an encrypted etcd snapshot, uploaded by an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotChunk {
-    /// The control plane that took the snapshot.
+    /// The control-plane node that took the snapshot.
     pub node: NodeId,
     /// Fingerprint of the identity key that the node presented.
     pub key: Digest,
@@ -67,8 +67,7 @@ pub async fn receive(server: &Server, chunk: SnapshotChunk) -> Result<(), SignEr
     Ok(server.store.propose(RecordSnapshot { node, id, content, server: server.id, ceiling_bytes }).await?)
 }
 
-/// Decrypts the private key of the cluster's requested etcd snapshot `id`, and returns a verifier
-/// that uses it to check the uploaded chunks.
+/// Creates the verifier that decrypts and checks the uploaded chunks of etcd snapshot `id`.
 fn verifier(server: &Server, cluster: &ClusterId, id: &str) -> Result<Verifier, SignError> {
     let pending = server.store.read(|state| state.clusters.get(cluster)?.snapshots.pending.clone());
     let (keys, sealed) = (server.keys()?, pending.ok_or(SignError::Moved)?.secret);

@@ -1,6 +1,6 @@
-//! Reconciles the etcd snapshots on this server's disk with the state. Fetches missing snapshots,
-//! deletes those that are unneeded or leave too little space for the Raft log, and reports which
-//! ones this server has.
+//! Keeps the etcd snapshots on this server's disk in sync with the replicated state. Fetches
+//! missing snapshots, deletes unneeded ones, and reports which are stored here. Also deletes
+//! snapshots when the Raft log needs the disk space.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,7 +24,7 @@ const VERIFY_EVERY: Duration = Duration::from_secs(24 * 3_600);
 /// A snapshot that this server should store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Wanted {
-    /// Number of newer snapshots of the same cluster that some server holds.
+    /// The snapshot's position among its cluster's stored snapshots, where 0 is the newest.
     rank: usize,
     snapshot: Snapshot,
 }
@@ -63,9 +63,9 @@ pub async fn keep(server: Server) {
     }
 }
 
-/// Returns the snapshots that this server should store, with the newest of each cluster first. If
-/// this server is no longer one of those chosen to store snapshots, it retains each copy until
-/// enough other servers have one.
+/// Returns the etcd snapshots that server `own` should store, with the newest of each cluster
+/// first. A server that is no longer assigned to store snapshots keeps its copies until enough
+/// other servers have them.
 fn wanted(state: &State, own: u64) -> Vec<Wanted> {
     let (is_keeper, mut all) = (state.snapshot_keepers().contains(&own), Vec::new());
     for cluster in state.clusters.values() {
@@ -82,9 +82,9 @@ fn wanted(state: &State, own: u64) -> Vec<Wanted> {
     all
 }
 
-/// Returns the `wanted` snapshots that fit on the disk. `available` is the number of free bytes,
-/// and `local` lists the snapshots already stored. The newest snapshot of each cluster is always
-/// included, and space is reserved for the next one to be taken.
+/// Selects the `wanted` snapshots that fit on the disk, leaving room for a future snapshot. Always
+/// selects the newest snapshot of each cluster. `available` is the free space in bytes, and `local`
+/// has the IDs of the snapshots already on disk.
 fn fitting<'a>(wanted: &'a [Wanted], local: &BTreeSet<String>, available: i128) -> Vec<&'a Snapshot> {
     let bytes = |it: &Wanted| i128::from(it.snapshot.content.bytes);
     let used: i128 = wanted.iter().filter(|it| local.contains(&it.snapshot.key.id)).map(bytes).sum();

@@ -56,8 +56,7 @@ pub(super) struct CompleteSnapshot {
     pub(super) bytes: u64,
     /// SHA-256 of the file.
     pub(super) sha256: Digest,
-    /// The verifier that checked every chunk of the snapshot, or `None` if the chunks were written
-    /// without one.
+    /// The verifier that checked the snapshot as it arrived, if one was used.
     pub(super) verifier: Option<Verifier>,
     id: String,
     file: NamedTempFile,
@@ -135,8 +134,8 @@ impl Disk {
         if path.exists() { files::remove(&path) } else { Ok(()) }
     }
 
-    /// Returns the free bytes on the disk minus the reserve for the Raft log. Negative if the
-    /// reserve itself is not free.
+    /// Returns the disk space available for snapshots, in bytes: the free space minus the space
+    /// reserved for the Raft log. May be negative.
     pub(super) fn available_bytes(&self) -> io::Result<i128> {
         let disk = rustix::fs::statvfs(if self.directory.exists() {
             &self.directory
@@ -153,8 +152,8 @@ impl Disk {
         self.append_verified(id, position, data, None)
     }
 
-    /// Appends a chunk like [`Self::append`]. If a `verifier` is passed with the first chunk, every
-    /// chunk goes through it, and its output is stored instead of the chunk.
+    /// Appends a chunk like [`Self::append`], and optionally verifies it. To verify and re-encrypt
+    /// all chunks of a snapshot, pass a `verifier` with the first chunk.
     pub(super) fn append_verified(
         &self,
         id: &str,

@@ -1,4 +1,4 @@
-//! Requests etcd snapshots from control planes, hourly or on demand.
+//! Requests etcd snapshots from control-plane nodes, hourly or on demand.
 
 use std::time::Duration;
 
@@ -42,8 +42,8 @@ pub async fn hourly(server: Server) {
     server.store.while_leading(|store| lead(Server { store, ..server.clone() })).await;
 }
 
-/// Returns the clusters whose snapshots should start now, each with the control plane that takes
-/// it. The least recently requested comes first.
+/// Returns the clusters that are due for an etcd snapshot, each with the control-plane node that
+/// should take it. The cluster that has waited longest comes first.
 fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
     let in_progress = state.clusters.values().filter_map(|cluster| state.snapshot_in_progress(cluster, now_ms)).count();
     let mut due: Vec<&Cluster> = state.clusters.values().filter(|it| state.is_snapshot_due(it, now_ms)).collect();

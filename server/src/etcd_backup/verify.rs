@@ -44,8 +44,8 @@ impl Verifier {
         })
     }
 
-    /// Decrypts the uploaded chunk at `offset` and returns the next bytes of the file to store.
-    /// After the last chunk, verifies the database against etcd's checksum.
+    /// Decrypts and checks one uploaded chunk, and returns its data re-encrypted for storage. After
+    /// the last chunk, verifies the database against etcd's checksum.
     pub(super) fn push(&mut self, (offset, total_bytes): (u64, u64), chunk: &[u8]) -> io::Result<Vec<u8>> {
         let plain = decrypt_chunk(&self.key, (offset, total_bytes), chunk).map_err(io::Error::other)?;
         let mut rest = plain.as_slice();
@@ -68,8 +68,8 @@ impl Verifier {
         self.encryptor.push(&plain, is_last)
     }
 
-    /// Returns the names of the cluster's stored PKI files whose public keys differ from those on
-    /// the control plane.
+    /// Returns the names of the PKI files for which Muster's stored copy is out of date. Compares
+    /// the stored public keys with those on the node that took the snapshot.
     pub(super) fn stale_pki(&self, cluster: &Cluster) -> Vec<String> {
         let stored = |name: &str| match name {
             SA_PUB => cluster.service_account_public.as_str(),

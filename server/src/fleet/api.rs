@@ -30,8 +30,8 @@ use crate::{
 };
 use crate::{nodes, servers::raft_group};
 
-/// The maximum number of client networks that the overview lists as having too many machines
-/// awaiting approval. A flood of enrolment requests may come from thousands of networks.
+/// The maximum number of networks that `muster status` lists in its warning about networks with too
+/// many unapproved machines.
 const LISTED_FULL_NETWORKS_MAX: usize = 16;
 
 pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
@@ -45,8 +45,8 @@ pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) ->
     render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, role(server, request)).map(Response::new)
 }
 
-/// Builds the fleet overview that `muster status` shows to a user with the given `role`. `seen` is
-/// the last observed Raft status, and `stale` is true if no quorum confirmed that status.
+/// Builds the fleet overview for `muster status`. `seen` is the last known status of the Raft
+/// group, and `stale` is true if a quorum has not confirmed it. `role` is the caller's role.
 pub(crate) fn render(
     server: &Server,
     (seen, stale): (&Group, bool),
@@ -82,8 +82,7 @@ fn boot_release(release: &Release) -> BootRelease {
     BootRelease { name: release.name.clone(), files: release.files.iter().map(file).collect() }
 }
 
-/// Builds the part of the fleet overview that comes from the replicated state. The `sealed` field
-/// is always false, because a server that cannot decrypt its keys does not serve this RPC.
+/// Builds the part of the fleet overview that comes from the replicated state.
 pub(crate) fn from_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
     Overview {
         version: program::version(),

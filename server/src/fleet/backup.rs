@@ -26,8 +26,8 @@ pub struct Backup {
     pub archive: Archive,
     /// The etcd snapshots to stream into `archive`, in order.
     pub snapshots: Vec<Source>,
-    /// The names of the clusters for which etcd snapshots exist but none can be read for this
-    /// backup.
+    /// The names of the clusters whose etcd snapshots are missing from the backup because none
+    /// could be read.
     pub missing: Vec<String>,
 }
 
@@ -80,7 +80,7 @@ async fn newest_available<'a>(server: &Server, cluster: &'a Cluster) -> Option<(
     None
 }
 
-/// Describes a stored etcd snapshot for a backup, and decrypts its key.
+/// Returns the metadata and decrypted key of an etcd snapshot, for inclusion in a backup.
 ///
 /// # Errors
 /// Returns an error if `sealer` cannot decrypt the key.

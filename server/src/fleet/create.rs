@@ -32,9 +32,9 @@ pub fn build(seal_key: &SealKey, server_id: u64, now_ms: u64) -> anyhow::Result<
     Ok(CreateFleet { id, version: version::newest(), root, intermediates, keys, wrapped })
 }
 
-/// Returns the intermediate CA certificates and the encrypted private keys of all CAs, in maps
-/// indexed by CA role. `revision` gives the revision number with which each role's private key is
-/// stored.
+/// Converts the fleet's CAs to their stored form. Returns two maps keyed by CA role: the
+/// intermediate certificates, and the encrypted private keys. `revision` returns the revision
+/// number under which to store a role's key.
 pub(crate) fn stored(
     pki: &FleetPki,
     root_key: &SecretBytes,

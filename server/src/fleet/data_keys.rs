@@ -12,14 +12,14 @@ use muster_state::{Request, command::StartEpoch};
 use crate::context::{OperationError, Server};
 use distribute::{Recipient, recipient};
 
-/// Generates a new data key, encrypts it for every voter that has the current one, and commits it
-/// through Raft. Returns the new key's version. If the voters change concurrently, the command is
-/// refused and may be retried. If `request` is given, a retry does not rotate the key twice.
+/// Rotates the data key, which encrypts the fleet's secrets, and returns the new key's version. The
+/// new key is encrypted for each voter and committed through Raft. Passing `request` makes retries
+/// idempotent.
 ///
 /// # Errors
 /// Returns [`OperationError::NotAVoter`] if this server has no data keys, and
-/// [`OperationError::FailedPrecondition`] if it is being removed. In both cases this server must
-/// not learn the new key.
+/// [`OperationError::FailedPrecondition`] if it is being removed. Also fails if the set of voters
+/// changes concurrently, in which case the call can be retried.
 pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, OperationError> {
     server.keys()?;
     let (present, holders) =

@@ -1,5 +1,5 @@
-//! Builds the state of a restored fleet from a backup, with a new ID and a new data key under the
-//! same root CA.
+//! Builds a fleet's state from a backup. The restored fleet keeps its root CA, but gets a new ID
+//! and a new data key.
 
 use std::collections::BTreeMap;
 

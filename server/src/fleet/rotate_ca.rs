@@ -13,7 +13,7 @@ use muster_trust::{Anchor, ServerVerifier};
 
 use crate::context::{OperationError, Server, sealed_secret::Secret};
 
-/// Maximum number of nodes that the CA rotation status lists by name. The rest are only counted.
+/// Maximum number of node names in the status of a CA rotation. Further nodes are only counted.
 const NAMED_MAX: usize = 20;
 
 /// The progress of a CA rotation.

@@ -1,5 +1,5 @@
-//! The complete audit log on this server's disk. As with events, each value holds consecutive
-//! records and is keyed by the sequence number of the last one.
+//! Stores the complete audit log on this server's disk. Each database entry holds a batch of
+//! consecutive records, keyed by the sequence number of the last one.
 
 use std::io;
 

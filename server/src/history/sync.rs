@@ -1,5 +1,5 @@
-//! Makes sled's files durable. On Linux its `flush()` calls only `sync_file_range`, and it never
-//! syncs the separate files that hold large pages (docs/decisions/0002).
+//! Calls `fsync` on the files of a sled database. sled's own `flush()` is not durable on Linux: it
+//! calls only `sync_file_range`, and skips the files that hold large pages (docs/decisions/0002).
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -13,8 +13,8 @@ pub(super) struct Syncer {
     /// sled's main file. Opened before any write, so that `fsync` on it reports every writeback
     /// error.
     db: File,
-    /// The database files, apart from sled's main file, that have already been synced to disk. sled
-    /// never modifies these files after writing them.
+    /// The auxiliary sled files that have already been synced. sled never modifies them, so each
+    /// needs only one sync.
     synced: BTreeSet<PathBuf>,
 }
 

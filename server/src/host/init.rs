@@ -1,4 +1,5 @@
-//! `muster server init`: creates the seal key of the packaged service, and starts the service.
+//! Implements `muster server init`, which creates the server's seal key (its key-encryption key)
+//! and starts `muster.service`.
 
 use std::{
     fs,
@@ -193,8 +194,8 @@ impl Service<'_> {
         }
     }
 
-    /// Returns the exit code, problem and suggested fix if the unit has failed, is sealed or has
-    /// timed out.
+    /// Explains why `muster.service` has not become ready. Returns an exit code, the problem and a
+    /// suggested fix, or `None` if there is no problem yet.
     fn diagnose(&self, unit: &UnitState, timed_out: bool) -> Option<(Exit, String, String)> {
         let has_failed = unit.get("ActiveState") == "failed" || unit.get("SubState").starts_with("auto-restart");
         let key_fix = |otherwise: &str| {

@@ -30,8 +30,8 @@ impl fmt::Display for Marker {
     }
 }
 
-/// Returns the path of the marker file. It is next to the data directory, not inside it, regardless
-/// of the seal key settings.
+/// Returns the path of the file that records this host's server ID. The file is next to the data
+/// directory, so that it survives the loss of that directory.
 pub fn path(config: &Config) -> PathBuf {
     let with_default_seal = Config { seal: crate::config::Seal::default(), ..config.clone() };
     with_default_seal.seal_path().with_file_name(FILE)

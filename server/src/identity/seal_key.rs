@@ -1,4 +1,5 @@
-//! Loads this server's seal key from the configured source.
+//! Loads this server's seal key from the configured source. The seal key encrypts the server's
+//! other keys at rest.
 
 use std::path::{Path, PathBuf};
 
@@ -17,8 +18,8 @@ const PASSPHRASE: &str = "seal-passphrase";
 /// Environment variable that holds a passphrase.
 const PASSPHRASE_VARIABLE: &str = "MUSTER_SEAL_PASSPHRASE";
 
-/// Loads the seal key. If `first` is true (the server's first start) and the key file is missing,
-/// creates the file and calls `made` with its path. Later starts require the original key.
+/// Loads the server's seal key (its key-encryption key). On the server's `first` start, a missing
+/// key file is created, and the callback `made` receives its path.
 ///
 /// # Errors
 /// Returns an error if the key is missing, invalid or readable by other users.
@@ -58,8 +59,8 @@ pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::R
     }
 }
 
-/// Checks that an offline command can read the seal key, if the key is supplied as a systemd
-/// credential (as in a package installation).
+/// Checks that this process has access to the systemd credential that holds the seal key. Always
+/// succeeds if the key comes from another source.
 ///
 /// # Errors
 /// Returns an error if the seal key is a systemd credential and this process has no credentials.

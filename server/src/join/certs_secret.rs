@@ -1,6 +1,6 @@
-//! Builds the two Secrets that the leader uploads for control plane joins: `kubeadm-certs`, which
-//! holds the PKI encrypted with the current certificate key, and a bootstrap token that owns
-//! `kubeadm-certs`, so that both are deleted when the token expires.
+//! Builds the two Secrets that control-plane nodes need to join a cluster. `kubeadm-certs` holds
+//! the encrypted PKI files. A bootstrap token Secret is its owner, so that Kubernetes deletes both
+//! when the token expires.
 
 use anyhow::{Context as _, anyhow};
 use jiff::Timestamp;

@@ -68,9 +68,9 @@ pub(super) fn certificates_are_available(view: PlanInput<'_>, cluster: &Cluster,
     direct || cluster.has_certificates(view.now_ms)
 }
 
-/// Checks whether the cluster's kubelets would use a client certificate that Muster has placed in
-/// their default directory. With certificate rotation disabled, a kubelet always submits a CSR
-/// instead (kubelet `certificate/bootstrap.LoadClientCert`).
+/// Checks whether the cluster's kubelet flags let a kubelet use a client certificate that Muster
+/// issued in advance. This requires the default `--cert-dir`, and `--rotate-certificates` must not
+/// be disabled (kubelet `certificate/bootstrap.LoadClientCert`).
 fn uses_issued_certificate(cluster: &Cluster) -> bool {
     let flag =
         |name| muster_kubeadm::config::flag(&cluster.spec.kubeadm.join["nodeRegistration"]["kubeletExtraArgs"], name);

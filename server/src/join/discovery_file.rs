@@ -24,11 +24,11 @@ use super::payload::open_token;
 use crate::context::{NotAVoter, Server};
 use crate::store::ProposeError;
 
-/// The period during which repeated discovery file downloads with the same token and from the same
-/// network are recorded only once. This prevents a token holder from flooding the event log.
+/// The deduplication window for discovery file downloads. Within it, downloads with the same token
+/// from the same network produce only one event.
 const DEDUP_WINDOW: Duration = Duration::from_secs(60);
-/// Maximum number of recent discovery file downloads that are tracked, using about 1 MB. Further
-/// downloads are rejected, so this limits how many machines can join per minute.
+/// Maximum number of recent discovery file downloads that are remembered for deduplication. Once it
+/// is reached, further downloads are rejected until older entries expire.
 const RECORDED_MAX: usize = 16_384;
 /// Maximum number of recent downloads tracked per token. Enough for one join command run on a whole
 /// rack.

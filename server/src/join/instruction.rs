@@ -12,7 +12,7 @@ use muster_state::{
 /// The current desired work for a node's agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Instruction {
-    /// Number of the current join attempt.
+    /// The number of the node's current attempt to join its cluster.
     pub attempt: u32,
     /// The node's name, which is assigned when the node is admitted to a cluster. Empty until then.
     pub node_name: String,
@@ -28,18 +28,18 @@ pub struct Instruction {
     pub hold: bool,
     /// Whether all join steps have succeeded.
     pub complete: bool,
-    /// The steps of the current join attempt in order, followed by the node's other unfinished
-    /// jobs.
+    /// The node's jobs. Its join steps come first, in order, followed by any other unfinished jobs.
     pub jobs: Vec<InstructionJob>,
     /// IDs of the Muster servers that have been removed.
     pub removed_servers: Vec<u64>,
-    /// Requirements for the preflight checks. `None` once the join is complete, and for simulated
-    /// machines.
+    /// The cluster settings that the agent's preflight checks test the machine against, such as the
+    /// Kubernetes version. `None` once the join is complete, and for simulated machines.
     pub requirements: Option<Requirements>,
-    /// Whether a machine without a TPM should create a device key in its firmware variables.
+    /// Whether the agent should create a key that identifies the machine across reboots, and store
+    /// it in the firmware. Applies only to machines without a TPM.
     pub wants_firmware_key: bool,
-    /// Whether the agent should offer tunnels through which the servers can reach its cluster's
-    /// API.
+    /// Whether the agent should relay connections from the Muster servers to the cluster's
+    /// Kubernetes API.
     pub wants_tunnel: bool,
 }
 
@@ -52,11 +52,11 @@ pub struct InstructionJob {
     pub kind: JobKind,
     /// The job's category (such as a join step or a user-requested job), with its parameters.
     pub input: JobInput,
-    /// Certificate settings, for a job that issues control plane certificates. During a join, only
-    /// simulated machines use these settings, because real kubeadm reads its own configuration.
+    /// The key algorithm and lifetime of the control plane certificates that this job issues, if
+    /// any. In a real join, kubeadm ignores them and reads its own configuration.
     pub certificates: Option<RenewalSettings>,
-    /// Whether the agent may run the job now. If not, the job is waiting for an earlier job, for a
-    /// maintenance lock, or for the node to leave quarantine, and its payload is not sent yet.
+    /// Whether the agent may run the job now. It is `false` while the job waits for an earlier job
+    /// or a lock, and while the node is quarantined.
     pub open: bool,
     /// Whether the job's success has been committed.
     pub done: bool,
@@ -106,9 +106,9 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     })
 }
 
-/// Returns the key algorithm and lifetime for new certificates, from the cluster file. The default
-/// lifetime is not assumed for an imported cluster, whose actual settings may be missing from the
-/// file.
+/// Returns the key algorithm and lifetime for new certificates, from the cluster file. If the file
+/// sets no lifetime, the default is used for a cluster that Muster created. For an imported
+/// cluster, the lifetime is left unset.
 fn renewal_settings(cluster: &Cluster) -> RenewalSettings {
     let fields = &cluster.spec.kubeadm;
     let life_ms = certificate_lifetime(fields).and_then(|life| u64::try_from(life.as_millis()).ok());

@@ -1,5 +1,5 @@
-//! Generates a plain `kubeadm join` command for a machine without an agent. If the cluster has no
-//! control plane yet, the generated command waits for one when it is run.
+//! Generates a plain `kubeadm join` command for a machine without an agent. If the cluster is not
+//! initialised yet, the generated command waits for it.
 
 mod configured;
 mod token;
@@ -66,8 +66,8 @@ impl Discovery {
 pub struct PrintedJoinCommand {
     /// The command line. Contains the token's secret.
     pub text: SecretText,
-    /// Expiry of the bootstrap token, in Unix milliseconds. `None` if the cluster has no control
-    /// plane yet, in which case the token's lifetime starts once the first one is up.
+    /// Expiry of the bootstrap token, in Unix milliseconds. `None` if the cluster is not
+    /// initialised yet, because the token's lifetime starts only then.
     pub expires_ms: Option<u64>,
     /// Lifetime of the token, in milliseconds.
     pub ttl_ms: u64,
@@ -162,8 +162,9 @@ fn refuse_taken(state: &State, cluster: &ClusterId, name: Option<&NodeName>) -> 
     }
 }
 
-/// Returns the requested role, which must match the cluster file. Defaults to the node's role in
-/// the file, or else to worker.
+/// Returns the role (control plane or worker) for a join command. If none was requested, uses the
+/// node's role in the cluster file, or else worker. Fails if the requested role contradicts the
+/// file.
 fn role(cluster: &Cluster, params: &JoinCommandParams) -> Result<Role, OperationError> {
     let named = params.node_name.as_ref().and_then(|name| cluster.spec.named_node(name));
     match (params.role, named) {
@@ -200,8 +201,8 @@ fn check(cluster: &Cluster, role: Role, params: &JoinCommandParams) -> Result<()
     Err(OperationError::FailedPrecondition(why))
 }
 
-/// Checks whether anonymous access to `cluster-info` is disabled. Uses the access last observed in
-/// the cluster, or the cluster's spec if there is no observation yet.
+/// Checks whether anonymous access to `cluster-info` is disabled. Uses the setting last observed in
+/// the running cluster, and falls back to the cluster's spec.
 fn is_closed(cluster: &Cluster) -> bool {
     match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
         Some(public) => !public,

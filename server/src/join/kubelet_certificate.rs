@@ -1,5 +1,5 @@
-//! Issues a kubelet's client certificate before its node joins, so that a started join does not
-//! wait for a CSR approval.
+//! Issues a kubelet's client certificate in advance, so that `kubeadm join` does not have to wait
+//! for a CSR to be approved.
 
 use std::time::Duration;
 
@@ -63,9 +63,9 @@ pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<
     Ok(Bytes(certificate.to_vec()))
 }
 
-/// Returns the shortest certificate lifetime that the cluster's kube-controller-manager may be
-/// configured to issue. Considers both the cluster file and the values that the control planes
-/// report, because patches and manual edits can override the file.
+/// Returns the lifetime for a kubelet's client certificate. This is the shortest
+/// kube-controller-manager signing duration found in the cluster file or reported by a
+/// control-plane node.
 fn lifetime(state: &State, cluster: &Cluster) -> Duration {
     let reports = state.control_planes(&cluster.id).filter_map(|node| node.preflight.as_ref());
     let observed = reports.filter_map(|report| parse_signing_duration(&report.signing_duration));

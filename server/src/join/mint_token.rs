@@ -7,8 +7,8 @@ use muster_state::{ClusterId, TokenId, command::MintBootstrapToken, record::Purp
 
 use crate::context::{OperationError, Server, sealed_secret::Secret};
 
-/// Lifetime of a node's own bootstrap token, in milliseconds. With kubeadm's timeouts, the slowest
-/// observed join takes 23 minutes.
+/// Lifetime of a bootstrap token that is issued for a single node, in milliseconds. It must outlast
+/// a join; the slowest one observed took 23 minutes.
 pub const NODE_TOKEN_TTL_MS: u64 = 60 * 60 * 1000;
 
 /// Creates and commits a new bootstrap token, and returns its public ID.

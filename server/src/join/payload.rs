@@ -1,6 +1,7 @@
-//! Builds a job's payload: the files and configuration that the job needs on the machine. A payload
-//! is built only after its disclosure has been recorded in the Raft log, and is always sealed to
-//! the node's own key for sending.
+//! Builds a job's payload: the files and configuration that the job needs on the machine.
+//!
+//! Payloads contain secrets. The server records in the Raft log that a node will receive a payload
+//! before building it, and encrypts it with that node's key.
 
 mod init;
 mod join;

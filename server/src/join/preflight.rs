@@ -47,10 +47,11 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
     }
 }
 
-/// Returns the reason why the address of a machine that has not joined yet cannot work in its
-/// cluster, if any. `attached` lists the nodes to check for a duplicate address. It must contain
-/// only nodes with a connected agent, because a disconnected node may be a stale record of this
-/// same machine.
+/// Returns a message if a joining machine's address conflicts with the cluster's subnets or with
+/// one of the nodes in `attached`.
+///
+/// Pass only nodes whose agent is connected. A disconnected node may be a stale record of the
+/// joining machine itself.
 pub fn address_problem<'a>(cluster: &Cluster, node: &Node, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
     // A simulated machine may have fake addresses.
     let placement = node.placement().filter(|_| !node.simulated && !node.has_joined())?;
@@ -79,9 +80,10 @@ fn subnet_overlap_problem(cluster: &Cluster, node: &Node) -> Option<String> {
     ))
 }
 
-/// Returns a message if another machine also has `address`, which the node would use for etcd and
-/// its API server. The conflict is reported only if each of the two machines also has an address
-/// that the other lacks, as is typical of virtual machines with a NAT adapter.
+/// Returns a message if another machine also has `address`, which `node` would use for etcd and its
+/// API server. This is typical of virtual machines with a NAT adapter.
+///
+/// Nothing is reported unless each of the two machines also has an address that the other lacks.
 fn duplicate_address_problem<'a>(
     node: &Node,
     address: IpAddr,

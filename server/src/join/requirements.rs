@@ -1,5 +1,5 @@
-//! Derives a cluster's requirements for one machine: the parts of the kubeadm configuration that
-//! the preflight checks need. They contain no secrets.
+//! Derives the settings that a machine's preflight checks verify, from the cluster's kubeadm
+//! configuration. The settings contain no secrets.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -25,13 +25,14 @@ const PER_NODE_KUBELET_FLAGS: [&str; 3] = ["hostname-override", "node-ip", "prov
 const IMAGE_REPOSITORY: &str = "registry.k8s.io";
 /// etcd's client and peer ports.
 const ETCD_PORTS: [u16; 2] = [2379, 2380];
-/// Maximum number of etcd endpoints that a machine probes: both ports of 7 members.
+/// Maximum number of etcd endpoints that a machine probes. Enough for the client and peer ports of
+/// 7 members.
 const ETCD_MAX: usize = 14;
 /// Name prefixes of the files that kubeadm or Muster write to the PKI directory.
 const PKI_FILE_PREFIXES: [&str; 5] = ["/ca.", "/sa.", "/front-proxy-", "/apiserver", "/etcd"];
 
-/// Returns the requirements from [`for_node`], plus the endpoints of the etcd members that a control
-/// plane will join.
+/// Returns the preflight requirements for a node, like [`for_node`]. For a control-plane node, adds
+/// the endpoints of the existing etcd members.
 pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, placement: &Placement) -> Requirements {
     let mut required = for_node(cluster, node, placement);
     if !required.etcd_dir.is_empty() {
@@ -48,7 +49,7 @@ pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, placemen
     required
 }
 
-/// Returns the requirements for a node that was admitted to `cluster`.
+/// Returns the settings that the node's preflight checks must verify before it joins `cluster`.
 pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) -> Requirements {
     let (spec, fields) = (&cluster.spec, &cluster.spec.kubeadm);
     let pool = spec.pool(&placement.pool);
@@ -143,9 +144,10 @@ fn ca(url: &Value) -> Option<String> {
     ca.rsplit_once(':')?.1.parse::<u16>().ok().map(|_| ca.to_owned())
 }
 
-/// Returns the files and directories that must already exist on a control plane, without
-/// duplicates. Paths named in component flags are included only if `is_unpatched` is true, because
-/// kubeadm patches can change any flag.
+/// Returns the files and directories that must exist on a control-plane node before kubeadm runs.
+///
+/// If kubeadm patches are configured (`is_unpatched` is false), paths in component flags are
+/// omitted, because a patch may change those flags.
 fn control_plane_paths(fields: &KubeadmFields, is_unpatched: bool) -> Vec<String> {
     let mut seen = BTreeSet::new();
     let all = volumes(fields).chain(host_files(fields).into_iter().filter(|_| is_unpatched));

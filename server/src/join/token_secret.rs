@@ -56,8 +56,8 @@ fn token_role(server: &Server, record: &BootstrapToken) -> Role {
     record.purpose.join_command_role().or_else(of_node).unwrap_or(Role::Worker)
 }
 
-/// Returns the usages of a node's token. Only a node that uses token discovery gets the signing
-/// usage.
+/// Returns the usages of a node's bootstrap token: authentication, plus signing if the node uses
+/// token-based discovery.
 fn node_usages(server: &Server, spec: &ClusterSpec, node: &muster_state::NodeId) -> Usages {
     let by_token = server.store.read(|state| {
         let placement = state.nodes.get(node)?.placement()?;

@@ -25,7 +25,7 @@ use crate::context::{Server, SimulatedApi};
 pub(super) const RENEW_AFTER: Duration = Duration::from_millis(muster_secrets::pki::LINK_LIFETIME_MS / 3 * 2);
 /// The delay between starting connection attempts to different API servers.
 const STAGGER: Duration = Duration::from_millis(150);
-/// The maximum number of control planes to try.
+/// The maximum number of control-plane nodes to try when connecting to a cluster's API.
 const CONTROL_PLANES_MAX: usize = 9;
 /// A SAN that every API server certificate contains (kubeadm `pkiutil.GetAPIServerAltNames`).
 const API_SERVER_NAME: &str = "kubernetes.default.svc";
@@ -114,8 +114,8 @@ impl Access {
     }
 }
 
-/// Checks whether a cluster is simulated: it has no kubeconfig, and only simulated control planes
-/// have joined it.
+/// Checks whether a cluster is simulated. That is the case if all its joined control-plane nodes
+/// are simulated and Muster has no kubeconfig for it.
 pub(super) fn is_simulated(state: &State, cluster: &Cluster) -> bool {
     let mut planes = state.control_planes(&cluster.id).filter(|node| node.has_joined()).peekable();
     cluster.credentials.is_none() && planes.peek().is_some() && planes.all(|node| node.simulated)
@@ -141,9 +141,9 @@ pub(crate) async fn connect(server: &Server, cluster: &Cluster, identity: Identi
     Ok(access.connect(destinations).await?.api.client)
 }
 
-/// Lists the ways to reach the cluster's API, in order of preference: the control plane endpoint,
-/// the server in the cluster's kubeconfig, then each joined control plane. Control planes under
-/// maintenance come last.
+/// Lists the API servers to try, in order of preference: the control plane endpoint, the server in
+/// the cluster's kubeconfig, then each joined control-plane node. Nodes under maintenance come
+/// last.
 pub(crate) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let mut named = vec![&cluster.spec.kubernetes.endpoint];
     named.extend(cluster.credentials.as_ref().map(|credentials| &credentials.server));
@@ -160,8 +160,8 @@ pub(super) fn api_server(cluster: &Cluster, node: &Node) -> Destination {
     Destination::on(cluster, node, api_port(&cluster.spec.kubeadm), TunnelTarget::ApiServer, API_SERVER_NAME)
 }
 
-/// Returns the values that an [`Access`] depends on. The `Access` must be recreated when they
-/// change.
+/// Returns the revision of the cluster's kubeconfig, its endpoint, and whether it is simulated. A
+/// cached [`Access`] must be recreated when any of these changes.
 pub(super) fn inputs(state: &State, cluster: &Cluster) -> (Option<u64>, String, bool) {
     let revision = cluster.credentials.as_ref().map(|credentials| credentials.secret.revision);
     (revision, cluster.spec.kubernetes.endpoint.clone(), is_simulated(state, cluster))

@@ -1,7 +1,8 @@
-//! Manages the `kubeadm-certs` Secret, which exists only while control planes need it to join.
-//! Uploads the Secret, extends its lifetime while they wait, and then deletes it. Before the
-//! deletion, a Raft log entry records that the Secret is no longer needed and rotates the
-//! certificate key, so the next upload uses a new key.
+//! Manages the `kubeadm-certs` Secret, from which joining control-plane nodes download the
+//! cluster's certificates.
+//!
+//! The Secret is uploaded when a node needs it, and kept from expiring while nodes are waiting.
+//! Once no node needs it, the certificate key is rotated and the Secret is deleted.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -39,8 +40,7 @@ enum CertsAction {
     /// Record that no node needs the `kubeadm-certs` Secret any more, and rotate the certificate
     /// key.
     EndWindow,
-    /// Control planes have finished joining and the certificate key has been rotated. Delete the
-    /// Secret.
+    /// Delete the `kubeadm-certs` Secret, because no joining node needs it any more.
     Delete,
 }
 
@@ -94,8 +94,9 @@ async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(
     record_step(server, &cluster.id, CertificatesStep::Uploaded).await
 }
 
-/// Records that no control plane needs `kubeadm-certs` any more, and rotates the certificate key. A
-/// rejection is ignored, because another control plane may have started to join.
+/// Records that no node needs the `kubeadm-certs` Secret any more, and rotates the certificate key.
+/// The state machine may reject this if another control-plane node has started to join; that is not
+/// an error.
 async fn end_window(server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
     let command = next_key(server, &cluster.id).map_err(|err| failing(&err))?;
     match server.store.propose(command).await {

@@ -35,13 +35,11 @@ use crate::{
     store::{ProposeError, StateStore},
 };
 
-/// The maximum number of CSRs that are remembered as awaiting manual approval. Remembering a CSR
-/// avoids proposing it to the Raft log more than once per API connection. CSRs beyond this limit
-/// may be proposed repeatedly.
+/// The maximum number of CSRs to remember as awaiting manual approval. They are remembered so that
+/// they are not submitted to Raft repeatedly.
 const WAITING_MAX: usize = 1_000;
 
-/// The interval between checks of CSRs whose approval is delayed until a grace period ends, their
-/// machine starts its kubelet, or their bootstrap token is deleted.
+/// The interval between checks of whether a CSR whose approval was postponed can now be decided.
 const HELD_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long after a bootstrap token's deletion an API server may still have it cached.
@@ -83,8 +81,7 @@ struct Requests<'a> {
     cluster: &'a ClusterId,
     /// The UIDs of CSRs that await manual approval.
     waiting: BTreeSet<String>,
-    /// The CSRs whose approval is delayed, by UID. There is at most one for each joining machine
-    /// and each join command.
+    /// The CSRs whose approval has been postponed, by UID.
     held: BTreeMap<String, HeldRequest>,
     /// The time at which this server first saw that each CSR's bootstrap token was deleted, by CSR
     /// UID. Uses the monotonic clock, because the servers' wall clocks may differ.
@@ -138,13 +135,13 @@ impl Requests<'_> {
     }
 }
 
-/// Whether a CSR is being evaluated normally, or for the final time after its approval was delayed.
+/// Whether a CSR evaluation is a regular one, or the final one for a CSR whose approval was
+/// postponed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Round {
     Any,
-    /// The final evaluation of a CSR whose approval was delayed. It happens after all other CSRs
-    /// have been evaluated and the CSR's bootstrap token can no longer be used to create another
-    /// CSR.
+    /// The final evaluation of a CSR whose approval was postponed. By this time, its bootstrap
+    /// token can no longer create another CSR.
     Last,
 }
 
@@ -166,8 +163,8 @@ impl Requests<'_> {
         Ok(())
     }
 
-    /// Remembers a CSR whose approval is delayed. Fails if more than `LISTED_MAX` such CSRs are
-    /// stored, because the limit on list size does not apply to objects that a watch delivers.
+    /// Stores a CSR whose approval is postponed. Fails if more than `LISTED_MAX` such CSRs are
+    /// stored.
     fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), LinkError> {
         self.held.insert(uid, held);
         if self.held.len() > LISTED_MAX { Err(too_many_objects(self.api.resource_url())) } else { Ok(()) }

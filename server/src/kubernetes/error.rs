@@ -25,8 +25,8 @@ pub(crate) enum LinkError {
         /// The API server's `Retry-After`, if any.
         wait: Option<Duration>,
     },
-    /// An agent on a control plane could not connect to the local API server or to the control
-    /// plane endpoint.
+    /// The agent on a control-plane node reported that it cannot connect to its local API server or
+    /// to the control plane endpoint.
     #[error("{0}")]
     NotServing(String),
     /// The resourceVersion has expired (410), so the objects must be listed again.

@@ -1,8 +1,9 @@
-//! Monitors each cluster's etcd from the Muster leader, unless etcd is external.
+//! Monitors each cluster's etcd and removes etcd members. Runs on the Muster leader, and skips
+//! external etcd.
 //!
-//! Each observation of etcd is committed to the Raft log. When the state machine decides to remove
-//! an etcd member, the removal runs only after a newer observation. Member IDs are random and never
-//! reused, so a late or repeated removal has no effect. kubeadm adds and promotes members.
+//! The result of each check is committed to the Raft log. The state machine decides which members
+//! to remove, and etcd is checked once more before each removal. Repeating a removal is harmless,
+//! because member IDs are never reused. kubeadm, not Muster, adds and promotes members.
 
 mod client;
 mod observer;

@@ -99,8 +99,8 @@ pub(super) async fn expire(shared: &Shared) {
     propose(shared, ClusterHealth { conditions, api_server_versions: BTreeMap::new() }).await;
 }
 
-/// Checks whether a condition's component has ever been observed: the condition is True or False,
-/// or has become stale after being True.
+/// Checks whether a probe has ever found this condition to be True or False. A stale condition
+/// counts, because it was True before.
 fn was_observed(condition: &Condition) -> bool {
     matches!(condition.status, True | False) || condition.reason == "Stale"
 }
@@ -131,8 +131,8 @@ impl Recorder {
     }
 }
 
-/// Records condition transitions, and returns whether all of `observed` is healthy. If `versions`
-/// is `None`, the recorded API server versions are kept.
+/// Records changes to the cluster's conditions and API server versions. Returns whether all
+/// `observed` conditions are healthy. If `versions` is `None`, the recorded versions are kept.
 async fn record(shared: &Shared, observed: Conditions, versions: Option<BTreeMap<String, String>>) -> bool {
     // Held until the commit, so that the two probing tasks do not overwrite each other's versions.
     let mut recorder = shared.recorder.lock().await;

@@ -54,8 +54,8 @@ pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
     Ok(Survey { configuration, ..Box::pin(inspect_components(&client, version)).await })
 }
 
-/// Returns a suggested fix for errors that occur when a kubeconfig works on the user's machine but
-/// not from this server.
+/// Returns advice on how to fix a kubeconfig with which this server failed to connect, or an empty
+/// string if there is none.
 const fn advice(error: &LinkError) -> &'static str {
     match error {
         LinkError::Down { condition: LinkCondition::Unreachable, .. } => {

@@ -44,14 +44,13 @@ const RELIST_AFTER: Duration = Duration::from_secs(10);
 /// The minimum interval between repairs of Muster's own RBAC in the cluster.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(300);
 
-/// The state of the leader's connection to a cluster's API that persists across reconnects.
+/// The state that the leader keeps across reconnects to one cluster's API.
 struct Link<'a> {
     shared: &'a Shared,
     nodes: Option<NodeWatch<'a>>,
     /// A label change that may have been applied to only some Nodes.
     relabel: Option<Relabel>,
-    /// The API server address and routes that were last used. They are tried first on reconnect, so
-    /// that renewing credentials does not change the route.
+    /// The API server that was last used. It is tried first when reconnecting.
     destination: Option<Destination>,
     disconnected: Instant,
     needs_rights: bool,
@@ -114,7 +113,7 @@ fn read<T>(shared: &Shared, value: fn(&State, &Cluster) -> T) -> Option<T> {
     shared.server.store.read(|state| Some(value(state, state.clusters.get(&shared.id)?)))
 }
 
-/// Waits until the result of calling `value` on the cluster's current record differs from `known`.
+/// Waits until `value(state, cluster)` differs from `known`.
 async fn changed<T: PartialEq>(shared: &Shared, known: Option<T>, value: fn(&State, &Cluster) -> T) {
     let differs = |state: &State| (state.clusters.get(&shared.id).map(|it| value(state, it)) != known).then_some(());
     if shared.server.store.until(is_cluster_or_node_change, differs).await.is_err() {
@@ -230,9 +229,9 @@ async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<
     }
 }
 
-/// Returns an error, which forces a reconnect and repair, when Muster's RBAC or admission policy
-/// has drifted and a repair is due. Polling is necessary because a missing admission policy causes
-/// no 403 errors.
+/// Polls Muster's RBAC objects and admission policy in the cluster. If one is missing or modified,
+/// returns an error so that the caller reconnects and repairs it. Repairs are at least
+/// `REPAIR_INTERVAL` apart.
 async fn watch_rights(client: &Client, cluster: &Cluster, repaired: Option<Instant>) -> Result<Infallible, LinkError> {
     sleep(HEARTBEAT).await;
     loop {

@@ -34,7 +34,8 @@ use super::{
 };
 use crate::store::StateStore;
 
-/// The interval between checks for pool label or taint changes that Nodes still need.
+/// The interval between checks for changes to a pool's labels or taints that have not yet been
+/// applied to its Nodes.
 const RELABEL_INTERVAL: Duration = Duration::from_secs(2);
 /// The label that kubeadm puts on control planes. Kubelets are not allowed to set it.
 const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
@@ -206,8 +207,8 @@ pub(crate) async fn relabel(
     }
 }
 
-/// Restores missing labels and taints on the Nodes that are due for a check. Returns `false` if no
-/// check was due or it must be retried.
+/// Reapplies missing pool labels and taints to the Nodes whose drift check is due. Returns `true`
+/// if a check was due and has completed.
 async fn restore_labels(api: &Api<Node>, store: &StateStore, cluster: &ClusterId) -> Result<bool, LinkError> {
     let now_ms = store.now_ms();
     let Some(relabel) = store.read(|state| state.labels_due(state.clusters.get(cluster)?, now_ms)) else {
@@ -257,10 +258,9 @@ async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result
     }
 }
 
-/// Queries and records whether the cluster already has a Node with the name of a machine that is
-/// about to join. A query is needed because the watch reports an existing Node only when it
-/// changes. The response may be older than the latest watch event, so a caller that finds the name
-/// taken must check again.
+/// Looks up the Node with the name of a machine that is about to join, and records the result. The
+/// result may be older than the latest watch event, so the caller must check again if the name is
+/// taken.
 pub(super) async fn check_name_taken(
     client: &Client,
     store: &StateStore,

@@ -1,5 +1,7 @@
-//! Installs the RBAC for Muster's bootstrap groups and for Muster's own API client. If Muster
-//! connects with a kubeconfig, it has the permissions of that kubeconfig's user instead.
+//! Installs the RBAC objects for bootstrap token groups and for Muster's own API client.
+//!
+//! If Muster connects with a kubeconfig, its client has the permissions of that kubeconfig's user
+//! instead.
 
 use std::time::Duration;
 
@@ -30,7 +32,7 @@ const PROPAGATION: (Duration, usize) = (Duration::from_millis(100), 50);
 /// The query parameters that set the field manager for server-side apply.
 const OWNER: &str = "fieldManager=muster&force=true";
 
-/// Returns the RBAC objects for the cluster's bootstrap groups.
+/// Returns the RBAC objects that grant the cluster's bootstrap tokens their permissions.
 ///
 /// # Errors
 /// Returns an error if the cluster's name is not valid in a group name.
@@ -103,8 +105,7 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     Ok(())
 }
 
-/// Applies those RBAC objects of the cluster's bootstrap token groups that are missing or have
-/// changed. Writes nothing if all are correct.
+/// Applies the RBAC objects that bootstrap tokens need. Skips objects that are already correct.
 pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), LinkError> {
     for binding in wanted(cluster)? {
         let path = path(&binding);

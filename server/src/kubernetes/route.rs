@@ -67,7 +67,8 @@ impl Target {
     }
 }
 
-/// One API server, etcd member or endpoint, with all routes to it.
+/// The ways to connect to one API server, etcd member or control plane endpoint: directly, or
+/// through a node's agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Destination {
     /// The name of the node that hosts the destination, or empty if unknown.
@@ -76,7 +77,7 @@ pub(crate) struct Destination {
     pub(super) tunnel: Option<TunnelRoute>,
 }
 
-/// A route through one agent's tunnel.
+/// A way to reach a service by having a node's agent relay the connection.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct TunnelRoute {
     pub(crate) node: NodeId,
@@ -91,8 +92,8 @@ impl Destination {
         Self { direct: vec![target], ..Self::default() }
     }
 
-    /// Creates the routes to a service on a joined control plane: directly to `port`, and through
-    /// the agent's tunnel to `target`. Through the tunnel, the service's certificate must be valid
+    /// Creates the destination for a service on a control-plane node. Direct connections go to
+    /// `port`. Connections that the node's agent relays go to `target`, and expect a certificate
     /// for `server_name`.
     pub(crate) fn on(cluster: &Cluster, node: &Node, port: u16, target: TunnelTarget, server_name: &str) -> Self {
         let declared = node.placement().and_then(|location| cluster.spec.named_node(&location.name));
@@ -109,7 +110,7 @@ impl Destination {
     }
 }
 
-/// The conclusion that can be drawn from a failed connection, ordered from least to most
+/// What a failed connection reveals about the peer. The variants are ordered from least to most
 /// informative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Evidence {
@@ -265,8 +266,8 @@ pub(super) async fn open_tunnel(
     Ok(near)
 }
 
-/// Acquires the idle tunnel that the node's agent has opened to one of the Muster voters. Asks all
-/// voters, because the replicated state may not show the agent's current connection yet.
+/// Acquires a tunnel, a stream over which the node's agent relays a connection. Asks every Raft
+/// voter for it, because the agent may just have reconnected to a different server.
 async fn claim_tunnel(server: &Server, node: &NodeId) -> Option<Tunnel> {
     let attached = server.store.read(|state| state.nodes.get(node)?.attached).map(|at| at.server);
     let voters = server.store.status().members.into_iter().filter(|(_, member)| member.voter);

@@ -34,8 +34,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// `SIGNATURE_TIMEOUT`.
 const OVERDUE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The bootstrap tokens that have a Secret but no signature in `cluster-info` yet. There are never
-/// more of them than tokens in the replicated state.
+/// The bootstrap tokens that have a Secret but no signature in `cluster-info` yet.
 #[derive(Default)]
 pub(super) struct Unsigned {
     waiting: BTreeMap<TokenId, Waiting>,

@@ -18,9 +18,8 @@ use crate::context::Server;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The time without a Raft leader after which the recorded cluster conditions are stale.
 const STALE_AFTER: Duration = Duration::from_secs(20);
-/// The number of consecutive seconds for which Raft must report a leader before the fleet is
-/// considered to have one. After a restart, Raft reports the last leader until the election
-/// timeout, even if that leader is down.
+/// How long Raft must keep reporting a leader before this server believes it, in seconds. Just
+/// after a restart, Raft reports the previous leader even if that server is down.
 const LEADER_KNOWN_S: u32 = 5;
 
 /// The state shared by a cluster's API connection, health and etcd tasks.

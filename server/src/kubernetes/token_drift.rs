@@ -31,13 +31,12 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// How long after a token's deletion Muster checks that its Secret is really gone. By then, any
 /// late write from a previous leader has arrived or timed out.
 const RECHECK_DELAY_MS: u64 = 15 * 1000;
-/// How long after its deletion a bootstrap token is still checked for a leftover Secret, in
-/// milliseconds. The limit means that each token is checked only once or twice. Kubernetes deletes
-/// expired tokens itself.
+/// How long after a bootstrap token's deletion Muster still checks for a leftover Secret, in
+/// milliseconds.
 const RECHECK_WINDOW_MS: u64 = 60 * 60 * 1000;
 
-/// Compares the cluster's tokens with the state immediately and then every 10 minutes, until an
-/// error occurs.
+/// Compares the cluster's bootstrap token Secrets with Muster's records, immediately and then every
+/// 10 minutes. Runs until an error occurs.
 pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
     let mut swept = BTreeSet::new();
     loop {

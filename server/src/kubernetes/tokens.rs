@@ -88,7 +88,7 @@ async fn record_step(server: &Server, cluster: &ClusterId, tokens: &[TokenId], t
     Ok(())
 }
 
-/// Records in the Raft log that a token's Secret has drifted from the state.
+/// Records in the Raft log that a bootstrap token's Secret differs from what Muster expects.
 async fn record_drift(
     server: &Server,
     cluster: &ClusterId,
@@ -189,8 +189,8 @@ fn object(
     object.map_err(|err| LinkError::down(LinkCondition::Failing, format!("bootstrap token {id}: {err:#}")))
 }
 
-/// Creates a token's Secret, replacing an existing one from an earlier attempt. Returns a conflict
-/// if the cluster rejects the replacement, which means that the Secret does not belong to Muster.
+/// Creates a bootstrap token's Secret, or replaces it if it exists. If the API server rejects the
+/// replacement, the Secret is not Muster's, and a conflict error is returned.
 async fn put(client: &Client, id: &TokenId, body: Zeroizing<Vec<u8>>) -> Result<(), LinkError> {
     match call(client, Method::POST, &secrets::collection_path(), body.clone()).await {
         Err(LinkError::Conflict) => match call(client, Method::PUT, &token_secret_path(id), body).await {

@@ -161,7 +161,8 @@ pub(super) fn tls(ca: &str, identity: Option<TlsIdentity>, protocols: &[&[u8]]) 
     Some(config)
 }
 
-/// A connection for hyper whose reads fail once its client is dropped.
+/// A connection to an API server, for use by hyper. Reads fail once the Kubernetes client that
+/// opened it is dropped.
 struct Socket {
     stream: Stream,
     closed: Pin<Box<WaitForCancellationFutureOwned>>,

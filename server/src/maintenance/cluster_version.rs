@@ -18,8 +18,7 @@ pub const FIELD: &str = "spec.kubernetes.version";
 /// Maximum number of node names listed in one note.
 const NAMES_SHOWN: usize = 5;
 
-/// A joined node and its version: that of its API server if it reports one, otherwise its
-/// kubelet's.
+/// A joined node and the Kubernetes version that it runs.
 struct Running<'a> {
     node: &'a Node,
     version: KubernetesVersion,
@@ -30,8 +29,8 @@ fn running<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = R
     joined.filter_map(|node| Some(Running { node, version: version_of(node)? }))
 }
 
-/// Returns the Kubernetes version that `node` runs. A kubelet is never newer than the API server on
-/// the same node, so if the Node object shows a newer version, the agent's report is stale.
+/// Returns the Kubernetes version that `node` runs: the newer of its API server's version and the
+/// kubelet version in its Node object. Falls back to the kubelet version that its agent reports.
 pub(super) fn version_of(node: &Node) -> Option<KubernetesVersion> {
     let seen = node.api.as_ref().and_then(|observation| observation.node.as_ref());
     let seen = seen.and_then(|seen| parse_release(&seen.kubelet_version));
@@ -49,11 +48,12 @@ fn parse_release(text: &str) -> Option<KubernetesVersion> {
     KubernetesVersion::parse(text.split(['-', '+', '_']).next()?).ok()
 }
 
-/// Returns the command that sets the cluster's recorded version to that of its oldest API server,
-/// if the two differ. Returns `None` while any Muster-managed API server is unresponsive.
+/// Returns a command that updates the cluster's recorded Kubernetes version to that of its oldest
+/// API server. Returns `None` if no update is needed, or if an API server that Muster manages has
+/// not reported its version.
 ///
-/// `kubelets` maps control plane Node names to kubelet versions, which serve as a lower bound for
-/// API servers that cannot be queried.
+/// `kubelets` holds the kubelet version of each control-plane Node, by name. It is used for API
+/// servers that cannot be queried.
 pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, String>) -> Option<RecordClusterVersion> {
     let (is, reported) = (parse_release(&cluster.spec.kubernetes.version)?, &cluster.health.api_server_versions);
     let has_reported = |name: &String| reported.get(name).is_some_and(|version| !version.is_empty());
@@ -98,9 +98,9 @@ pub fn observed(cluster: &Cluster) -> Option<KubernetesVersion> {
     cluster.health.api_server_versions.values().filter_map(|version| parse_release(version)).min()
 }
 
-/// Checks that the recorded version of a running cluster may change to `to`, and returns notes for
-/// the user. The user's assertion that the upgrade has happened (`already_applied`) is trusted only
-/// if no API server reports its version.
+/// Checks that the recorded Kubernetes version of a running cluster may change to `to`, and returns
+/// notes for the user. If no API server reports its version, the user must confirm with
+/// `already_applied` that the cluster has been upgraded.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] unless the cluster already runs `to`.
@@ -142,8 +142,8 @@ pub fn change(
     }
 }
 
-/// Returns a note that lists the nodes still to be upgraded: those whose minor version differs from
-/// that of the argument `is`. Returns `None` if there are none.
+/// Returns a note that lists the nodes still to be upgraded to the given minor version, or `None`
+/// if there are none.
 fn others(state: &State, cluster: &Cluster, is: &KubernetesVersion) -> Option<String> {
     let others = running(state, cluster).filter(|one| one.version.minor() != is.minor());
     let others: Vec<String> = others.map(|one| format!("{} ({})", one.node.label(), one.version)).collect();

@@ -200,8 +200,8 @@ impl WaitFormatter<'_> {
         format!("{name} waits until the cluster is healthy{}", why.unwrap_or_default())
     }
 
-    /// Describes a pool that has reached `maxUnavailable`. Names the nodes that are down for
-    /// reasons other than ongoing maintenance, because they may not come back.
+    /// Describes a pool that has reached `maxUnavailable`. The message names the nodes that are
+    /// down for a reason other than maintenance.
     fn budget(&self, pool: usize) -> String {
         let MaintenancePlan { nodes, view, .. } = self.maintenance_plan;
         let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.counts_as_down());

@@ -60,8 +60,8 @@ pub struct View<'a> {
     pub status: &'a Status,
     /// Learners that have been up to date long enough to be promoted.
     pub caught_up: &'a BTreeSet<u64>,
-    /// The servers known to present a voter's certificate. A learner is promoted only once it does,
-    /// because a lagging server would otherwise not accept it as a voter.
+    /// The servers that are known to present a TLS certificate with the voter role. A learner needs
+    /// such a certificate before it can be promoted.
     pub certified: &'a BTreeSet<u64>,
     /// Whether this server has the data keys.
     pub has_keys: bool,
@@ -77,8 +77,8 @@ pub fn plan(view: View<'_>) -> Vec<Step> {
     keys.into_iter().chain(view.change()).chain(epoch.or_else(|| view.rotation())).collect()
 }
 
-/// Returns the ids and addresses of learners that are ready for promotion but have not yet been
-/// seen with a voter's certificate.
+/// Returns the ids and addresses of the learners that need only one more thing for promotion: to
+/// present a TLS certificate with the voter role.
 #[must_use]
 pub fn uncertified_learners(view: View<'_>) -> Vec<(u64, String)> {
     let address = |id: &u64| view.status.members.get(id).map(|member| member.peer.address.clone());
@@ -133,10 +133,9 @@ impl View<'_> {
         missing.next().map(|(record, _)| Step::AddLearner { server: record.id, address: record.address.clone() })
     }
 
-    /// Plans the promotion of learners that have the data keys and a voter's certificate. A learner
-    /// needs the keys before promotion, because it might later be the only voter left. All ready
-    /// learners are promoted together, so that a group grows from one voter to three without
-    /// passing through two.
+    /// Plans the promotion of all learners that are ready to become voters. A ready learner is up
+    /// to date, has the data keys, and presents a voter certificate. Promoting them together lets a
+    /// group grow from one voter directly to three.
     fn promotion(self) -> Option<Step> {
         let ready: Vec<u64> = self.trusted().filter(|id| self.certified.contains(id)).collect();
         let voters: BTreeSet<u64> = self.status.voters().chain(ready.iter().copied()).collect();
@@ -155,17 +154,16 @@ impl View<'_> {
         if self.has_keys { missing.next() } else { None }
     }
 
-    /// Returns whether to create a new version of the data key now. All removed servers, including
-    /// this leader if it was removed, must have left the Raft group first, so that they do not
-    /// learn the new key.
+    /// Returns whether to rotate the data key now. Rotation waits until all removed servers have
+    /// left the Raft group, so that they never receive the new key.
     fn is_epoch_next(self) -> bool {
         let is_full = self.state.fleet.as_ref().is_none_or(|fleet| fleet.epochs.len() >= limits::EPOCHS_MAX);
         let have_left = !self.status.members.keys().any(|id| self.is_leaving(*id));
         self.has_keys && have_left && !is_full && self.state.is_epoch_due() && !self.state.epoch_holders().is_empty()
     }
 
-    /// Returns the next step in retiring the oldest data key. Only one step is planned at a time,
-    /// so that creating a new data key can take priority if that becomes necessary.
+    /// Returns the next step in retiring the oldest data key: first re-encrypt the secrets that use
+    /// an old key, then delete the key.
     fn rotation(self) -> Option<Step> {
         let fleet = self.state.fleet.as_ref().filter(|_| self.has_keys)?;
         let oldest = fleet.epochs.keys().next().copied().filter(|oldest| *oldest < fleet.epoch)?;
@@ -176,8 +174,8 @@ impl View<'_> {
         Some(Step::EndEpoch(oldest))
     }
 
-    /// Returns the servers that should be members, in order of id, each with its Raft membership if
-    /// it has one.
+    /// Returns each server that should be in the Raft group, ordered by id. Each is paired with its
+    /// Raft member entry, or `None` if it has not been added yet.
     fn members(&self) -> impl Iterator<Item = (&ServerRecord, Option<&Member>)> {
         let records = self.state.servers.values().filter(|record| record.approval_status.is_member());
         records.map(|record| (record, self.status.members.get(&record.id)))
@@ -198,8 +196,8 @@ impl View<'_> {
         self.status.members.get(&id).is_some_and(|member| member.voter)
     }
 
-    /// Returns whether the server was removed. A missing server record counts as a removal, except
-    /// for the fleet's first server, which has a data key but no record until it registers.
+    /// Returns whether the server was removed from the fleet. A server without a record counts as
+    /// removed, unless it holds a data key or its id has not been assigned yet.
     fn is_leaving(self, id: u64) -> bool {
         match self.state.servers.get(&id) {
             Some(record) => record.approval_status.is_removed(),

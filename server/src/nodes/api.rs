@@ -65,8 +65,8 @@ pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decis
     Ok(Response::new(render_node(server, &id, before, workers_only)))
 }
 
-/// Checks whether retrying this node's join could stop a control plane that has already joined.
-/// Returns `true` if the linearizable read fails.
+/// Checks whether the node is a joined control-plane node that has not failed. Retrying the join of
+/// such a node could stop it. Returns `true` if the state cannot be read.
 async fn may_stop_control_plane(server: &Server, id: &NodeId) -> bool {
     let is_joined = |node: &Record| node.is_control_plane() && node.has_joined() && node.failure.is_none();
     server.store.linearizable_read(|state: &State| state.nodes.get(id).is_some_and(is_joined)).await.unwrap_or(true)
@@ -89,8 +89,8 @@ pub(crate) async fn remove_pending_nodes(
     Ok(Response::new(RemovePendingNodesResponse { removed }))
 }
 
-/// Renders a node for the admin API. If the node no longer exists, returns the earlier rendering
-/// `before`, or a node with only its id set if `before` is `None`.
+/// Renders a node for the admin API. If the node no longer exists, falls back to `before`, or else
+/// to a message that contains only the id.
 pub(super) fn render_node(server: &Server, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
     let removed_node = || Node { id: id.to_string(), ..Node::default() };
     // A removed node has no suggested next command.

@@ -83,9 +83,8 @@ pub fn render(state: &State, node: &Node) -> Wire {
     }
 }
 
-/// Returns the free-text reasons, entered by users, that the node's status message may quote. For a
-/// machine that awaits approval, these include the reasons given for removing earlier nodes with
-/// the same key or hardware.
+/// Returns the user-written text that the node's status message may quote, such as the reason given
+/// for removing an earlier node on the same machine.
 fn user_reasons(state: &State, node: &Node) -> Vec<String> {
     let removed = node.pending_from().map(|_| {
         let undoable = state.undoable(node).and_then(|was| state.removed_nodes.get(&was.id));

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use muster_consensus::{Peer, ServerId};
 use parking_lot::Mutex;
 
-/// Maximum unconfirmed addresses to try per server, in addition to its known ones.
+/// Maximum number of possible new addresses to try for a server that may have moved.
 const HINTS_MAX: usize = 8;
 /// Maximum number of servers for which unconfirmed addresses are kept. No fleet has this many.
 const SERVERS_MAX: usize = 64;
@@ -24,8 +24,8 @@ pub struct PeerAddresses(Arc<Mutex<AddressBook>>);
 #[derive(Debug, Default)]
 struct AddressBook {
     moved: BTreeMap<ServerId, AddressChange>,
-    /// Unconfirmed addresses of each server. Until the server responds at one, they are used only
-    /// to send it this server's startup announcement.
+    /// Possible new addresses of each server. Until the server responds at such an address, only
+    /// this server's startup announcement is sent there.
     hints: BTreeMap<ServerId, Vec<Peer>>,
 }
 

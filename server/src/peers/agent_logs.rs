@@ -16,8 +16,8 @@ const LINES_MAX: usize = 500;
 /// A reader's position in one node's agent log on one server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor {
-    /// The number of times that the server holding the log had started when the lines were read.
-    /// Used to detect a restart of that server.
+    /// The start count of the server that the lines were read from. A different count means that
+    /// the server has restarted since.
     pub start: u64,
     /// The sequence number of the last line read.
     pub sequence: u64,

@@ -74,9 +74,9 @@ pub trait Backend: Send + Sync + 'static {
     /// peer.
     fn approval_status(&self, id: ServerId) -> ServerInfo;
 
-    /// Returns whether this server is the leader and has a quorum, or follows a leader that the
-    /// local Raft log lists as a member. Always false on a learner, which cannot tell whether its
-    /// leader is alive.
+    /// Returns whether this server knows a working leader: either it is the leader and has a
+    /// quorum, or it follows a known member. Always false on a learner, which cannot tell whether
+    /// its leader is alive.
     fn has_known_leader(&self) -> bool;
 
     /// Returns the members' replication status. If this server is not the leader, returns `Err`

@@ -93,7 +93,8 @@ const fn lane(call: PeerCall) -> Lane {
 }
 
 impl Client {
-    /// Creates a client without credentials. It records the peers' acknowledgements in `memory`.
+    /// Creates a client without credentials. The client records in `memory` which Raft votes and
+    /// log entries each peer acknowledges.
     #[must_use]
     pub fn new(access: RaftAccess, memory: PeerHistories) -> Self {
         let (addresses, replaced) = (PeerAddresses::default(), watch::Sender::default());
@@ -107,9 +108,9 @@ impl Client {
         &self.inner.addresses
     }
 
-    /// Waits until a peer reports that another process has taken over this server's id. A learner's
-    /// report counts only if there are no other voters, so that a compromised learner cannot shut
-    /// down the voters one by one.
+    /// Waits until a peer reports that another process has taken over this server's id. Reports
+    /// from learners are ignored while the group has other voters, so that a compromised learner
+    /// cannot shut down the voters.
     pub async fn until_replaced(&self, others_vote: impl Fn() -> bool + Send) {
         let counts = |replaced: &ReplacedReports| replaced.voter || (replaced.learner && !others_vote());
         // `self` holds a sender, so the channel cannot close during the wait.

@@ -54,8 +54,8 @@ pub(super) struct Established {
     /// The number of consecutive connection attempts that failed before this connection was
     /// established.
     failures: u32,
-    /// The fingerprint of the certificate that this server presented in its most recent dial to the
-    /// peer. When the certificate changes, the connection is replaced.
+    /// The fingerprint of this server's own certificate at the time of the last dial. Used to
+    /// reconnect when that certificate changes.
     own_fingerprint: Fingerprint,
     /// Whether the peer presented a voter's certificate.
     pub(super) to_voter: bool,
@@ -139,9 +139,9 @@ impl Connection {
         });
     }
 
-    /// Decides whether to dial now, and if so returns the number of failed attempts so far. A
-    /// change of this server's certificate also causes a dial, so that the peer learns when this
-    /// server becomes a voter.
+    /// Decides whether to dial now. If so, returns the number of failed attempts so far. A dial is
+    /// due when the backoff has elapsed, the connection is too old, or this server's certificate
+    /// has changed.
     fn begin(&self) -> Option<u32> {
         let (now, own_fingerprint) = (Instant::now(), self.target.credentials.identity.fingerprint());
         let mut started = None;

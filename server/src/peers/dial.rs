@@ -59,9 +59,8 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Completes when the verifier `servers` no longer trusts a connected peer's certificate
-    /// `chain` (leaf first). That happens at the end of a CA rotation, or when another key is
-    /// recorded for the peer's id. Certificate expiry and clock jumps do not trigger it.
+    /// Waits until a connected peer's certificate `chain` (leaf first) is no longer trusted, for
+    /// example at the end of a CA rotation. Certificate expiry is ignored.
     pub fn until_refused(&self, chain: Vec<CertificateDer<'static>>) -> impl Future<Output = ()> + use<> {
         // The clone has seen no signal yet, so one that came during the handshake counts too.
         let (servers, mut reverify) = (self.servers.clone(), self.reverify.clone());

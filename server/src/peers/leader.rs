@@ -37,8 +37,8 @@ pub struct MemberProgress {
     pub lag_entries: Option<u64>,
     /// Milliseconds since the member last responded.
     pub last_contact_age_ms: Option<u64>,
-    /// The offset of the member's clock in milliseconds from the time that a quorum of voters
-    /// agrees on; positive if ahead.
+    /// The offset of the member's clock from the voters' common time, in milliseconds. Positive if
+    /// the member is ahead.
     pub clock_offset_ms: Option<i64>,
     /// The error from the latest attempt to reach the member, if it failed.
     pub health_problem: Option<String>,
@@ -60,8 +60,8 @@ impl Progress {
         })
     }
 
-    /// Combines the leader's progress with this server's `own` status. The list of members comes
-    /// from `own`.
+    /// Returns this server's Raft status `own`, updated with the term, last log index and
+    /// replication progress that the leader reported.
     #[must_use]
     pub fn merge_into(self, leader: ServerId, own: Status) -> Status {
         let Self { term, last_index, members: seen } = self;

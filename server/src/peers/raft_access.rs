@@ -1,10 +1,8 @@
-//! Blocks Raft messages until peers have run the startup check, which verifies that this server has
-//! lost no acknowledged data. A server that has lost such data must not vote or count towards a
-//! quorum.
+//! Blocks Raft messages after a restart, until peers have verified that this server has lost no
+//! acknowledged data. A server that has lost such data must not vote or count towards a quorum.
 //!
-//! All messages are blocked until the check has passed on one peer. After that, they stay blocked
-//! for each peer that was asked and has not responded. A peer therefore runs the check before it
-//! receives any Raft message from this process.
+//! All messages are blocked until one peer has verified this. After that, messages are blocked only
+//! for the peers that have yet to respond.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,9 +38,8 @@ impl RaftAccess {
         self.0.state.lock().unconfirmed.extend(peers);
     }
 
-    /// Records a call from a peer during startup, so that the peer is also asked to verify that
-    /// this server has lost no data. This includes peers that are not in the local Raft log,
-    /// because all those in the log may have been replaced.
+    /// Records that `peer` called this server during startup. The peer is added to those that must
+    /// check this server for data loss, even if it is not in the local Raft log.
     pub fn called_by(&self, peer: ServerId) {
         let mut state = self.0.state.lock();
         if !state.allowed && !state.accepted_by.contains(&peer) && state.unconfirmed.insert(peer) {
@@ -51,7 +48,7 @@ impl RaftAccess {
         }
     }
 
-    /// Waits for a call from a new peer that has yet to verify that this server has lost no data.
+    /// Waits until a previously unknown peer calls this server during startup.
     pub async fn called(&self) {
         self.0.called.notified().await;
     }
@@ -70,9 +67,8 @@ impl RaftAccess {
         state.accepted_by.insert(peer);
     }
 
-    /// Enables Raft messages and returns true if `contacted` contains every peer that has yet to
-    /// check this server for data loss. Otherwise returns false: the caller must first contact the
-    /// remaining peers, or messages to them would stay blocked forever.
+    /// Tries to enable Raft messages after startup, and returns whether it did. Fails if a peer
+    /// that must still check this server for data loss is missing from `contacted`.
     #[must_use]
     pub fn allow(&self, contacted: &BTreeSet<ServerId>) -> bool {
         let mut state = self.0.state.lock();

@@ -29,7 +29,7 @@ pub enum PeerRequest {
     /// the sender if the sender has lost entries or votes that it acknowledged earlier.
     AnnounceStart(Announcement),
     /// Asks whether the recipient is the process with the given start id and address. Used to
-    /// detect two processes that run as the same server, one of them on a copy of the other's data.
+    /// detect a second process that runs on a copy of a server's data.
     ConfirmStart(StartId, Peer),
 }
 
@@ -55,8 +55,8 @@ pub enum RaftRequest {
         offset: u64,
         /// Whether this is the last chunk.
         done: bool,
-        /// Checksum of the offset, `done` and both attachments. TLS protects them in transit; this
-        /// detects corruption before and after.
+        /// Checksum of the chunk's offset, `done` flag, metadata and data. Detects corruption in
+        /// memory, which TLS does not cover.
         sha256: Digest,
     },
     /// Forwards the attached commands to the leader. They are never forwarded a second time.

@@ -1,5 +1,5 @@
-//! The peer service. It checks the caller, the recipient and the caller's rights, then passes the
-//! request to consensus or to the backend.
+//! The gRPC service for requests from other Muster servers. It authorises each request, then passes
+//! it to Raft or to the rest of the server.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -51,7 +51,8 @@ pub struct PeerServer<M: Machine> {
     pub client: Client,
     /// The peers with which Raft messages may be exchanged.
     pub access: RaftAccess,
-    /// The votes and log entries that peers were seen to acknowledge.
+    /// The Raft votes and log entries that each peer has acknowledged. Used to detect data loss
+    /// when a peer restarts.
     pub memory: PeerHistories,
     /// The handler for requests outside Raft.
     pub backend: Arc<dyn Backend>,
@@ -270,12 +271,12 @@ impl<M: Machine> PeerServer<M> {
         Ok(())
     }
 
-    /// Rejects a sender that is not in the Raft group, even with a voter's certificate, while this
-    /// server has a leader.
+    /// Rejects a sender that is not a known member of the Raft group, unless this server has no
+    /// leader.
     ///
-    /// The consensus layer accepts such senders so that a lagging server can follow a leader that
-    /// it does not know yet. That is unnecessary when there is a leader, and risky: a removed voter
-    /// could issue itself a certificate for any unused id.
+    /// A server without a leader may be lagging, and must be able to follow a leader that it does
+    /// not know yet. At other times, unknown senders are a risk: a removed voter could issue itself
+    /// a certificate for any unused id.
     fn check_unknown_voter(&self, from: ServerId) -> Result<(), Status> {
         if !self.consensus.members().contains_key(&from) && self.backend.has_known_leader() {
             return Err(refused(PeerError::NotAMember { from }));

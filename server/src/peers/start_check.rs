@@ -109,8 +109,7 @@ pub enum StartRejection {
     StaleGeneration {
         /// The generation (start count) that the server reported.
         generation: u64,
-        /// The highest number of starts that a peer has recorded for the rejected server. It equals
-        /// `generation` if another process has already started with that count.
+        /// The highest start count that a peer has recorded for the rejected server.
         known: u64,
     },
     /// Another process is running with this server's id.
@@ -189,8 +188,8 @@ impl PeerHistories {
         self.0.lock().get(&server).is_some_and(|seen| seen.start == Some(start))
     }
 
-    /// Checks whether to accept a message from `server`, and records the sending process, which
-    /// `start` identifies. Returns false if a newer process has taken over that server's id.
+    /// Checks that a message comes from the newest known process of `server`, and records `start`
+    /// as that process. Returns false if another process has taken over the server's id.
     pub fn accept_message_from(&self, server: ServerId, start: StartId) -> bool {
         let mut all = self.0.lock();
         let known = &mut all.entry(server).or_default().start;
@@ -201,12 +200,11 @@ impl PeerHistories {
         !is_over
     }
 
-    /// Decides whether a starting server may take part in Raft, by comparing what it reports with
-    /// what it acknowledged earlier and with the replicated state. If it may, records its process
-    /// run as the current one.
+    /// Decides whether a starting server may take part in Raft, and if so records its process as
+    /// the current one. The server is rejected if it was removed, its binary is too old, or it has
+    /// lost data that it acknowledged.
     ///
-    /// An unknown server is accepted: its certificate shows that it was approved, so the local
-    /// state is merely out of date.
+    /// An unknown server is accepted, because its certificate shows that it was approved.
     pub fn check_announcement(
         &self,
         server: ServerId,

@@ -62,9 +62,9 @@ pub(super) async fn prepare_data_dir(config: &Config, joins: Pin, give_up: bool)
     Err(Failure::new(Exit::Conflict, why).with_next(config.start_command()).into())
 }
 
-/// Handles a join on a machine whose data directory already belongs to a server. Fails with advice,
-/// unless that server's fleet is unused and `give_up` (`--discard-fleet`) is true, in which case
-/// the fleet is deleted.
+/// Handles `muster server join` on a machine that is already a server. Normally fails with advice.
+/// If `give_up` (`--discard-fleet`) is true and the machine's old fleet is unused, deletes that
+/// fleet instead.
 async fn handle_existing_server(config: &Config, identity: &Identity, joins: Pin, give_up: bool) -> anyhow::Result<()> {
     let (data_dir, membership) = (&config.server.data_dir, identity.membership());
     let id = membership.map_or(FOUNDER, |membership| membership.server);
@@ -156,8 +156,8 @@ impl LogSummary {
     }
 }
 
-/// Empties the data directory. Leaves the marker file next to the seal key in place: it keeps
-/// `muster serve` from creating a new fleet on this host before the join completes.
+/// Empties the data directory. The join marker file, which is stored next to the seal key, is kept
+/// so that `muster serve` does not create a new fleet on this host.
 fn clear(data_dir: &Path) -> anyhow::Result<()> {
     let _owned = DataDirectory::open(data_dir)?;
     let context = || format!("failed to empty {}", data_dir.display());

@@ -75,9 +75,10 @@ pub async fn request(
     requested
 }
 
-/// Returns the certificate of an approved server. The first certificate is committed to the log, so
-/// that two servers signing concurrently return the same one. After two thirds of its lifetime, a
-/// new one is issued for the same key without being recorded.
+/// Returns the certificate of an approved server, issuing one if necessary.
+///
+/// The first certificate is committed to the Raft log, so that concurrent requests get the same
+/// one. Once two thirds of its lifetime have passed, a new certificate is signed for the same key.
 ///
 /// # Errors
 /// Returns [`SignError::Unavailable`] if this server cannot sign, or another [`SignError`] if the

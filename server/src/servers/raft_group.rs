@@ -8,7 +8,8 @@ use crate::store::{MembershipError, Peer, ReadError, Role, Status};
 
 /// Timeout for fetching replication progress, which the leader returns from memory.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(2);
-/// Timeout for a leadership transfer, which takes the followers' lease period plus an election.
+/// Timeout for a leadership transfer. It allows time for the old leader's lease to expire and for
+/// an election.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Returns the leader's view of the Raft group.

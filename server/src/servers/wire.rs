@@ -29,9 +29,8 @@ pub enum ServerSelection {
     All,
 }
 
-/// Renders the server list for the admin API. `own` is the responding server's Raft status. `seen`
-/// is the Raft status that supplies the details of each member: the leader's if available,
-/// otherwise the same as `own`.
+/// Renders the server list for the admin API. `own` is this server's Raft status. `seen` is the
+/// leader's Raft status, or `own` again if the leader is unavailable.
 pub fn list(state: &State, own: &Status, seen: &Status, which: ServerSelection, stale: bool) -> ServerList {
     ServerList {
         items: items(state, seen, which),
@@ -135,7 +134,8 @@ fn with_record(of_group: Wire, record: &ServerRecord) -> Wire {
     }
 }
 
-/// Returns the server's state, and an explanation if that is not its desired state.
+/// Returns the state to display for a server, such as pending or removed, and a message that
+/// explains it.
 fn approval_status(
     status: &Status,
     id: u64,

@@ -18,8 +18,8 @@ const CHANGES_MAX: usize = 30_000;
 pub struct Revision {
     /// Index of the log entry, or 0 for the position before this journal's first entry.
     pub(super) index: u64,
-    /// The entry's timestamp, which tells apart entries with the same index before and after a
-    /// restore from backup. For index 0 it is a random number unique to this journal.
+    /// The log entry's timestamp. A restore from backup reuses log indexes, and the timestamp tells
+    /// such entries apart. For index 0, this is a random number instead.
     pub(super) mark: u64,
 }
 

@@ -1,6 +1,5 @@
-//! Notifies only the watchers of the node that changed, or of fleet-level records. One node's
-//! progress must not wake 10,000 streams, so a single task receives all changes and dispatches
-//! them.
+//! Dispatches state changes to the watchers of individual nodes and of fleet-wide records. A change
+//! to one node wakes only the watchers of that node.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -24,7 +23,8 @@ pub(super) struct NodeWatches {
 
 #[derive(Default)]
 struct Inner {
-    /// Watchers keyed by node and watch ID, because a node's previous stream may still be open.
+    /// The watchers, keyed by node and watch ID. A node can have several, for example while its
+    /// agent reconnects.
     waiting: BTreeMap<(NodeId, u64), Arc<Notify>>,
     last: u64,
     stopped: bool,

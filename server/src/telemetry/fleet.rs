@@ -121,8 +121,8 @@ fn nodes(state: &State, now_ms: u64) {
     }
 }
 
-/// Records disconnected machines and connected but unhealthy machines. A machine within its
-/// expected reboot time counts as neither.
+/// Updates the gauges for disconnected machines and for unhealthy machines. Machines that are
+/// expected to be rebooting are not counted.
 fn health(state: &State, now_ms: u64) {
     let (mut disconnected_since_ms, mut troubles) = (Vec::new(), Vec::new());
     // Disconnected and total machines per pool.

@@ -75,8 +75,8 @@ pub const CLUSTER_UPGRADES: &str = "muster_cluster_upgrades";
 pub const NODES_CORDONED: &str = "muster_nodes_cordoned";
 /// Number of clusters whose upgrade or reboots have stopped and need manual intervention.
 pub const MAINTENANCE_STOPPED: &str = "muster_maintenance_stopped";
-/// Unix time at which node maintenance last made progress, in the cluster that has gone longest
-/// without progress.
+/// Unix time of the last progress in node maintenance. If several clusters are under maintenance,
+/// the oldest such time.
 pub const MAINTENANCE_MOVED: &str = "muster_maintenance_progress_timestamp_seconds";
 /// 1 for the current status of each condition of each cluster, and 0 for the other statuses.
 pub const CLUSTER_CONDITION: &str = "muster_cluster_condition";
@@ -95,13 +95,13 @@ pub const LOCKS_IN_USE: &str = "muster_join_locks_in_use";
 pub const LOCKS_WAITING: &str = "muster_join_locks_waiting";
 /// Number of bootstrap tokens by state.
 pub const BOOTSTRAP_TOKENS: &str = "muster_bootstrap_tokens";
-/// Earliest expiry time of any valid token; absent if there is none.
+/// Earliest expiry time of any valid bootstrap or enrolment token; absent if there is none.
 pub const TOKEN_NEXT_EXPIRY: &str = "muster_token_next_expiry_timestamp_seconds";
 /// Earliest expiry time of each named certificate across all clusters.
 pub const CERTIFICATE_EXPIRY: &str = "muster_certificate_expiry_timestamp_seconds";
 /// Earliest expiry time of any control plane certificate, excluding CAs; 0 if none is known.
 pub const CONTROL_PLANE_CERTIFICATE_EXPIRY: &str = "muster_control_plane_certificate_expiry_timestamp_seconds";
-/// Number of control planes whose certificates are due for renewal.
+/// Number of control-plane nodes whose certificates are due for renewal.
 pub const CONTROL_PLANES_DUE: &str = "muster_control_planes_due_for_renewal";
 /// Number of authentication failures, by reason.
 pub const AUTHENTICATION_FAILURES: &str = "muster_authentication_failures_total";
@@ -338,7 +338,7 @@ pub enum AuthenticationFailure {
     /// The TLS handshake failed, for example because the certificate's role does not match the
     /// listener.
     Handshake,
-    /// The certificate is no longer in the state store, or belongs to an unapproved node.
+    /// The client's certificate does not belong to any known, approved identity.
     Unknown,
     /// The node is quarantined (locked), so its certificate is refused.
     Locked,

@@ -4,8 +4,8 @@ use muster_state::State;
 
 use crate::context::OperationError;
 
-/// Rejects a change that revokes the caller's own access. The last administrator is not checked
-/// here, because the state machine rejects that case.
+/// Rejects a change that revokes the caller's own access. If the caller is the last administrator,
+/// this check passes and the state machine rejects the change instead.
 ///
 /// # Errors
 /// Returns [`OperationError::FailedPrecondition`], with instructions on how to proceed.

@@ -9,9 +9,8 @@ use parking_lot::Mutex;
 /// The number of concurrent connections that one machine or user normally needs.
 const SLOTS_PER_CLIENT: usize = 8;
 
-/// A limited number of connection slots, counted in total and per key `K`, which by default is the
-/// client's network. All connections with the same key share one value of `T`, created with the
-/// first of them.
+/// Limits the number of connections, in total and per key `K`. The default key is the client's
+/// network. Connections with the same key share one value of `T`.
 #[derive(Debug)]
 pub struct ConnectionSlots<T = (), K = IpAddr> {
     all: usize,

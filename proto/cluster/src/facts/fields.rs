@@ -23,9 +23,11 @@ pub enum Identifies {
     As(&'static str),
 }
 
-/// Defines a struct of values that a machine reports about itself. Each field is written `name:
-/// Type = (label, Identifies)`. A field with an empty label is not displayed. If the tuple has a
-/// third element, that fixed text is displayed in place of the field's value.
+/// Defines a struct of values that a machine reports about itself.
+///
+/// Write each field as `name: Type = (label, Identifies)`. `label` is the field's display name, and
+/// an empty label hides the field. [`Identifies`] controls how the value is anonymised. An optional
+/// third element is fixed text to display instead of the value.
 macro_rules! fields {
     ($(#[$doc:meta])* pub struct $name:ident {
         $($(#[$field_doc:meta])* $field:ident: $type:ty = ($label:literal, $identifies:expr $(, $words:literal)?),)*
@@ -210,8 +212,8 @@ impl Value for CertificateValidity {
     }
 }
 
-/// Displays each failed preflight check on its own row. Its message is truncated to `TEXT_MAX`
-/// bytes, a higher limit than for other reported strings.
+/// Displays each failed preflight check on its own row. Limits each check's message to `TEXT_MAX`
+/// bytes.
 impl Value for Vec<Finding> {
     fn display_rows(&self) -> Vec<String> {
         let severity = |finding: &Finding| if finding.fatal { "blocks the join" } else { "warning" };

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 /// it.
 pub const CORDONED_BY: &str = "muster/cordoned";
 
-/// The name of the non-fatal preflight check that a machine reports as failed when a package update
-/// requires a reboot.
+/// The name of the preflight check that reports that a package update requires a reboot. The check
+/// is only a warning.
 pub const REBOOT_REQUIRED: &str = "RebootRequired";
 
 /// A request to cordon Nodes and try once to evict their Pods, which takes a few seconds at most.
@@ -39,7 +39,7 @@ pub struct DrainedNode {
 pub struct Drained {
     /// One entry for each Node in [`Drain::drain`].
     pub nodes: Vec<PodsLeft>,
-    /// The Nodes from [`Drain::uncordon`] that Muster no longer keeps cordoned.
+    /// The Nodes in [`Drain::uncordon`] that no longer have a cordon set by Muster.
     pub uncordoned: Vec<String>,
     /// The Nodes in `uncordoned` that remain unschedulable because someone other than Muster
     /// cordoned them.

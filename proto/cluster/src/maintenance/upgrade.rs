@@ -48,7 +48,8 @@ pub struct NamedFile {
     pub control_planes_only: bool,
 }
 
-/// The cluster state that is checked before and during an upgrade.
+/// A report on a cluster's health, versions and API usage. Muster uses it to decide whether a
+/// Kubernetes upgrade can start or continue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Survey {

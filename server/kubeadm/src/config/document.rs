@@ -20,8 +20,8 @@ pub(super) struct Document {
 }
 
 impl Document {
-    /// Creates a document with `apiVersion` and `kind` set. `section` is the document's key under
-    /// `kubeadm:` in the cluster file, such as `init`, and `fields` is its schema.
+    /// Creates a configuration document with only `apiVersion` and `kind` set. `section` names the
+    /// matching section of the cluster file, such as `init`. `fields` is the document's schema.
     pub(super) fn new(section: &'static str, api_version: &str, kind: &str, fields: &'static [Field]) -> Self {
         let mut tree = Map::new();
         tree.insert("apiVersion".to_owned(), api_version.into());
@@ -34,7 +34,8 @@ impl Document {
         set(&mut self.tree, name, value);
     }
 
-    /// Merges in the cluster file's fields and converts the result to the target API version.
+    /// Merges the user's kubeadm fields, `extra`, into the document. Returns the result, converted
+    /// to kubeadm API version `api`.
     pub(super) fn finish(mut self, extra: &Value, api: ConfigApi) -> Result<Map<String, Value>, ConfigError> {
         merge::merge(&mut self.tree, extra, self.fields);
         merge::convert_to_api_version(&mut self.tree, self.fields, api, self.section)?;
@@ -76,8 +77,8 @@ pub(super) fn write(
     Ok(Rendered { file, masked, skip_phases })
 }
 
-/// Writes block-style YAML with each value on one line. Strings are quoted if YAML 1.1, which
-/// Kubernetes' parser follows, would read them as another type.
+/// Serializes `tree` as YAML, with each value on one line. Quotes strings such as `yes`, which
+/// Kubernetes' YAML 1.1 parser would otherwise read as another type.
 fn yaml(tree: &Map<String, Value>) -> Result<String, ConfigError> {
     let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
     serde_saphyr::to_string_with_options(tree, options).map_err(|error| ConfigError::Yaml(error.to_string()))

@@ -14,8 +14,8 @@ use crate::version::{ConfigApi, KubernetesVersion};
 /// The kubelet flag that sets the node's IP addresses.
 pub(super) const NODE_IP: &str = "node-ip";
 
-/// Returns the port that the API servers bind to. It differs from the endpoint's port if a load
-/// balancer runs on the same nodes.
+/// Returns the port that the API servers listen on. This can differ from the port of the
+/// control-plane endpoint.
 #[must_use]
 pub fn api_port(fields: &KubeadmFields) -> u16 {
     let port = fields.init["localAPIEndpoint"]["bindPort"].as_u64();
@@ -115,7 +115,8 @@ pub fn validate_extra(version: &KubernetesVersion, extra: &KubeadmFields) -> Res
     check(version.config_api(), version, extra)
 }
 
-/// Validates the fields like `validate_extra`, for a given API version.
+/// Validates the cluster file's kubeadm fields against kubeadm API version `api` and the Kubernetes
+/// `version`.
 pub(super) fn check(api: ConfigApi, version: &KubernetesVersion, extra: &KubeadmFields) -> Result<(), ExtraProblems> {
     let mut check = Check { api, version, problems: Vec::new() };
     for (section, tree, fields) in [
@@ -311,16 +312,16 @@ pub(crate) struct Arg {
 }
 
 impl Arg {
-    /// Checks whether this flag is `--node-ip` with an unspecified address (`0.0.0.0` or `::`).
-    /// That value only selects the address family, so it is valid for all nodes.
+    /// Returns whether this flag is `--node-ip=0.0.0.0` or `--node-ip=::`. These values select only
+    /// an IP family, so all nodes can share them.
     fn is_for_all_nodes(&self) -> bool {
         self.name == NODE_IP && self.value.parse().is_ok_and(|address: IpAddr| address.is_unspecified())
     }
 }
 
-/// Parses arguments given as a list (newest API) or a map (earlier APIs), and returns `None` for
-/// anything else. Integers and booleans are converted to strings. Floats are rejected, because
-/// their original text is lost.
+/// Parses a component's `extraArgs`, which may be a list of `{name, value}` or a map. Converts
+/// integer and boolean values to strings. Returns `None` if the input is malformed or a value is a
+/// float.
 pub(crate) fn read_args(value: &Value) -> Option<Vec<Arg>> {
     let text = |value: &Value| match value {
         Value::String(text) => Some(text.clone()),

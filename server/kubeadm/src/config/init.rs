@@ -18,8 +18,7 @@ pub fn render_init(inputs: &InitInputs) -> Result<Rendered, ConfigError> {
     render_for(inputs.version.config_api(), inputs)
 }
 
-/// Renders like `render_init`, but for a given kubeadm API version. This allows earlier API
-/// versions to be validated with a newer kubeadm binary.
+/// Renders the `kubeadm init` configuration in kubeadm API version `api`.
 pub(super) fn render_for(api: ConfigApi, inputs: &InitInputs) -> Result<Rendered, ConfigError> {
     check(api, &inputs.version, &inputs.extra)?;
     require_absolute("certificatesDir", &inputs.certificates_dir)?;

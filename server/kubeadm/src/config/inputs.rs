@@ -32,8 +32,8 @@ pub struct InitInputs {
     pub endpoint: Endpoint,
     /// The cluster's networks.
     pub networking: Networking,
-    /// The key algorithm. Only `v1beta4` has this field; with earlier APIs, kubeadm generates RSA
-    /// leaf keys.
+    /// The algorithm of the keys that kubeadm generates. kubeadm APIs before `v1beta4` lack this
+    /// setting and generate RSA keys for leaf certificates.
     pub key_algorithm: KeyAlgorithm,
     /// The absolute path of the certificates directory.
     pub certificates_dir: String,
@@ -200,8 +200,8 @@ pub struct InitToken {
     pub token: BootstrapToken,
     /// The token's lifetime from its creation. `Duration::ZERO` means that it never expires.
     pub ttl: Duration,
-    /// The token's usages. `authentication` is required, because kubeadm adds a group to every
-    /// token.
+    /// The bootstrap token's usages. They must include `authentication`, because kubeadm gives
+    /// every token a group, and groups require that usage.
     pub usages: Usages,
     /// The groups that the token authenticates as. At least one is required, because kubeadm
     /// otherwise adds its default group.
@@ -210,9 +210,10 @@ pub struct InitToken {
     pub description: Option<String>,
 }
 
-/// kubeadm's timeouts. Its defaults apply to fields that are `None`. APIs before `v1beta4` support
-/// only `discovery` (join) and `control_plane_component_health_check` (init), so the others are
-/// omitted there.
+/// The timeouts in a kubeadm configuration. A field that is `None` uses kubeadm's default.
+///
+/// kubeadm APIs before `v1beta4` support only `discovery` and
+/// `control_plane_component_health_check`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Timeouts {
     /// Timeout for a control-plane component to become healthy (default: 4 min).

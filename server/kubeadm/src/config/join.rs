@@ -17,8 +17,8 @@ pub fn render_join(inputs: &JoinInputs) -> Result<Rendered, ConfigError> {
     render_for(inputs.version.config_api(), inputs)
 }
 
-/// Renders a POSIX shell command that pipes the join configuration into stock kubeadm, because some
-/// settings have no flag. The whole command is secret.
+/// Renders a POSIX shell command that runs `kubeadm join`. The command passes the configuration on
+/// standard input, because some settings have no command-line flag. The result contains secrets.
 pub fn render_join_command(inputs: &JoinInputs) -> Result<SecretText, ConfigError> {
     let api = inputs.version.config_api();
     let (tree, skip_phases) = tree(api, inputs)?;
@@ -29,7 +29,7 @@ pub fn render_join_command(inputs: &JoinInputs) -> Result<SecretText, ConfigErro
     Ok(SecretText::from(format!("printf %s '{}' | kubeadm join --config /dev/stdin{skip}", *quoted)))
 }
 
-/// Renders like `render_join`, for a given API version.
+/// Renders the `kubeadm join` configuration in kubeadm API version `api`.
 pub(super) fn render_for(api: ConfigApi, inputs: &JoinInputs) -> Result<Rendered, ConfigError> {
     let (tree, skip_phases) = tree(api, inputs)?;
     write(vec![tree], skip_phases, &secrets(inputs))

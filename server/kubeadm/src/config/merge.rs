@@ -1,8 +1,8 @@
-//! Merges the kubeadm fields of a cluster file into Muster's documents, and converts the result to
-//! the target API version.
+//! Merges the user's kubeadm fields from the cluster file into the configuration that Muster
+//! generates. Converts the result to the target kubeadm API version.
 //!
-//! The `extra` module has already validated the fields, so invalid ones are not expected here and
-//! are ignored.
+//! Callers must first validate the fields with the `extra` module. This module ignores invalid
+//! fields.
 
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -16,9 +16,9 @@ use crate::version::ConfigApi;
 /// cluster file set such a flag, their pairs are merged.
 const LIST_ARGS: [&str; 1] = ["node-labels"];
 
-/// Merges `overrides` (from the cluster file) into `base` (from Muster). Values in `overrides` take
-/// precedence. Objects are merged recursively, phase lists and similar lists are combined, and
-/// arguments are merged by name. Null counts as absent.
+/// Recursively merges the user's kubeadm fields, `overrides`, into the generated configuration,
+/// `base`. Null values are ignored. The schema, `fields`, determines whether each value replaces
+/// the generated one or is combined with it.
 pub(super) fn merge(base: &mut Map<String, Value>, overrides: &Value, fields: &'static [Field]) {
     for (name, value) in overrides.as_object().into_iter().flatten() {
         let Some(field) = schema::find(fields, name) else {
@@ -78,8 +78,9 @@ fn union_lists(base: Option<&Value>, overrides: &Value) -> Value {
     }
 }
 
-/// Merges arguments by name, with `overrides` taking precedence. If both set an argument in
-/// `LIST_ARGS`, the entries of both values are combined.
+/// Merges two lists of command-line flags. If both lists set a flag, the value in `overrides` is
+/// used, with two exceptions. `--node-ip` keeps its value from `base`, and flags in `LIST_ARGS`
+/// combine both values.
 fn merge_args(base: Vec<Arg>, overrides: Vec<Arg>) -> Vec<Arg> {
     let mut merged = Vec::new();
     let mut overrides = overrides;

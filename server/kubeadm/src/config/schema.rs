@@ -24,8 +24,8 @@ pub(super) struct Field {
     pub(super) from: ConfigApi,
     /// The last API version that has the field.
     pub(super) until: ConfigApi,
-    /// The first Kubernetes minor version that has the field, if it was added after its API version
-    /// was introduced. Otherwise 0.
+    /// The first Kubernetes minor version that supports the field. 0 if the field has always been
+    /// part of its kubeadm API version.
     pub(super) since_minor: u32,
 }
 
@@ -34,8 +34,8 @@ pub(super) struct Field {
 pub(super) enum Shape {
     /// A string.
     Text,
-    /// A string that must have a specific format. Holds the validation function, which matches
-    /// kubeadm's check, and a description of the format.
+    /// A string with a required format. Contains the function that validates the string, and a
+    /// description of the format.
     Checked(fn(&str) -> bool, &'static str),
     /// A list of certificate SANs. The cluster file's entries are added to those that Muster
     /// generates.
@@ -56,8 +56,8 @@ pub(super) enum Shape {
     Union,
     /// A map of feature gate names to booleans.
     Gates,
-    /// A component's arguments: a list of `{name, value}`, or a map before `v1beta4`. Holds the
-    /// names of the Muster-managed flags, each with the reason.
+    /// A component's command-line flags: a list of `{name, value}`, or a map before `v1beta4`.
+    /// Contains the flags that users may not set, as `(name, reason)` pairs.
     Args(&'static [(&'static str, &'static str)]),
     /// An object.
     Tree(&'static [Field]),
@@ -66,7 +66,8 @@ pub(super) enum Shape {
     Trees(&'static [Field]),
     /// A value of any type. Muster leaves its validation to the Kubernetes component that uses it.
     Open,
-    /// A field that only Muster may set. Holds the reason.
+    /// A field that Muster sets and that users may not set. Contains the reason to show to the
+    /// user.
     Owned(&'static str),
 }
 

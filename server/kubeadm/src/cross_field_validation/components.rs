@@ -1,5 +1,5 @@
-//! Checks the flags of control-plane components against each other, their volumes and the
-//! Kubernetes version.
+//! Validates the flags of control-plane components. Detects conflicting flags, flags that name an
+//! unmounted file, and flags that the Kubernetes version no longer supports.
 
 use std::path::Path;
 
@@ -13,9 +13,10 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// Removed flags that prevent a component from starting, as (components, first minor version
-/// without the flags, flags). The versions come from the Kubernetes changelogs, and the absence of
-/// the flags was verified with 1.33.
+/// Flags that Kubernetes has removed. A component fails to start if it is given one. Each entry
+/// holds the components, the first minor version without the flags, and the flag names.
+///
+/// Source: the Kubernetes changelogs. The flags were confirmed to be absent in 1.33.
 const REMOVED: [(&[&str], u32, &[&str]); 9] = [
     (&[API_SERVER], 24, &["address", "insecure-bind-address", "insecure-port", "port"]),
     (&[API_SERVER], 25, &["basic-auth-file", "kubelet-https", "service-account-api-audiences"]),

@@ -154,7 +154,8 @@ fn reservations(settings: &Settings<'_>, refuse: &mut impl FnMut(bool, &str, &st
     );
 }
 
-/// Warns about kubelet settings that differ from what kubeadm relies on.
+/// Warns if the kubelet's `staticPodPath`, `clientCAFile` or `registerNode` differs from the value
+/// that kubeadm expects.
 fn check_kubeadm_assumptions(settings: &Settings<'_>, found: &mut Findings) {
     let ca = format!("{DEFAULT_CERTIFICATES_DIR}/ca.crt");
     for (path, value, kubeadms) in [

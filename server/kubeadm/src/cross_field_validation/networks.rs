@@ -51,7 +51,7 @@ impl Networks {
     }
 }
 
-/// The hint for a machine address that is inside a cluster subnet.
+/// The advice shown when a machine's IP address is inside the Pod or Service subnet.
 pub(super) const SUBNET_OVERLAP_HINT: &str = "the subnets must lie outside of the machines' networks";
 
 pub(super) fn is_ipv6(subnet: &IpNet) -> bool {
@@ -70,16 +70,16 @@ pub fn address_overlap_warning(spec: &ClusterSpec, addresses: impl IntoIterator<
     Some(format!("a machine's address {problem}: {SUBNET_OVERLAP_HINT}"))
 }
 
-/// Returns an error message if a machine can't use `address` because it conflicts with a cluster
-/// subnet.
+/// Returns an error message if a machine cannot use `address` because a Pod or Service could be
+/// assigned the same address.
 #[must_use]
 pub fn unusable_address(spec: &ClusterSpec, address: IpAddr) -> Option<String> {
     let (severity, problem) = Networks::of(spec).address_conflict(address)?;
     matches!(severity, Severity::ErrorBeforeInit).then_some(problem)
 }
 
-/// The strings that precede the Pod subnet in Flannel, Calico and Cilium manifests, on the same
-/// line or the line before.
+/// Strings used to locate the Pod subnet in a Flannel, Calico or Cilium manifest. The subnet
+/// follows the string on the same line or the next one.
 const POD_SUBNET_MARKERS: [&str; 3] = ["\"Network\":", "CALICO_IPV4POOL_CIDR", "cluster-pool-ipv4-cidr:"];
 
 /// Returns a warning if a network plugin's manifest uses a different IPv4 Pod subnet than the
@@ -170,7 +170,8 @@ fn check_subnet_compatibility(networks: &Networks, field: &str, found: &mut Find
     }
 }
 
-/// Checks flags and fields that duplicate a setting in `spec.kubernetes`.
+/// Checks that the kubeadm fields and component flags do not contradict the subnets and DNS domain
+/// in `spec.kubernetes`.
 fn check_duplicate_settings(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
     let own = &spec.kubernetes;
     for (name, own) in
@@ -203,8 +204,8 @@ fn check_duplicate_settings(spec: &ClusterSpec, networks: &Networks, found: &mut
     }
 }
 
-/// Checks the controller manager's node CIDR mask flags. kubeadm validates only the family-specific
-/// flags, and only against a subnet of that family.
+/// Validates the controller manager's `node-cidr-mask-size` flags against each other and against
+/// the Pod subnets. kubeadm checks them only in part.
 fn masks(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
     let flags = Flags::for_component(&spec.kubeadm, CONTROLLER_MANAGER);
     if networks.pods.is_empty() && flags.get("allocate-node-cidrs") == Some("true") {

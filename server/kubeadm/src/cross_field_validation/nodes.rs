@@ -108,8 +108,8 @@ fn is_reachable(address: IpAddr) -> bool {
     !(address.is_loopback() || address.is_unspecified() || address.is_multicast() || is_link_local)
 }
 
-/// Returns a warning if the endpoint points to a single node or a local address instead of all
-/// control-plane nodes.
+/// Returns a warning if the control-plane endpoint needs a load balancer, for example because it is
+/// a loopback address or points to only one of several control-plane nodes.
 fn endpoint_warning(spec: &ClusterSpec) -> Option<String> {
     let endpoint: Endpoint = spec.kubernetes.endpoint.parse().ok()?;
     let host = endpoint.host();

@@ -1,5 +1,5 @@
-//! Checks values that kubeadm passes through unvalidated and that the target component rejects or
-//! misinterprets.
+//! Validates component settings that kubeadm does not check, but that would make the component fail
+//! or misbehave.
 
 use muster_cluster::KubeadmFields;
 use serde_json::Value;
@@ -15,7 +15,8 @@ const TLS_VERSIONS: &[&str] = &["VersionTLS12", "VersionTLS13", "VersionTLS10", 
 const PATH_TYPES: &[&str] =
     &["File", "FileOrCreate", "Directory", "DirectoryOrCreate", "Socket", "CharDevice", "BlockDevice"];
 
-/// Enum fields and their allowed values, which are case-sensitive.
+/// The kubelet and kube-proxy fields that accept a fixed set of values, each with those values. The
+/// values are case-sensitive.
 const ENUM_FIELDS: [(&str, &[&str]); 7] = [
     ("kubelet.cgroupDriver", DRIVERS),
     ("kubelet.cpuManagerPolicy", &["none", "static"]),

@@ -1,4 +1,5 @@
-//! Checks whether a control-plane node built from `kubeadm-config` would match the running ones.
+//! Checks whether a new control-plane node, configured from `kubeadm-config`, would have the same
+//! settings as the existing control-plane nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,8 +48,8 @@ const KUBEADM_FLAG_DEFAULTS: [(&str, &str); 3] = [
     ("service-account-issuer", "https://kubernetes.default.svc."),
 ];
 
-/// The advice shown for a component flag that refers to a file. The user must copy that file,
-/// because kubeadm copies only PKI files to a new control-plane node.
+/// The advice shown when a component flag refers to a file that the user must copy to each new
+/// control-plane node.
 const COPY_FILE_HINT: &str = "copy its file to each new control plane";
 /// The API server flag that configures encryption at rest. An API server without it can't read the
 /// Secrets that other API servers have encrypted.
@@ -179,7 +180,8 @@ fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut CompatibilityRep
     }
 }
 
-/// Reports prerequisites of a new control-plane node that kubeadm does not provide.
+/// Warns about what the user must set up on a new control-plane node before it joins: files named
+/// by component flags, and any external etcd that is expected on localhost.
 pub(super) fn report_prerequisites(fields: &KubeadmFields, verdict: &mut CompatibilityReport) {
     let is_of_pki = |file: &str| {
         ["/ca.crt", "/ca.key"].iter().any(|name| file.strip_suffix(name) == Some(DEFAULT_CERTIFICATES_DIR))

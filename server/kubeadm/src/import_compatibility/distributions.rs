@@ -1,14 +1,15 @@
-//! Detects which installer created a cluster, from markers in its version string and on its Nodes.
+//! Detects which installer created a cluster by looking for known strings in its version and on its
+//! Nodes.
 //!
-//! Source: each project's documentation. The markers were not verified against real clusters.
+//! The strings come from each installer's documentation and were not verified against real
+//! clusters.
 
 use serde_json::Value;
 
 use super::{CompatibilityReport, Survey};
 
-/// Kubernetes distributions that do not use kubeadm. Each entry holds a string that identifies the
-/// distribution in the cluster's version or on its Nodes, the distribution's name, and a hint on
-/// how to add nodes.
+/// Kubernetes distributions that do not use kubeadm. Each entry holds a string to search for in the
+/// cluster's version and Nodes, the distribution's name, and advice on adding nodes.
 const NON_KUBEADM_DISTRIBUTIONS: [(&str, &str, &str); 12] = [
     ("+k3s", "k3s", "use `k3s agent`"),
     ("+rke2", "RKE2", "use `rke2 agent`"),
@@ -40,8 +41,8 @@ fn has_mark(survey: &Survey, mark: &str) -> bool {
     survey.version.contains(mark) || survey.nodes.iter().any(has)
 }
 
-/// Returns the name of the non-kubeadm distribution that the cluster appears to be, and a hint on
-/// how to add nodes to it.
+/// Detects a distribution that does not use kubeadm, such as k3s. Returns its name and advice on
+/// adding nodes to it.
 pub(super) fn detect_non_kubeadm_distribution(survey: &Survey) -> Option<(&'static str, &'static str)> {
     NON_KUBEADM_DISTRIBUTIONS
         .into_iter()

@@ -1,5 +1,5 @@
-//! The kubeadm fields that Muster copies from an imported cluster: those that affect how Muster
-//! joins nodes or validates a cluster file.
+//! Copies kubeadm settings from an imported cluster into its cluster file. Only the settings that
+//! Muster needs for joins and validation are copied.
 
 use std::path::Path;
 
@@ -17,7 +17,8 @@ use crate::{
 /// The kubelet flag for the CA that verifies the API server's client certificate.
 const CLIENT_CA: &str = "client-ca-file";
 
-/// The flags that an import copies, by component.
+/// The flags that Muster copies from an imported cluster into its cluster file, grouped by
+/// component.
 const FLAGS: [(&str, &[&str]); 3] = [
     // Preflight blocks a control-plane node that lacks these files.
     (API_SERVER, &["admission-control-config-file", "audit-policy-file", "encryption-provider-config"]),
@@ -74,9 +75,9 @@ impl Survey {
     }
 }
 
-/// Copies an imported cluster's settings (`known`) into the cluster file's fields (`own`), without
-/// overwriting fields that are already set. Skips feature gates that `version` no longer has, and
-/// fields whose parent in `own` is malformed.
+/// Copies an imported cluster's settings from `known` into the cluster file fields `own`. Fields
+/// that are already set are kept. Feature gates that Kubernetes `version` no longer supports are
+/// not copied.
 pub fn merge_imported_fields(own: &mut KubeadmFields, known: &KubeadmFields, version: &str) {
     if own.cluster["etcd"].is_null() {
         copy(own, known, "cluster.etcd.external");

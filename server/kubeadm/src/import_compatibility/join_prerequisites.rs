@@ -49,7 +49,7 @@ impl Survey {
         self.static_pods.iter().filter(|pod| pod["metadata"]["labels"]["component"] == component).collect()
     }
 
-    /// Adds a note for each problem that prevents nodes from joining.
+    /// Adds a warning to `notes` for each cluster problem that would make `kubeadm join` fail.
     pub(super) fn check_join_prerequisites(&self, notes: &mut Vec<String>) {
         let mut note = |is_so: bool, text: &str| notes.extend(is_so.then(|| text.to_owned()));
         REQUIRED_OBJECTS.iter().for_each(|(path, text)| note(self.absent.contains(path), text));

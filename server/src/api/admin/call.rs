@@ -93,8 +93,8 @@ pub(crate) fn read_request<T>(request: Request<T>) -> Result<T, Status> {
     Ok(request.into_inner())
 }
 
-/// Returns the idempotency key and body of a mutating RPC. Fails if this server is not a voter yet,
-/// because the leader would reject its Raft proposals.
+/// Authenticates the caller of a mutating RPC, and returns the idempotency key and request body.
+/// Fails if this server is not a Raft voter.
 pub(crate) fn read_mutation<T: MutatingRequest>(
     server: &Server,
     request: Request<T>,
@@ -127,8 +127,8 @@ fn idempotency_key<T: MutatingRequest>(caller: String, body: &T) -> Result<State
     Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()) })
 }
 
-/// Counts the call against the caller's rate limit, and fails if the limit is exceeded.
-/// Administrators are exempt. Used for RPCs that any role may call and that write an audit record.
+/// Applies the per-user rate limit, which keeps users from flooding the audit log. Fails if the
+/// caller has exceeded the limit. Administrators are exempt.
 pub(crate) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Result<(), Status> {
     if !workers_only(server, request) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Lists and filters retained events.
+//! Lists and filters the events stored in the replicated state.
 
 use muster_proto::admin::v1::{Event, EventList, ListEventsRequest};
 use muster_state::{ClusterId, State, record::Event as Record};
@@ -14,8 +14,8 @@ use crate::{
     context::{OperationError, Server},
 };
 
-/// The number of events scanned in one read of the state. Reads block the state machine, so a page
-/// is sized to take well under 1 ms.
+/// The number of events scanned per read of the replicated state. It is small because the Raft
+/// state machine cannot apply entries during a read.
 const PAGE_SIZE: usize = 256;
 
 pub(crate) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {

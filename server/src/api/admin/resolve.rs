@@ -46,10 +46,10 @@ pub(crate) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&
         .ok_or_else(|| OperationError::NotFound(format!("there is no cluster {text:?}; see `muster get clusters`")))
 }
 
-/// Resolves non-empty `text` to a cluster id.
+/// Resolves a cluster's name, id or id prefix to its id. `text` must not be empty.
 ///
-/// A full id is accepted even if the cluster no longer exists, so that a retried request, such as a
-/// deletion, can still get its stored reply.
+/// A full id is accepted even if the cluster no longer exists, so that a retried delete request can
+/// return its original response.
 pub(crate) fn cluster_id(state: &State, field: &str, text: &str) -> Result<ClusterId, OperationError> {
     if text.is_empty() {
         return Err(OperationError::invalid(field, "is required: a cluster's name or id"));
@@ -61,7 +61,8 @@ pub(crate) fn cluster_id(state: &State, field: &str, text: &str) -> Result<Clust
     }
 }
 
-/// Finds nodes by id, name or unique id prefix. A name can match one node in each cluster.
+/// Finds nodes by id, name or unique id prefix. Several nodes can match, because names are unique
+/// only within a cluster.
 pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Result<Vec<&'a Node>, OperationError> {
     if let Some(node) = state.nodes.get(&NodeId::from(text)) {
         return Ok(vec![node]);
@@ -92,10 +93,10 @@ pub(crate) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a 
         .ok_or_else(|| OperationError::NotFound(format!("there is no node {text:?}; see `muster get nodes`")))
 }
 
-/// Resolves `text` to the id of exactly one node.
+/// Resolves a node's name, id or id prefix to its id.
 ///
-/// A full id is accepted even if the node no longer exists, so that a retried request, such as a
-/// removal, can still get its stored reply.
+/// A full id is accepted even if the node no longer exists, so that a retried removal request can
+/// return its original response.
 pub(crate) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, OperationError> {
     match node(state, field, text) {
         Ok(node) => Ok(node.id.clone()),
@@ -110,16 +111,16 @@ pub(crate) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, 
 pub(crate) enum NodeSelector {
     /// The ids of the matching nodes.
     Known(Vec<NodeId>),
-    /// Text that matched no node. The node may appear later, or may have been removed while its
-    /// events are retained.
+    /// A node filter that matched no existing node. It is kept because it may match a future node
+    /// or the events of a removed one.
     Unknown(String),
 }
 
 impl NodeSelector {
-    /// Parses a node selector. Returns `None` if `text` is empty.
+    /// Parses a node filter. Returns `None` if `text` is empty.
     ///
-    /// Text that is not a name or id is matched against self-reported hostnames and serial numbers.
-    /// These are unverified, so use the result only for reads.
+    /// If no node has that name or id, `text` is matched against the hostnames and serial numbers
+    /// that nodes report. A node can falsify these, so use the result only in read-only requests.
     pub(crate) fn parse(state: &State, field: &str, text: &str) -> Result<Option<Self>, OperationError> {
         let mut found = find_nodes(state, field, text)?;
         if found.is_empty() {

@@ -1,12 +1,10 @@
-//! The `Watch` RPC, which streams the fleet's current state and then its changes.
-//! `docs/reference/api.md` describes the contract.
+//! The `Watch` RPC, which streams the fleet's current state and then its changes. See
+//! `docs/reference/api.md`.
 //!
-//! A watch runs in rounds. Each round first checks the objects listed in the state store's journal
-//! of recent changes. This finds changed nodes, and removals that a resuming client missed. Objects
-//! of other kinds can change without a journal entry, for example as time passes, so each round
-//! also rescans those kinds and sends the objects that differ from the last version sent.
+//! A watch detects changes in two ways. It reads the state store's journal of recent changes. It
+//! also polls objects that can change without a journal entry, such as tokens that expire.
 //!
-//! Updates are not queued per client: an object is rendered just before it is sent.
+//! Updates are not queued per client. Each object is read just before it is sent.
 
 mod scope;
 
@@ -41,16 +39,15 @@ const ROUND_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// The maximum interval between a watch's checks for changed objects and Raft status. Polling is
 /// needed because no log entry is written when a token expires or a server becomes unreachable.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// How long to wait for a quorum to confirm the state before reporting it as stale. A failover
-/// takes about 1 s.
+/// How long a watch waits for a Raft quorum to confirm that this server's state is current. After
+/// that, the watch reports the state as stale. A leader failover takes about 1 s.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 /// The interval at which an idle watch resends the `Synced` message as a heartbeat.
 const HEARTBEAT: Duration = Duration::from_secs(2);
-/// The pause after a watch has scanned all objects of one kind, as a multiple of the scan's
-/// duration. This limits scanning to about 5% of a core, while short lists are rescanned almost
-/// immediately.
+/// Controls how long a watch pauses between scans of one object kind. The pause is the last scan's
+/// duration multiplied by this factor, which limits scanning to about 5% of a core.
 const SCAN_PAUSE_FACTOR: u32 = 20;
-/// The maximum pause between full scans of a kind.
+/// The maximum time that a watch waits before rescanning the objects of one kind, such as tokens.
 const SCAN_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The maximum number of removed objects that a watch remembers, so that it does not report a
 /// removal twice. This many entries take a few MiB.
@@ -104,15 +101,15 @@ async fn feed(
 struct Feed {
     scope: Scope,
     reader: StreamSender<WatchResponse>,
-    /// The revision of the state's change journal up to which the client has been sent all changes.
+    /// The latest revision that the client is up to date with, or `None` if it has none yet.
     revision: Option<Revision>,
     /// For each object, a digest of the version last sent to the client. Storing the objects
     /// themselves would take 30 MiB for 10,000 nodes.
     sent: BTreeMap<(Kind, String), [u8; 32]>,
-    /// The objects that the client is known not to have, so their removal need not be sent. Set
-    /// only for a resumed watch, whose client may have received objects from an earlier watch.
+    /// The objects already reported to the client as removed, so that no removal is sent twice.
+    /// Tracked only when the client has resumed an earlier watch.
     known_absent: Option<BTreeSet<(Kind, String)>>,
-    /// The earliest time of the next full scan of each kind.
+    /// For each object kind, the earliest time at which the watch may scan it for changes again.
     next_scan: BTreeMap<Kind, Instant>,
     /// When the `Synced` message was last sent to the client, or `None` if a change has been sent
     /// since.

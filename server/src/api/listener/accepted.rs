@@ -22,8 +22,7 @@ use crate::web::connection_limits::ConnectionSlot;
 
 /// A connection that has completed its TLS handshake, or an in-process connection that needs none.
 pub struct Accepted<S = TlsStream<TcpStream>> {
-    /// The underlying I/O stream. It is boxed because a connection's task stores several copies of
-    /// this struct.
+    /// The underlying I/O stream, boxed to keep this struct small.
     stream: Box<S>,
     connection: Connection,
     idle_timeout: Option<IdleTimeout>,
@@ -58,8 +57,8 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
         }
     }
 
-    /// Adds an idle timeout and the slots that count this connection against the listener's limits.
-    /// The slots are released when the connection is dropped.
+    /// Attaches an idle timeout and the guards that count this connection against the listener's
+    /// connection limits until it is dropped.
     pub(super) fn limited(
         self,
         idle_timeout: Option<IdleTimeout>,

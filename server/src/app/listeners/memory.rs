@@ -26,8 +26,8 @@ const SOCKET: usize = 8 * KIB;
 /// The memory of an idle connection with TLS, HTTP and one open call; see
 /// docs/admin/performance.md.
 const AT_REST: usize = 40 * KIB;
-/// The memory used by the connection of a connected agent after all its buffers have been used, in
-/// bytes; see docs/admin/performance.md.
+/// The memory that one agent connection uses once all its buffers are allocated, in bytes; see
+/// docs/admin/performance.md.
 const ATTACHED: usize = 72 * KIB;
 /// The maximum number of bytes that rustls buffers per connection, for an incomplete handshake
 /// message or for output that the client has not read.

@@ -1,5 +1,4 @@
-//! Describes to the user how a changed cluster file affects existing tokens and nodes, including
-//! changes that will not take effect on existing nodes.
+//! Explains to the user how a change to a cluster spec affects existing nodes and enrolment tokens.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +25,8 @@ pub(super) fn disruptions(state: &State, cluster: &Cluster, new: &ClusterSpec, n
     (!all.is_empty()).then(|| all.join("; "))
 }
 
-/// Returns a note on the joined nodes whose pool gets a new `NoExecute` taint.
+/// Returns a warning that lists the nodes that will get a new `NoExecute` taint from their pool,
+/// which evicts Pods.
 fn evictions(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Option<String> {
     let evicts = |pool: &str| {
         let (Some(was), Some(is)) = (cluster.spec.pool(pool), new.pool(pool)) else { return false };
@@ -38,8 +38,8 @@ fn evictions(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Option<Stri
     (!names.is_empty()).then(|| format!("a new NoExecute taint evicts Pods from {}", format_names(names)))
 }
 
-/// Returns a warning that lists the still usable enrolment tokens of the pools that the `new` spec
-/// removes, if there are any.
+/// Returns a warning if the `new` spec removes pools that still have usable enrolment tokens. The
+/// warning lists those tokens.
 fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
     let is_removed = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
     let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && is_removed(&token.pool));
@@ -49,8 +49,8 @@ fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> O
         .then(|| format!("live tokens lose their pool, and can no longer enrol machines: {}", format_names(live)))
 }
 
-/// Returns notes on nodes that do not match the `new` spec, one per reason. A node keeps the pool
-/// and name that it was admitted with.
+/// Returns messages that list the existing nodes that differ from the `new` spec. The nodes are
+/// grouped by the kind of difference, such as pool or labels.
 pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<String> {
     let (was_named, is_named) = (named(&cluster.spec), named(new));
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -82,7 +82,8 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
         .collect()
 }
 
-/// Returns the address and the `providerID` settings with which a node would register.
+/// Returns the settings in `spec` with which a node registers in Kubernetes: its address, its own
+/// `providerID`, and its pool's `providerID` setting.
 fn registration<'a>(spec: &'a ClusterSpec, placement: &Placement) -> (&'a str, &'a str, Option<ProviderId>) {
     let named = spec.named_node(&placement.name).map(|(_, node)| (node.address.as_str(), node.provider_id.as_str()));
     let (address, provider_id) = named.unwrap_or_default();

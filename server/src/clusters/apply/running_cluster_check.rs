@@ -9,14 +9,16 @@ use muster_state::{
 use super::impact::format_names;
 use crate::{context::OperationError, maintenance::cluster_version};
 
-/// Checks that the cluster's spec can be changed to `new`, and returns notes on the settings that
-/// take effect only later. If `already_applied` is set, the user has reconfigured the cluster by
-/// hand, so changes that Muster cannot roll out are accepted.
+/// Checks that the cluster's spec can be changed to `new`. Returns messages about settings that
+/// will not take effect immediately.
+///
+/// Set `already_applied` if the user has reconfigured the cluster by hand. Changes that Muster
+/// cannot roll out are then accepted.
 ///
 /// # Errors
-/// Returns [`OperationError::Invalid`] for a change that cannot be rolled out, and
-/// [`OperationError::FailedPrecondition`] for one that comes too late for a `kubeadm init` in
-/// progress.
+/// Returns [`OperationError::Invalid`] if a change cannot be rolled out, and
+/// [`OperationError::FailedPrecondition`] if `kubeadm init` has already started with the old
+/// settings.
 pub(super) fn check(
     state: &State,
     cluster: &Cluster,

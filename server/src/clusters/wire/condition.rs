@@ -28,15 +28,15 @@ const DAY_MS: u64 = 86_400_000;
 const CA_NOTICE_MS: u64 = 2 * 365 * DAY_MS;
 /// How long before a CA's expiry the `CertificatesValid` condition becomes `False`.
 const CA_URGENT_MS: u64 = 90 * DAY_MS;
-/// How long a certificate renewal may be delayed, for example by another control plane's reboot,
-/// before it is reported as overdue. For short-lived certificates, the limit is 10% of the lifetime
-/// that remained when the renewal became due.
+/// The maximum time that a due certificate renewal may wait before it is reported as overdue, in
+/// milliseconds. Short-lived certificates get less time.
 const RENEWAL_GRACE_MAX_MS: u64 = 15 * 60_000;
-/// The age at which the latest etcd snapshot is too old: 2 hourly snapshots have been missed.
+/// The age at which the latest etcd snapshot no longer counts as recent, in milliseconds. It allows
+/// for 2 missed hourly snapshots.
 const SNAPSHOT_AGE_MAX_MS: u64 = 3 * 3_600_000;
 
-/// Renders all conditions of a cluster, with root causes first. Returns none until the cluster can
-/// be observed.
+/// Converts a cluster's conditions to API messages, with root causes first. The list is empty until
+/// the cluster is initialised.
 pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
     let joins = || state.control_planes(&cluster.id).filter_map(joined_ms);
     let is_known = cluster.origin == Origin::Imported || !cluster.health.conditions.is_empty();
@@ -148,8 +148,8 @@ fn evaluate_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms
         .or_else(|| ca(True, "CAExpiresSoon", CA_NOTICE_MS))
 }
 
-/// Returns the `CertificatesValid` condition of a cluster with no known certificate problem. The
-/// condition is `Unknown` until every joined control plane has reported its certificates.
+/// Returns the `CertificatesValid` condition for a cluster that has no known certificate problem.
+/// The status is `Unknown` until every control-plane node has reported its certificates.
 fn reported_condition(state: &State, cluster: &Cluster, since_ms: u64) -> Condition {
     let joined = || state.control_planes(&cluster.id).filter(|node| node.has_joined());
     let has_reported = |node: &Node| node.preflight.as_ref().is_some_and(|report| !report.certificates.is_empty());

@@ -1,5 +1,5 @@
-//! Plans drift correction, in which nodes restore the settings that an upgrade or certificate
-//! renewal overwrote.
+//! Plans jobs that reapply a node's settings after an upgrade or certificate renewal has
+//! overwritten them.
 
 use muster_state::{command::ReconcileMachine, record::Cluster};
 

@@ -46,8 +46,8 @@ pub(super) async fn run_join(
     })
 }
 
-/// Returns the key fingerprint for the user to verify while the server is pending, or `None` once
-/// it is approved. Fails if the server was removed.
+/// Returns the key fingerprint of server `id` while it awaits approval, or `None` once it is
+/// approved. Fails if the server was removed.
 fn pending_fingerprint(server: &Server, id: u64) -> Result<Option<String>, EnrolError> {
     let record = server.store.read(|state| state.server(id).cloned())?;
     match record.approval_status {

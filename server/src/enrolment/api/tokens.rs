@@ -83,8 +83,9 @@ pub(crate) async fn renew(server: &Server, request: Request<RenewTokenRequest>) 
     Ok(Response::new(view(server, &id)))
 }
 
-/// Creates a `kubeadm join` command. For a retried request, the command is rebuilt from the token
-/// that the first request created, because replies that contain secrets are not stored.
+/// Handles the RPC that creates a `kubeadm join` command. The response contains a secret, so it is
+/// not cached for retries. Instead, a retry reuses the bootstrap token that the first request
+/// created.
 pub(crate) async fn join_command(
     server: &Server,
     request: Request<CreateJoinCommandRequest>,
@@ -142,8 +143,8 @@ fn view(server: &Server, id: &TokenId) -> Token {
     find(server, id).unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })
 }
 
-/// Renders the token with this id, if it exists. Each token is read from the state separately,
-/// because reading up to 100,000 at once would block the state machine.
+/// Returns the token's API message, or `None` if the token does not exist. Reads only this token,
+/// so that listing many tokens does not block the state machine.
 pub(crate) fn find(server: &Server, id: &TokenId) -> Option<Token> {
     let now_ms = server.store.now_ms();
     server.store.read(|state| {

@@ -1,8 +1,8 @@
-//! Limits the resources that unapproved machines and servers can use: the bytes that each client
-//! network adds to the Raft log, and the open streams per client public key.
+//! Limits the resources that machines and servers can use before they are approved. One limit
+//! applies to the request bytes from each client network, and another to the open streams of each
+//! client.
 //!
-//! These limits never decide whether a client is approved. They are not replicated, and every
-//! rejection is retryable.
+//! The limits do not affect approval. They are not replicated, and a rejected client may retry.
 
 use std::{
     collections::HashMap,
@@ -23,19 +23,17 @@ use crate::{
     web::connection_limits::{ConnectionSlot, ConnectionSlots},
 };
 
-/// The total size of signed enrolment requests that one client network (an IPv4 address or IPv6
-/// /64) may send in a burst, in KiB. At under 1 KiB per typical request, this is 4 requests for
-/// each machine when the network has the maximum number of machines awaiting approval.
+/// The burst size of the enrolment rate limit, in KiB of requests per client network (an IPv4
+/// address or IPv6 /64). A typical request is smaller than 1 KiB.
 const BURST_KIB: u32 = 2_048;
-/// The interval at which a client network's rate limit regains 1 KiB. At this rate, 1 minute is
-/// enough to enrol as many machines as one network may have awaiting approval.
+/// The time in which the enrolment rate limit of a client network refills by 1 KiB, which is enough
+/// for one typical request.
 const REFILL_PER_KIB: Duration = Duration::from_millis(125);
 /// The maximum number of client networks with their own rate-limit bucket. Additional networks
 /// share one bucket.
 const NETWORKS_MAX: usize = 4_096;
-/// The maximum number of open enrolment streams for one client awaiting approval, identified by its
-/// public key. This allows the current stream, and a broken one that the server has not detected
-/// yet.
+/// The maximum number of open enrolment streams per unapproved client. Two are allowed so that a
+/// client can reconnect before the server notices that its old stream is broken.
 const STREAMS_PER_KEY_MAX: usize = 2;
 
 /// The rate and stream limits for unapproved clients.
@@ -53,11 +51,11 @@ impl Default for UnapprovedLimits {
 }
 
 impl UnapprovedLimits {
-    /// Rate-limits a machine's request with [`Self::count`], unless the machine presents a valid
-    /// token or the identity key or device key of an existing node.
+    /// Applies the rate limit ([`Self::count`]) to a machine's enrolment request. Requests with a
+    /// valid token, or with the key of an existing node, are exempt.
     ///
-    /// This exemption is safe: a client that does not really hold that token or key fails the
-    /// signature check before anything is written.
+    /// A forged token or key gains nothing, because the request then fails the signature check
+    /// before anything is written.
     pub(super) fn count_machine(
         &self,
         server: &Server,
@@ -83,8 +81,8 @@ impl UnapprovedLimits {
         Err(retry_later("too many requests from this network without a valid token; retrying later"))
     }
 
-    /// Counts a machine's enrolment stream against its stream limit with [`Self::reserve_stream`].
-    /// Returns `None` if the machine is already approved.
+    /// Reserves one of the enrolment streams that an unapproved machine may have open (see
+    /// [`Self::reserve_stream`]). Returns `None` for an approved machine, which has no such limit.
     pub(super) fn reserve_machine_stream(
         &self,
         server: &Server,
@@ -132,8 +130,9 @@ fn presents_node_key(server: &Server, claims: &Claims) -> bool {
     })
 }
 
-/// A leaky bucket for each network, stored as the time at which it will be empty. The key `None` is
-/// the shared bucket.
+/// The leaky-bucket rate limiters of all client networks. Maps each network to the time at which
+/// its bucket will be empty. When too many networks are tracked, further ones share the entry
+/// `None`.
 #[derive(Default)]
 struct Rates(HashMap<Option<IpAddr>, Instant>);
 

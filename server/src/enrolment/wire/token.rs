@@ -24,11 +24,9 @@ const ID_LENGTH: usize = 8;
 const TTL_DEFAULT_MS: u64 = 24 * 3600 * 1000;
 /// The maximum lifetime of an enrolment token, so that a forgotten token eventually expires.
 const TTL_MAX_MS: u64 = 365 * 24 * 3600 * 1000;
-/// The default lifetime of a server token, which is usually created just before the server is set
-/// up.
+/// The default lifetime of a token with which a new server joins the fleet.
 const SERVER_TTL_DEFAULT_MS: u64 = 3600 * 1000;
-/// The maximum lifetime of a server token. A week allows for machines that have not been delivered
-/// yet.
+/// The maximum lifetime of a token with which a new server joins the fleet.
 const SERVER_TTL_MAX_MS: u64 = 7 * 24 * 3600 * 1000;
 
 /// Parses a request to create an enrolment token for `cluster`.
@@ -56,7 +54,7 @@ fn parse_selector(terms: &[String]) -> Result<Selector, OperationError> {
     faults.0.into_iter().next().map_or(Ok(selector), |fault| Err(OperationError::invalid(fault.field, fault.problem)))
 }
 
-/// Parses the per-node tokens that accompany a cluster file, and removes them from the request.
+/// Takes the per-node enrolment tokens out of an `ApplyClusterRequest` and parses them.
 pub fn parse_node_tokens(wire: &mut ApplyClusterRequest) -> Result<NodeTokens, OperationError> {
     let tokens = std::mem::take(&mut wire.tokens).into_iter().map(|token| {
         let node = NodeName::parse(&token.node).map_err(|err| OperationError::invalid("tokens.node", err))?;
@@ -208,8 +206,7 @@ fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) ->
     }
 }
 
-/// Returns a bootstrap token's state for the admin API. A token that has not been created in the
-/// cluster yet has no expiry.
+/// Converts a bootstrap token's state to the admin API's `TokenState`.
 fn bootstrap_state(token: &BootstrapToken, now_ms: u64) -> TokenState {
     let expired = token.expires_ms != 0 && now_ms >= token.expires_ms;
     match token.state {

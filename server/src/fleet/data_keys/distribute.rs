@@ -1,5 +1,5 @@
-//! Distributes every version of the data key to a server that is being promoted to voter. Each is
-//! encrypted with that server's public key, which an administrator approved.
+//! Gives the data keys, which encrypt the fleet's secrets, to a server that is being promoted to
+//! voter. The keys are encrypted with that server's public key.
 
 use std::collections::BTreeMap;
 

@@ -44,8 +44,8 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
     }
 }
 
-/// Returns one batch of secrets that are sealed with an older data key. The batch fits in one log
-/// entry: it is a single secret, or no larger than the maximum secret size.
+/// Returns the next secrets to re-encrypt after a data key rotation. Returns only as many as fit in
+/// one Raft log entry.
 fn stale_secrets_batch(state: &State) -> Vec<(SecretName, SealedSecret)> {
     let present = state.fleet.as_ref().map_or(0, |fleet| fleet.epoch);
     let old = state.secrets().filter(|(_, secret)| secret.sealed.epoch < present);
@@ -60,8 +60,8 @@ fn stale_secrets_batch(state: &State) -> Vec<(SecretName, SealedSecret)> {
     batch
 }
 
-/// Re-wraps this server's copies of the data keys with the current seal key, if any is still
-/// wrapped with the previous one. Returns `true` once all use the current seal key.
+/// Re-encrypts this server's copies of the data keys after its seal key (key-encryption key) was
+/// rotated. Returns `true` once no copy needs the previous seal key.
 ///
 /// # Errors
 /// Returns an error if the Raft proposal fails, for example because the data key was rotated

@@ -1,5 +1,5 @@
-//! Builds the message that tells a node's agent which jobs to run, including the payloads of
-//! runnable jobs, sealed to the node's key. Runs only on a voter.
+//! Builds the message that tells a node's agent which jobs to run. The files and secrets that the
+//! jobs need are encrypted with the node's public key. Only Raft voters build this message.
 
 use muster_proto::join::v1::{Instruction as WireInstruction, Sealed};
 use muster_state::{Bytes, Digest, NodeId, State, command::Release};
@@ -57,8 +57,8 @@ pub(super) async fn finish(
     Ok(message)
 }
 
-/// Records in the Raft log that a job's payload is being disclosed to the node, and only then
-/// decrypts the payload and seals it to the node's key.
+/// Returns a job's payload (its files and secrets), encrypted for the node. Before reading any
+/// secret, records in the Raft log that the node receives it.
 async fn release_payload(
     server: &Server,
     (node, key): (&NodeId, Digest),

@@ -47,13 +47,13 @@ pub(super) struct NodeStream {
     pub(super) server: Arc<Server>,
     pub(super) node: NodeCaller,
     pub(super) session: Session,
-    /// The queue of messages to the agent. Sending an error ends the stream. Messages are boxed
-    /// because a channel preallocates 32 slots.
+    /// The queue of messages to the agent. Sending an error ends the stream. Messages are boxed to
+    /// keep the channel's preallocated buffer small.
     pub(super) out: mpsc::Sender<Result<Box<ServerMessage>, Status>>,
     /// The ID of the agent process, which changes each time the agent restarts.
     pub(super) instance: u64,
     pub(super) last_activity: LastActivity,
-    /// The index of the last Raft log position sent to the agent.
+    /// The Raft log index that this server last sent to the agent.
     pub(super) sent_index: AtomicU64,
 }
 
@@ -93,8 +93,8 @@ impl NodeStream {
         at == Some(self.attachment())
     }
 
-    /// Classifies the end of a stream as silent or closed, based on how long the stream was idle.
-    /// Used when the agent sent neither a `Goodbye` message nor an error status.
+    /// Decides whether an agent's stream was closed or went silent, based on how long it was idle.
+    /// Used when the agent gave no reason for disconnecting.
     fn classify_disconnect(&self) -> StreamEnd {
         if self.last_activity.silence() >= SILENT_AFTER { StreamEnd::Silent } else { StreamEnd::Closed }
     }
@@ -200,7 +200,7 @@ struct SentProbe {
 }
 
 impl SentProbe {
-    /// Forwards a liveness probe recorded in the state to the agent, once per probe.
+    /// Sends the agent a liveness probe if the replicated state requests a new one.
     async fn forward(&mut self, stream: &NodeStream) -> Result<(), Status> {
         let probed_ms = stream.server.store.read(|state| state.nodes.get(&stream.node.id)?.probed_ms);
         if std::mem::replace(&mut self.probed_ms, probed_ms) == probed_ms || probed_ms.is_none() {
@@ -219,8 +219,8 @@ impl SentProbe {
     }
 }
 
-/// Sends the servers' URLs and the fleet's root CA pin to the agent, initially and after each
-/// change. `welcome_hash` is a hash of the last values sent.
+/// Sends the server URLs and the root CA pin to the agent, unless they are unchanged since the last
+/// call. `welcome_hash` tracks the values that were last sent.
 async fn welcome(stream: &NodeStream, welcome_hash: &mut Option<u64>) -> Result<(), Status> {
     let server = &stream.server;
     let (Urls { nodes: node_urls, enrolment: enrolment_urls, .. }, root_pin) = (server.urls(), server.root_pin());
@@ -298,9 +298,8 @@ async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<()
     stream.server.store.propose(command).await.map_err(status::propose_status)
 }
 
-/// Records the agent's connection again if the state wrongly shows the agent as disconnected. This
-/// happens when the connect and disconnect records of an earlier stream to another server are
-/// applied late.
+/// Marks the agent as connected again if the replicated state wrongly shows it as disconnected.
+/// This can happen when the end of the agent's previous stream is recorded late.
 async fn reattach_if_lost(stream: &NodeStream) -> Result<(), Status> {
     let is_forgotten = stream.server.store.read(|state| {
         let node = state.nodes.get(&stream.node.id);
@@ -310,8 +309,8 @@ async fn reattach_if_lost(stream: &NodeStream) -> Result<(), Status> {
     stream.server.store.propose(known).await.map_err(status::propose_status)
 }
 
-/// Builds a command that records this stream's connection, reusing the data from the agent's last
-/// recorded `Hello` message.
+/// Builds a Raft command that marks the agent as connected through this stream. The agent's
+/// details, such as its version, are copied from the node's existing record.
 fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
     stream.server.store.read(|state| {
         // Ignore a stream whose key was replaced when the machine re-enrolled.

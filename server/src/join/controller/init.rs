@@ -30,9 +30,9 @@ pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedActi
 
 /// Selects the control-plane node that runs `kubeadm init`.
 ///
-/// If the cluster file assigns the control plane endpoint's address to a node, only that node can
-/// be selected. Otherwise prefers a node that reports that address as its own. Failing that,
-/// selects the connected node with the lowest ID, so that a dead machine is not selected again.
+/// If the cluster file lists a node with the address of `controlPlaneEndpoint`, only that node is
+/// eligible. Otherwise, a node that reports having that address is preferred. The fallback is the
+/// connected node with the lowest ID.
 fn candidate<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let ready = || view.state.control_planes(&cluster.id).filter(|node| node.may_begin());
     let named = |name: &muster_state::NodeName| {

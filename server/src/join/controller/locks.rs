@@ -42,16 +42,17 @@ fn grant(cluster: &Cluster, node: &Node) -> PlannedAction {
     PlannedAction::propose(GrantLock { cluster: cluster.id.clone(), kind: LockKind::EtcdJoin, node: node.id.clone() })
 }
 
-/// Checks whether the node is currently blocked from joining etcd.
+/// Checks whether something other than the `etcd-join` lock prevents the node from joining etcd,
+/// such as a pending member removal.
 fn is_blocked(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> bool {
     view.state.etcd_join_blocker(&cluster.id, node).is_some()
 }
 
 /// Selects the next node to receive the `etcd-join` lock, among those that are ready to join etcd.
 ///
-/// Prefers a node with the same address as the previous lock holder, which may have left a learner
-/// in etcd. Then prefers a node whose agent is connected, then the longest-waiting node, then the
-/// lowest ID.
+/// If an earlier join may have left a learner in etcd, a node with that learner's address goes
+/// first. The other nodes are ordered by whether their agent is connected, then by waiting time,
+/// then by ID.
 fn next_holder<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let is_next = |node: &&Node| {
         node.locked.is_none() && node.has_verified_key() && needs_lock(node) && !is_blocked(view, cluster, node)
@@ -72,9 +73,8 @@ fn needs_lock(node: &Node) -> bool {
     step.is_some_and(|step| step.kind.lock() == Some(LockKind::EtcdJoin))
 }
 
-/// Fails the join attempt of each node whose lock a user force-released during a running join step,
-/// because that step could never continue. The agent then resumes the join, or resets the machine
-/// if that is safe.
+/// Fails each running join step whose lock was force-released by a user. The step cannot continue
+/// without the lock, so the node must retry its join.
 pub(crate) fn fail_steps_without_lock(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
     // Only control planes hold locks.
     let control_planes = view.state.clusters.keys().flat_map(|cluster| view.state.control_planes(cluster));

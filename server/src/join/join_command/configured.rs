@@ -1,7 +1,6 @@
-//! Join commands that embed a full kubeadm configuration. They are used when a node has settings
-//! that have no kubeadm flag, or when the cluster's first control plane is not up yet. The CA and
-//! token exist before the cluster does, so a machine can run the command early and join when the
-//! cluster comes up.
+//! Join commands that embed a full kubeadm configuration file. This is needed for settings that
+//! have no kubeadm flag. One such setting is the long discovery timeout that lets a command wait
+//! for a cluster that is not up yet.
 
 use std::time::Duration;
 
@@ -44,8 +43,9 @@ pub(super) fn check(cluster: &Cluster, params: &JoinCommandParams) -> Result<(),
     )))
 }
 
-/// Returns the settings and role of the node that a join command is restricted to. The node's pool
-/// is the one that lists the node, or else the only pool with the node's role.
+/// Returns the settings and role of the node named in a join command's token. Returns `None` if the
+/// token names no node. A node that is not in the cluster file gets the settings of its role's
+/// pool, if there is exactly one.
 fn node_settings<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSettings<'a>, Role)> {
     let spec = &cluster.spec;
     let (name, role) = record.purpose.join_command_name().zip(record.purpose.join_command_role())?;

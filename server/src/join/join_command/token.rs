@@ -20,8 +20,8 @@ use crate::{
 /// including the signature in `cluster-info`, but longer with a busy API server.
 const TOKEN_READY_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// Returns the bootstrap tokens of all join commands for the node that `purpose` names. Includes
-/// tokens whose Secret has not been created yet, but not tokens that are deleted or being deleted.
+/// Returns the IDs of the bootstrap tokens that were issued in join commands for the node named in
+/// `purpose`. Omits tokens that are deleted or being deleted.
 pub(super) fn tokens_for_same_node(server: &Server, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
     let Some(name) = purpose.join_command_name() else { return Vec::new() };
     let is_one = |token: &&Record| {
@@ -32,8 +32,7 @@ pub(super) fn tokens_for_same_node(server: &Server, cluster: &ClusterId, purpose
 }
 
 /// Returns a valid, unused bootstrap token for `purpose`, creating one if necessary. Waits until
-/// the token exists in the cluster and, for token discovery, has signed `cluster-info`. A new token
-/// that is not ready in time is revoked.
+/// kubeadm can use the token in the cluster. If that times out, the new token is revoked.
 pub(super) async fn ensure_live_token(
     server: &Server,
     cluster: &Cluster,
@@ -113,7 +112,8 @@ fn check_link(cluster: &Cluster) -> Result<(), OperationError> {
     }
 }
 
-/// Returns the latest-expiring unused token that has this purpose and satisfies `is_good`.
+/// Finds an unused bootstrap token for `purpose` that passes the `is_good` filter. If there are
+/// several, returns the one that expires last.
 fn unused(
     server: &Server,
     cluster: &ClusterId,

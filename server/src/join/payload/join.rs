@@ -1,5 +1,5 @@
-//! The payload for `kubeadm join`: `join.yaml`, the discovery file, and the PKI for control planes
-//! that receive it directly.
+//! Builds the files that `kubeadm join` needs: `join.yaml`, the discovery file and, for some
+//! control-plane nodes, the cluster's certificates and keys.
 
 use anyhow::anyhow;
 use muster_cluster::job::RESUME_CONFIG;
@@ -18,8 +18,7 @@ use crate::context::Server;
 
 const CONFIG: &str = "join.yaml";
 const DISCOVERY: &str = "discovery.conf";
-/// Path of the admin kubeconfig on a control plane. The file exists after the first step of the
-/// node's join.
+/// Path of the admin kubeconfig that kubeadm writes on a control-plane node.
 const ADMIN: &str = "/etc/kubernetes/admin.conf";
 
 pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyhow::Result<Payload> {

@@ -22,7 +22,8 @@ pub(crate) struct NodeSettings<'a> {
     pub pool: Option<&'a Pool>,
     /// The node's name.
     pub name: &'a NodeName,
-    /// The machine's record, or `None` if it is unknown, as for a join command.
+    /// The machine's record. `None` if the settings are not for a known machine, as when generating
+    /// a join command.
     pub machine: Option<&'a Node>,
 }
 
@@ -71,9 +72,10 @@ impl NodeSettings<'_> {
         }
     }
 
-    /// Returns the node registration settings for when the agent runs kubeadm. On a control plane
-    /// with several addresses, `node-ip` defaults to the API server's address, because the kubelet
-    /// might otherwise pick a virtual IP. A kubelet flag on the machine overrides that default.
+    /// Returns the node registration settings for a kubeadm run by the agent.
+    ///
+    /// On a control-plane node with several addresses, sets `node-ip` to the API server's address
+    /// unless it is already configured. Otherwise the kubelet might pick a virtual IP.
     pub(crate) fn own_inputs(&self) -> NodeInputs {
         let mut inputs = self.node_inputs();
         let fields = &self.spec.kubeadm;
@@ -87,10 +89,11 @@ impl NodeSettings<'_> {
         inputs
     }
 
-    /// Returns the address and port of the node's API server. Addresses in the cluster file take
-    /// precedence over those that the machine reports. The first address in the IP family of the
-    /// first service subnet is preferred, because the API server requires the same family. Without
-    /// an address, kubeadm uses that of the default route.
+    /// Returns the address and port that the node's API server advertises.
+    ///
+    /// The candidates are the node's addresses in the cluster file or, if there are none, those
+    /// that the machine reports. An address in the same IP family as the first Service subnet is
+    /// preferred, because the API server requires that.
     pub(crate) fn local_api(&self) -> LocalApi {
         let is_ipv6 = subnets::service_subnets(self.spec).split(',').next().is_some_and(|first| first.contains(':'));
         let named: Vec<IpAddr> = self.named().into_iter().flat_map(NamedNode::addresses).collect();

@@ -1,4 +1,5 @@
-//! Payloads for a control plane that is restored manually from an etcd snapshot.
+//! Builds the files that a control-plane node needs when it is restored from an etcd snapshot or
+//! adopted.
 
 use muster_kubeadm::config::{DEFAULT_CERTIFICATES_DIR, InitInputs, render_init};
 use muster_secrets::pki::file::CA_CRT;
@@ -32,8 +33,8 @@ pub(crate) fn render(
     Ok((pki_files::render(server, cluster)?, Zeroizing::new(rendered.file.expose().to_owned())))
 }
 
-/// Returns the payload for adopting an existing control plane: the cluster's CA certificate. The
-/// agent only compares it with the one on the machine and writes nothing.
+/// Returns the cluster's CA certificate as the payload for adopting an existing control-plane node.
+/// The agent compares it with the CA certificate on the machine, and writes nothing.
 pub(super) fn adopt(cluster: &Cluster) -> Payload {
     let files = cluster.certificates.iter().filter(|ca| ca.name == CA_CRT).map(|ca| File {
         path: format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}"),

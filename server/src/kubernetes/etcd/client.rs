@@ -46,7 +46,7 @@ pub(super) struct Client {
     dialer: Dialer,
     /// The most recent member list.
     members: Vec<Member>,
-    /// The etcd member that served the last linearizable member list, with the routes to it.
+    /// The etcd member that last returned a member list confirmed by a quorum.
     quorate: Option<Destination>,
     /// Open connections. Locked only for a map operation, never across an await.
     channels: Mutex<BTreeMap<Destination, Channel>>,
@@ -59,12 +59,11 @@ impl Client {
         Self { dialer, members: Vec::new(), quorate: None, channels: Mutex::default() }
     }
 
-    /// Lists etcd's members, with a linearizable read if there is a quorum, and queries the status
-    /// of each. `seeds` are the candidate addresses to query if no known member responds. They also
-    /// supply the agent tunnels through which members can be reached.
+    /// Lists etcd's members and queries the status of each. The list is linearizable if etcd has a
+    /// quorum. If no known member responds, the addresses in `seeds` are tried.
     ///
     /// # Errors
-    /// Returns each destination's error, by node name, if none returns a usable list.
+    /// If no member list can be fetched, returns each failed attempt's node name and error.
     pub(super) async fn observe(&mut self, seeds: &[Destination]) -> Result<EtcdReport, Vec<(String, ConnectError)>> {
         let mut statuses = Statuses::new();
         self.query_statuses(self.members.iter().filter_map(|it| destination(it, seeds)).collect(), &mut statuses).await;
@@ -108,8 +107,8 @@ impl Client {
         statuses.extend(join_all(asking).await);
     }
 
-    /// Returns the member list and, if the read was linearizable, the destination that served it.
-    /// If a member returns an unusable list, its entry in `statuses` is replaced by the error.
+    /// Fetches etcd's member list, trying a linearizable read first. If that read succeeds, also
+    /// returns the member that served it. Records each member's failure in `statuses`.
     async fn list(&self, statuses: &mut Statuses) -> Option<(Vec<Member>, Option<Destination>)> {
         for linearizable in [true, false] {
             let responsive =
@@ -145,8 +144,8 @@ impl Client {
         None
     }
 
-    /// Removes a member through the destination that served the last linearizable list. An unknown
-    /// member counts as removed.
+    /// Removes the etcd member `id`. Succeeds if the member does not exist. The request goes to the
+    /// member that last confirmed a quorum.
     pub(super) async fn remove(&self, id: &str) -> Result<(), EtcdError> {
         let id = u64::from_str_radix(id, 16)
             .map_err(|_| EtcdError::Refused(format!("{id:?} is not a valid etcd member ID")))?;
@@ -184,8 +183,8 @@ fn status_of<'a>(member: &Member, statuses: &'a Statuses) -> Option<&'a StatusRe
     statuses.iter().filter_map(|(_, status)| status.as_ref().ok()).find(|status| status.member_id() == Some(member.id))
 }
 
-/// Returns the routes to a member: its client URLs, and the tunnel of the control plane with the
-/// same name or address. Returns `None` if the member has never started.
+/// Returns the ways to connect to an etcd member: directly at its client URLs and, if its node is
+/// in `seeds`, through that node's agent. Returns `None` if the member has never started.
 fn destination(member: &Member, seeds: &[Destination]) -> Option<Destination> {
     let direct: Vec<Target> = member.client_ur_ls.iter().take(URLS_TRIED).filter_map(|url| target(url)).collect();
     let planes = || seeds.iter().filter(|seed| !seed.node_name.is_empty());
@@ -207,8 +206,7 @@ fn failure(destination: &Destination, why: &str) -> ConnectError {
     ConnectError { evidence: Evidence::None, message: limits::clip(&format!("{location}: {why}")) }
 }
 
-/// Classifies the error of a removal. etcd returns Unavailable while a voter is down, which may be
-/// temporary.
+/// Converts etcd's error for a member removal to an [`EtcdError`]. `NotFound` counts as success.
 fn classify_removal_error(status: &Status) -> Result<(), EtcdError> {
     let text = limits::clip(status.message());
     match status.code() {

@@ -95,8 +95,8 @@ impl<'a> Observer<'a> {
         Box::pin(self.complete(own, &seeds)).await
     }
 
-    /// Adds a control plane agent's etcd report to what the leader observed directly, because an
-    /// etcd member that the leader cannot reach may still be healthy.
+    /// Completes the leader's etcd report `own` by asking the agent of a control-plane node. The
+    /// agent may be able to reach etcd members that the leader cannot.
     async fn complete(&self, own: Result<EtcdReport, Vec<(String, ConnectError)>>, seeds: &[Destination]) -> Observed {
         let is_missing = |member: &MemberReport| member.status.is_none() && !member.name.is_empty();
         let mut agents = seeds.iter().filter(|seed| seed.tunnel.is_some());
@@ -193,8 +193,9 @@ impl Observed {
     }
 }
 
-/// Lists candidate etcd addresses: the joined control planes, the last known members, the
-/// kubeconfig's server and the endpoint.
+/// Lists the addresses at which the cluster's etcd may be listening. The hosts are taken from the
+/// joined control-plane nodes, the last known etcd members, the kubeconfig and the control plane
+/// endpoint.
 fn seeds(state: &State, cluster: &Cluster) -> Vec<Destination> {
     // kubeadm puts localhost into every member's certificate.
     let on_node = |node| Destination::on(cluster, node, CLIENT_PORT, TunnelTarget::Etcd, "localhost");

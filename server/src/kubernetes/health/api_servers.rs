@@ -1,4 +1,4 @@
-//! Probes every API server of a cluster, and its endpoint.
+//! Probes a cluster's control plane endpoint and each of its API servers.
 
 use std::{collections::BTreeMap, time::Instant};
 
@@ -40,11 +40,11 @@ pub(super) struct ApiServers {
     access: Option<(Access, Instant)>,
     inputs: (Option<u64>, String, bool),
     clients: BTreeMap<Destination, Client>,
-    /// The round-robin index of the agent through whose tunnel the control plane endpoint is
-    /// probed. The index advances only after a successful probe.
+    /// Selects the agent through which the control plane endpoint is probed next. Incremented after
+    /// each successful probe, so that the agents take turns.
     agent_index: usize,
-    /// Whether a probe has ever found the control plane endpoint to be either ready or failing. If
-    /// so, an unreachable endpoint counts as a failure instead of Unknown.
+    /// Whether any probe has had a conclusive result for the control plane endpoint. From then on,
+    /// failing to reach the endpoint marks it as unhealthy.
     had_endpoint: bool,
 }
 
@@ -56,8 +56,8 @@ struct Probe {
 }
 
 impl ApiServers {
-    /// Probes the API servers on the control planes that Muster manages, and any other API servers
-    /// found among the mirror Pods in `pods`.
+    /// Probes the cluster's API servers and its control plane endpoint. The mirror Pods in `pods`
+    /// are used to find API servers on nodes that Muster does not manage.
     pub(super) async fn probe(&mut self, shared: &Shared, pods: &[StaticPod]) -> ClusterHealth {
         let found = shared.server.store.read(|state| {
             let cluster = state.clusters.get(&shared.id)?;
@@ -120,8 +120,8 @@ impl ApiServers {
         Ok(access)
     }
 
-    /// Probes the cluster's endpoint over a new connection, as a kubelet would. Connects through
-    /// the agents' tunnels in round-robin order.
+    /// Probes the control plane endpoint over a new connection. To see the endpoint as a kubelet
+    /// would, connects through the agents on the control-plane nodes, taking them in turn.
     async fn probe_endpoint(&mut self, access: &Access, cluster: &Cluster, mut routes: Vec<Destination>) -> Condition {
         let endpoint = &cluster.spec.kubernetes.endpoint;
         let agents = routes.len().saturating_sub(1);
@@ -159,7 +159,8 @@ impl ApiServers {
     }
 }
 
-/// Lists the API servers: those of joined control planes, then those on Nodes without an agent.
+/// Lists the API servers to probe: first those on control-plane nodes that Muster manages, then any
+/// others found in `pods`.
 fn servers(state: &State, cluster: &Cluster, pods: &[StaticPod]) -> Vec<Destination> {
     let mut all: Vec<_> =
         state.joined_control_planes(&cluster.id).map(|node| access::api_server(cluster, node)).collect();
@@ -180,8 +181,8 @@ fn servers(state: &State, cluster: &Cluster, pods: &[StaticPod]) -> Vec<Destinat
     all
 }
 
-/// Maps the name of each control plane that has an agent to `true` if that agent is connected and
-/// reports its API server as not ready.
+/// Whether each control-plane node's agent reports its API server as not ready, by node name. The
+/// value is `false` for a disconnected agent.
 type AgentReports = BTreeMap<String, bool>;
 
 fn agent_reports(state: &State, cluster: &Cluster) -> AgentReports {
@@ -193,8 +194,8 @@ fn agent_reports(state: &State, cluster: &Cluster) -> AgentReports {
     with_agent.map(|node| (node.label(), is_unready(node))).collect()
 }
 
-/// Lists the routes to the control plane endpoint: one through the tunnel of each connected control
-/// plane agent, followed by the direct route.
+/// Lists the ways to connect to the control plane endpoint: through the agent of each control-plane
+/// node, and finally directly.
 fn endpoints(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let through = |node| {
         let destination = Destination::on(cluster, node, 0, TunnelTarget::Endpoint, cluster.spec.endpoint_host());

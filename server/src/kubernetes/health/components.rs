@@ -103,8 +103,8 @@ pub(super) struct Components {
 struct Renewal {
     time: String,
     first_seen: Instant,
-    /// Whether the Lease was known to have been renewed recently when this `renewTime` was first
-    /// observed.
+    /// Whether this `renewTime` shows that the Lease is being renewed. True if it was recent when
+    /// first seen, or if it replaced an earlier value.
     was_fresh: bool,
 }
 

@@ -101,8 +101,8 @@ fn label(member: &MemberReport) -> String {
     word(if member.name.is_empty() { &member.id } else { &member.name })
 }
 
-/// Checks whether an etcd member has, or may have, a Node. Returns `true` if the cluster's Nodes
-/// are unknown.
+/// Checks whether an etcd member may belong to one of the cluster's Nodes. Returns `true` when in
+/// doubt, for example if `nodes` is `None`.
 fn has_node(state: &State, cluster: &Cluster, member: &MemberReport, nodes: Option<&Nodes>) -> bool {
     let Some(nodes) = nodes else { return true };
     let is_joining = state.control_planes(&cluster.id).any(|node| !node.has_joined() && node.label() == member.name);

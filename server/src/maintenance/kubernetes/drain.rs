@@ -28,8 +28,8 @@ const ROUND_TIME_LIMIT: Duration = Duration::from_secs(10);
 const PATCH_ATTEMPTS: usize = 3;
 /// The query for a list from the API server's cache, which is indexed by Node.
 const CACHED: &str = "resourceVersion=0";
-/// The query for a consistent list. The limit is above any Node's Pod count and makes the API
-/// server read etcd in pages.
+/// The query string for a consistent (uncached) list of a Node's Pods. Setting a limit makes the
+/// API server read etcd in pages; no Node has this many Pods.
 const CURRENT: &str = "limit=5000";
 /// The field selector that excludes terminated Pods, of which a Node may have any number.
 const NOT_TERMINATED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";

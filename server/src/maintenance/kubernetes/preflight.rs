@@ -76,8 +76,8 @@ pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String
     server.store.propose(command).await.map_err(|err| err.to_string())
 }
 
-/// Fetches the current etcd members and Nodes. Between maintenance steps, this replaces the full
-/// upgrade preflight checks.
+/// Fetches the cluster's current etcd members and Nodes. This is the quick check that runs between
+/// maintenance steps.
 pub(crate) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Survey, LinkError> {
     let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
     let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);
@@ -130,8 +130,8 @@ async fn metrics(api: &Client) -> Option<Metrics> {
     Some(metrics)
 }
 
-/// Lists the API servers on Muster's control planes, and any others in the endpoints of the
-/// `kubernetes` Service.
+/// Lists the cluster's API servers: those in `known` that have a node name, plus any other
+/// endpoints of the `kubernetes` Service.
 async fn api_servers(api: &Client, mut known: Vec<Destination>) -> Result<Vec<Destination>, LinkError> {
     known.retain(|destination| !destination.node_name.is_empty());
     for slice in endpoint_slices(api, "default", "kubernetes").await? {
@@ -203,8 +203,8 @@ async fn webhooks(api: &Client) -> Result<Vec<Webhook>, LinkError> {
     Ok(found)
 }
 
-/// Returns the Node that hosts all ready endpoints of a Service, or an empty name if there are no
-/// ready endpoints. Returns `None` if the Service survives the drain of any single Node.
+/// Checks whether a Service depends on a single Node, and if so returns that Node's name. Returns
+/// an empty name if the Service has no ready endpoints.
 fn only_node(slices: &[Value]) -> Option<String> {
     let ready = slices.iter().flat_map(|it| items(&it["endpoints"])).filter(|it| it["conditions"]["ready"] != false);
     let nodes: Option<BTreeSet<&str>> = ready.map(|endpoint| endpoint["nodeName"].as_str()).collect();

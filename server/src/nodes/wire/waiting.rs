@@ -1,5 +1,5 @@
-//! Renders the details of a machine that awaits approval, and the suggested approval command. That
-//! command never replaces a node that is still responding.
+//! Renders the details of a machine that awaits approval, including a suggested `muster node
+//! approve` command. The suggestion never replaces a node that is still responding.
 
 use muster_cluster::inventory_validation::NearMatch;
 use muster_proto::admin::v1::{NameSuggestion, Node as Wire};
@@ -8,10 +8,8 @@ use muster_state::{
     record::{ApprovalStatus, Cluster, Node, Suggestion},
 };
 
-/// Adds the approval details to a rendered node.
-///
-/// Adds nothing to a node record restored from a backup: the machine will enrol again, and the user
-/// must approve that new record instead.
+/// Adds the details that a user needs to approve `machine` to its rendered form. Adds nothing if
+/// the machine does not await approval.
 pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
     let ApprovalStatus::Pending { suggested, from, conflict } = &machine.approval_status else { return rendered };
     let claim = state.device_key_outcome(machine);
@@ -132,14 +130,15 @@ pub fn offer(state: &State, machine: &Node, placement: Option<(&Cluster, &str)>)
     }
 }
 
-/// Returns the cluster's first pool if all its pools use the same naming scheme.
+/// Returns a pool to suggest node names from when the machine's pool is unknown. Returns `None`
+/// unless all the cluster's pools name their nodes the same way.
 fn pool_for_all(cluster: &Cluster) -> Option<&muster_cluster::Pool> {
     let pools = &cluster.spec.pools;
     pools.first().filter(|first| pools.iter().all(|pool| pool.names == first.names))
 }
 
-/// Returns a note if the machine matches some, but not all, hardware identifiers of a node that is
-/// listed in a cluster file and has not enrolled yet.
+/// Returns a note if the machine's hardware identifiers partly match a node in a cluster file. Only
+/// nodes that have not enrolled yet are considered.
 fn partial_match_note(state: &State, machine: &Node) -> Option<String> {
     let near = state.clusters.values().flat_map(|cluster| {
         let is_missing = |near: &NearMatch<'_>| state.node_named(&cluster.id, &near.node.name).is_none();
@@ -213,11 +212,11 @@ fn name_holder<'a>(state: &'a State, to: Option<&Suggestion>) -> Option<&'a Node
     to.and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?))
 }
 
-/// Returns the `muster node approve` options that add a machine as a new node alongside an existing
-/// node with the same hardware identifiers.
+/// Returns the `muster node approve` options that add a machine as a separate node (`--alongside`),
+/// although an existing node has the same hardware identifiers.
 ///
-/// The options never reuse the existing node's name. If that name belongs to a control plane, they
-/// do not suggest its pool either.
+/// If the suggested name is taken, it is omitted. If a control-plane node has that name, the
+/// suggested pool is omitted too.
 fn beside_options(state: &State, to: Option<&Suggestion>) -> String {
     let holder = name_holder(state, to);
     let to = to.filter(|_| !holder.is_some_and(Node::is_control_plane));
@@ -236,8 +235,8 @@ fn removed_match_note(state: &State, machine: &Node) -> Option<String> {
     ))
 }
 
-/// Returns a note for the approving user if this machine has proved that the Muster servers lost
-/// data in a rollback, and so no longer know its node or its current key.
+/// Returns a note that Muster's data was rolled back and no longer includes this machine's node or
+/// key. Returns `None` unless the machine has presented proof of the rollback.
 fn rollback_note(state: &State, machine: &Node, duplicate: Option<HardwareMatch<'_>>) -> Option<String> {
     let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
     let lost =

@@ -43,16 +43,15 @@ impl Client {
         self.invoke((to, peer, within), &PeerRequest::AnnounceStart(*announcement), Vec::new()).await
     }
 
-    /// Returns whether server `to`, at address `at`, presented a voter's certificate when this
-    /// server announced its startup to it.
+    /// Returns whether server `to` at address `at` authenticated as a voter on the connection used
+    /// for startup announcements.
     #[must_use]
     pub fn has_announced_to_voter(&self, to: ServerId, at: &Peer) -> bool {
         self.is_connection_to_voter(&(to, lane(PeerCall::AnnounceStart), at.address.clone()))
     }
 
-    /// Asks server `to` at address `peer` whether it is the process with the start id `start` and
-    /// the advertised address `advertised`. Used to detect two processes that run as the same
-    /// server.
+    /// Asks the process at address `peer` whether it has the given start id and advertised address.
+    /// If not, two processes are running as server `to`.
     pub async fn confirm_start(
         &self,
         to: ServerId,

@@ -37,7 +37,8 @@ pub struct Announcer<M: Machine> {
     /// The tasks that announce this server's startup, one per peer. Each ends when its peer
     /// responds.
     answers: JoinSet<Result<AnnouncementOutcome, StartError>>,
-    /// Tasks that identify the servers at the configured addresses. They are aborted on drop.
+    /// Tasks that find out which server listens at each address in the configuration. They are
+    /// aborted on drop.
     searches: JoinSet<()>,
 }
 
@@ -272,9 +273,8 @@ impl<M: Machine> Context<M> {
         Ok(Announcement { start: self.start, fresh, last_index, vote: Some(vote), knows: version::newest() })
     }
 
-    /// Checks that no other process is running with this server's id at `logged`, this server's
-    /// address in the Raft log. If one is, this process was started on a copy of the data
-    /// directory.
+    /// Checks that no other process is running with this server's id. Looks for one at `logged`,
+    /// the address that the Raft log has for this server.
     async fn check_no_duplicate(self, logged: Peer) -> Result<AnnouncementOutcome, StartError> {
         match self.client.confirm_start(self.id, &logged, (self.start, &self.peer_address)).await {
             Ok(false) => Err(StartRejection::Running { address: logged.address }.into()),

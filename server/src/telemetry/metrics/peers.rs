@@ -60,8 +60,7 @@ pub enum PeerFailure {
     Refused,
 }
 
-/// Metrics for requests to one peer. A fleet has few servers and assigns their IDs, so these are
-/// safe as labels.
+/// Metrics for requests to one other server, labelled with that server's ID.
 pub struct PeerMetrics {
     peer: String,
     sent: Counter,

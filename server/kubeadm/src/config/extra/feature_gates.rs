@@ -9,7 +9,8 @@ use std::ops::RangeInclusive;
 /// The Kubernetes minor versions that the tables below cover.
 const COVERED_MINORS: RangeInclusive<u32> = 31..=36;
 
-/// kubeadm's feature gates, each with the minor versions in `COVERED_MINORS` that have it.
+/// kubeadm's feature gates, each with the range of Kubernetes minor versions that support it. The
+/// ranges are limited to `COVERED_MINORS`.
 const KUBEADM_GATES: [(&str, RangeInclusive<u32>); 6] = [
     ("ControlPlaneKubeletLocalMode", 31..=35),
     ("EtcdLearnerMode", 31..=32),
@@ -19,7 +20,8 @@ const KUBEADM_GATES: [(&str, RangeInclusive<u32>); 6] = [
     ("WaitForAllControlPlaneComponents", 31..=34),
 ];
 
-/// Removed feature gates of the other components, grouped by the first minor version without them.
+/// The feature gates that were removed from Kubernetes components other than kubeadm, grouped by
+/// the minor version that removed them.
 const REMOVED: [(u32, &[&str]); 5] = [
     (
         32,

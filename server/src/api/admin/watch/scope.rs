@@ -1,5 +1,5 @@
-//! Selects and renders the objects of one watch, using the same rendering functions as the list
-//! RPCs.
+//! Selects the objects that a watch covers, and converts them to the same protobuf messages that
+//! the list RPCs return.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use crate::{
 /// The last observed Raft status, and whether it is stale because no quorum confirmed it.
 pub(super) type Group = (Status, bool);
 
-/// The kinds and filters of a watch request, and the caller's role.
+/// Defines what a watch covers: the requested object kinds and filters, and the caller's role.
 pub(super) struct Scope {
     pub(super) server: Server,
     pub(super) kinds: BTreeSet<Kind>,
@@ -47,8 +47,8 @@ impl Scope {
         })
     }
 
-    /// Returns the kind and id of each watched object that the state change `change` affects. A
-    /// watch relies on this function, not on polling, to detect removed objects.
+    /// Returns the kind and id of each watched object that `change` affects, including objects that
+    /// it removes.
     pub(super) fn affected_by(&self, change: &Change) -> Vec<(Kind, String)> {
         let mut named = match change {
             Change::Node(id) => vec![(Kind::Node, id.to_string())],
@@ -67,8 +67,8 @@ impl Scope {
         self.cluster.as_ref().is_none_or(|(only, _)| only == id)
     }
 
-    /// Returns the ids of the objects of `kind` that must be polled, because their rendered form
-    /// can change without a change notification. If `all` is set, returns every id of that kind.
+    /// Returns the ids of the objects of `kind` that a watch must poll for changes. If `all` is
+    /// set, also includes the objects that need no polling.
     pub(super) fn ids(&self, kind: Kind, (seen, _): &Group, all: bool) -> Vec<String> {
         self.server.store.read(|state| {
             let clusters = state.clusters.keys().filter(|id| self.includes_cluster(id));
@@ -88,8 +88,8 @@ impl Scope {
         })
     }
 
-    /// Renders one object, or returns `None` if it no longer exists or is filtered out. Each object
-    /// uses its own short read, because reads block the state machine.
+    /// Reads one object from the replicated state and converts it to its protobuf message. Returns
+    /// `None` if the object no longer exists or does not match the watch's filters.
     pub(super) fn view(&self, kind: Kind, id: &str, (seen, stale): &Group) -> Option<Item> {
         let (server, store) = (&self.server, &self.server.store);
         match kind {

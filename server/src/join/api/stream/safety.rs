@@ -13,9 +13,8 @@ use crate::{api::status, join::log_position};
 /// How long this server may take to catch up with the Raft log position that a connecting agent
 /// last saw.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
-/// The smallest change in an agent's clock offset that is recorded, in milliseconds. The state
-/// machine truncates offsets to whole minutes before comparing them, so it might ignore a smaller
-/// change.
+/// The smallest change in an agent's clock offset that is written to the replicated state, in
+/// milliseconds. It is 2 minutes because the state machine compares offsets in whole minutes.
 const OFFSET_STEP_MS: u64 = 120_000;
 
 /// Sends the agent this server's Raft log position, if the position has changed since it was last
@@ -31,9 +30,9 @@ pub(super) async fn send_position(stream: &NodeStream) -> Result<(), Status> {
     }
 }
 
-/// Checks that the Raft log contains the position that a connecting agent last saw (`presented`).
-/// If it does not, records that the servers' data was rolled back. A position that cannot be
-/// decrypted is ignored.
+/// Detects a rollback of the servers' data when an agent connects. `presented` is the last Raft log
+/// position that a server sent to that agent, in encrypted form. If the log no longer contains that
+/// position, records a rollback. Ignores a position that cannot be decrypted.
 ///
 /// Must be called before any jobs are sent to the agent.
 pub(super) async fn check_position(stream: &NodeStream, presented: &[u8]) -> Result<(), Status> {

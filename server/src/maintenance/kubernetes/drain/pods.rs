@@ -9,8 +9,8 @@ use crate::kubernetes::http_calls::{JsonResponse, items, text};
 
 /// The time after a cordon during which the scheduler may still place a Pod on the Node.
 const SCHEDULED_WITHIN: Duration = Duration::from_secs(5);
-/// The time for which a Pod created after the cordon is treated as the replacement of an evicted
-/// Pod.
+/// How long a drain refrains from evicting a Pod that was created on an already cordoned Node. Its
+/// controller would only recreate such a Pod on the same Node.
 const SUCCESSOR_FOR: Duration = Duration::from_secs(5 * 60);
 /// The time after the end of its grace period at which a terminating Pod counts as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(30);
