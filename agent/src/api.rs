@@ -1,5 +1,5 @@
-//! Requests from the agent to the Kubernetes API: readiness checks, its own Node, and the objects
-//! that an upgrade reads.
+//! Requests from the agent to the Kubernetes API. They check API server readiness, access this
+//! machine's Node, and read the objects needed for an upgrade.
 
 mod https;
 mod kubeconfig;
@@ -120,8 +120,8 @@ pub(crate) async fn api_ready(host: &dyn Host) -> Tristate {
     if passes_readyz(host, ADMIN).await { Tristate::Yes } else { Tristate::Unknown }
 }
 
-/// Checks whether this node's own API server passes `/readyz`. The request authenticates with the
-/// controller manager's kubeconfig, so that certificate is checked too.
+/// Checks whether this node's own API server passes `/readyz`. Authenticates with the controller
+/// manager's client certificate, so the check also fails if that certificate is invalid.
 pub(crate) async fn own_api_ready(host: &dyn Host) -> bool {
     passes_readyz(host, CONTROLLER_MANAGER).await
 }

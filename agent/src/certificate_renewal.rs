@@ -19,7 +19,8 @@ use crate::preflight::JoinProgress;
 use crate::report::{Failure, JobResult, Observations};
 use certificates::{API_SERVER, CA, LEAVES, Leaf};
 
-/// The kubeadm configuration file for the renewal. It contains no secrets. `/run` is a tmpfs.
+/// The path of the kubeadm configuration file used to renew certificates. The file contains no
+/// secrets.
 const CONFIG: &str = "/run/muster/renew.yaml";
 /// The timeout for renewing one certificate. Generating a 4096-bit RSA key takes seconds.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -35,7 +36,8 @@ fn not_written(error: &std::io::Error) -> JobResult {
 }
 
 impl Kubeadm {
-    /// Renews every certificate whose CA key is on this machine. Idempotent.
+    /// Renews each kubeadm certificate for which this machine has the issuing CA's private key.
+    /// Safe to run repeatedly.
     pub(super) async fn renew_certificates(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let outcome = self.renew(job, reporter).await;
         self.sweep(&[CONFIG.to_owned()]);
@@ -88,8 +90,8 @@ impl Kubeadm {
         Ok(leaves)
     }
 
-    /// Runs `kubeadm certs renew` once per certificate. If a CA is missing, `renew all` would
-    /// either fail or skip certificates silently.
+    /// Renews `leaves` by running `kubeadm certs renew` once per certificate. `renew all` is
+    /// avoided because it fails or silently skips certificates when a CA is missing.
     async fn renew_files(
         &self,
         leaves: &[Leaf],
@@ -120,8 +122,7 @@ impl Kubeadm {
         backup::commit(host).map_err(|error| not_written(&error))
     }
 
-    /// Issues a new kubelet certificate and restarts the kubelet. With an expired certificate,
-    /// neither the kubelet nor its static Pods start.
+    /// Replaces the kubelet's expired client certificate and restarts the kubelet.
     async fn renew_kubelet(&self, job: &Job, reporter: &JobReporter) -> Result<(), JobResult> {
         let host = self.host.as_ref();
         self.certify_kubelet_with_config(CONFIG, job, &Scrubber::new(&job.payload.scrub), reporter).await;

@@ -59,7 +59,7 @@ enum OutputFormat {
 enum Command {
     /// Join the cluster, then stay connected to run maintenance jobs
     Run(Box<RunArgs>),
-    /// Print this machine's facts, including ignored firmware placeholders
+    /// Print this machine's hardware identifiers and addresses, and any ignored placeholder values
     Identify {
         #[command(flatten)]
         place: DirectoryArgs,
@@ -95,7 +95,7 @@ enum Command {
     },
     /// Remove this machine's etcd member, run `kubeadm reset`, and delete agent state
     ///
-    /// The agent's state consists of its keys and its journal.
+    /// The agent's state consists of its keys and its job history.
     Reset {
         #[command(flatten)]
         place: DirectoryArgs,
@@ -104,8 +104,9 @@ enum Command {
         yes: bool,
         /// Reset even if the etcd member cannot be removed
         ///
-        /// The cluster can lose its etcd quorum. Moves etcd's data to /var/lib/muster-etcd-backup,
-        /// and records the user in audit.log there.
+        /// The cluster can lose its etcd quorum. etcd's data is moved to
+        /// /var/lib/muster-etcd-backup. The file audit.log in that directory records who forced the
+        /// reset.
         #[arg(long)]
         force: bool,
     },
@@ -121,7 +122,7 @@ enum Command {
 /// Directories that the agent uses on this machine.
 #[derive(Debug, Clone, Args)]
 struct DirectoryArgs {
-    /// Directory for the agent's keys and journal
+    /// Directory for the agent's keys and job history
     #[arg(long, default_value = "/var/lib/muster-agent", env = "MUSTER_AGENT_STATE_DIR")]
     state_dir: PathBuf,
     /// Mount point of the machine's root file system
@@ -132,7 +133,8 @@ struct DirectoryArgs {
     dmi_dir: PathBuf,
 }
 
-/// Server connection options, and the role, name and labels to request.
+/// Options for enrolling this machine: how to reach a server, and which role, node name and labels
+/// to request.
 // These flags take precedence. `sources` then checks the environment, the kernel command line,
 // systemd credentials and the settings file, in that order.
 #[derive(Debug, Clone, Default, Args)]
@@ -149,7 +151,7 @@ struct EnrolmentArgs {
     /// Requested node name (the server decides)
     #[arg(long)]
     node: Option<String>,
-    /// Labels that selectors can match: k=v,…
+    /// Labels to request for this machine: k=v,…
     #[arg(long)]
     labels: Option<String>,
     /// Do not let Muster servers connect to this machine's etcd through the agent
@@ -181,8 +183,8 @@ struct RunArgs {
     connect_timeout: Option<u64>,
     /// TPM that holds the device key: a device, a swtpm socket, or `none`
     ///
-    /// The device key identifies this machine after a reboot. Default: /dev/tpmrm0, if the state
-    /// directory does not survive a reboot.
+    /// The device key identifies this machine after a reboot. Diskless machines use /dev/tpmrm0 by
+    /// default.
     #[arg(long, value_name = "PATH")]
     tpm: Option<String>,
     /// Simulate kubeadm instead of running it

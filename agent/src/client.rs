@@ -1,6 +1,5 @@
-//! Opens gRPC channels over rustls. This module establishes the TLS connection itself and passes it
-//! to tonic, so that the server is verified only by `muster-trust`, against the fleet's pinned root
-//! CA.
+//! Opens gRPC channels over rustls. The TLS handshake is done here rather than by tonic, so that
+//! `muster-trust` can verify each Muster server against the fleet's root CA.
 
 pub mod kubelet_signer;
 
@@ -54,8 +53,9 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
-    /// Returns this machine's current date if the connection failed only because the server's
-    /// certificate is not valid on that date.
+    /// Returns the date on this machine's clock if the connection failed because the server's
+    /// certificate appears expired or not yet valid. Such a failure suggests that the clock is
+    /// wrong.
     pub(crate) fn skewed_clock_date(&self) -> Option<String> {
         match self {
             Self::Io { source, .. } => VerifyError::find(source)?.day_of_clock(),

@@ -1,8 +1,8 @@
-//! The device key: a signing key in a TPM or a UEFI variable that survives reboots. It signs newly
-//! generated identity keys, so that the fleet recognises a diskless machine after a reboot
-//! (docs/provisioning/diskless.md).
+//! The device key: a signing key that is kept in a TPM or a UEFI variable. A diskless machine loses
+//! its other keys on reboot, and signs their replacements with the device key so that the Muster
+//! servers recognise it. See docs/provisioning/diskless.md.
 //!
-//! A dedicated thread accesses the hardware, and every wait for that thread has a timeout.
+//! A dedicated thread accesses the hardware, so that callers can time out.
 
 mod firmware;
 mod tpm;
@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 
 use tpm::{Tpm, TpmError};
 
-/// The timeout for a signature. A slow TPM needs a few seconds to derive its key.
+/// The timeout for signing with the device key. A slow TPM needs a few seconds to derive the key.
 const SIGN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The capacity of the signing thread's queue. It fills up only if the TPM hangs.
 const REQUEST_QUEUE_CAPACITY: usize = 8;
@@ -67,7 +67,8 @@ enum Request {
 pub(crate) struct DeviceKey(Option<SyncSender<Request>>);
 
 impl DeviceKey {
-    /// Starts the signing thread, unless `locations` is empty. The TPM is not opened yet.
+    /// Starts a background thread that signs with the device key. Starts no thread if `locations`
+    /// is empty.
     pub(crate) fn start(locations: &DeviceKeyLocations) -> Self {
         if *locations == DeviceKeyLocations::default() {
             return Self(None);
@@ -83,8 +84,8 @@ impl DeviceKey {
         )
     }
 
-    /// Returns whether this machine may have a device key, which is the case if the signing thread
-    /// was started.
+    /// Returns whether this machine may have a device key, that is, whether a TPM or UEFI variable
+    /// store was configured or detected.
     const fn may_exist(&self) -> bool {
         self.0.is_some()
     }
@@ -100,9 +101,9 @@ impl DeviceKey {
         self.send(Request::Release);
     }
 
-    /// Signs `subject`, the keys that the machine submits for enrolment or renewal, with the device
-    /// key. If `may_create` is set, a machine without a TPM first creates a device key in a UEFI
-    /// variable.
+    /// Signs `subject` with the device key. `subject` describes the keys that this machine is
+    /// enrolling or renewing. `may_create` allows a new device key to be created in a UEFI variable
+    /// if there is no usable TPM.
     pub(crate) async fn sign(&self, subject: Subject<'_>, may_create: bool) -> SignResult {
         if !self.may_exist() {
             return SignResult::NoKey;
@@ -163,9 +164,9 @@ impl Signer {
         signed.inspect_err(|_| self.tpm = None)
     }
 
-    /// Falls back to the device key in the UEFI variable, but only if the TPM is absent or has
-    /// failed permanently. A fallback after transient errors would make the machine alternate
-    /// between 2 keys.
+    /// Returns the TPM's signature from `by_tpm`, or signs with the key in a UEFI variable if there
+    /// is no usable TPM. A transient TPM error does not trigger this fallback, because the machine
+    /// would then alternate between two keys.
     fn fall_back_to_firmware(
         &mut self,
         by_tpm: Result<Option<Proof>, TpmError>,

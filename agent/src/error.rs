@@ -33,7 +33,7 @@ pub enum Error {
     /// The state directory could not be locked, usually because another agent is using it.
     #[error(transparent)]
     State(#[from] StateLockError),
-    /// TLS could not be configured from the stored identity.
+    /// TLS could not be configured from this machine's stored key and certificate.
     #[error("the stored identity cannot be used: {0}; delete the state directory to enrol again")]
     Identity(String),
     /// No server was reachable before the timeout.
@@ -44,7 +44,7 @@ pub enum Error {
         /// The error from the last attempt to connect to a server.
         last: String,
     },
-    /// The fleet rejected this machine.
+    /// A Muster server rejected this machine.
     #[error("the fleet refused this machine ({reason}): {message}")]
     Refused {
         /// The machine-readable reason code.
@@ -100,11 +100,10 @@ pub(crate) enum LinkError {
         reason: String,
         /// The server's explanation, including how to fix the problem.
         message: String,
-        /// Whether the server's rejection is temporary and not caused by this machine, so that a
-        /// retry may succeed.
+        /// Whether the rejection is temporary, so that a retry may succeed.
         passes: bool,
     },
-    /// The fleet no longer recognises this machine under its stored node ID.
+    /// The Muster servers no longer recognise this machine's node ID.
     #[error("the fleet no longer recognises this machine's node ID")]
     NotThisNode,
     /// The server violated the protocol.
@@ -124,7 +123,8 @@ fn format_status(status: &tonic::Status) -> String {
 }
 
 impl LinkError {
-    /// Checks whether a server was reached, but either side rejected the other's certificate.
+    /// Checks whether this error is an authentication or authorisation failure, such as a rejected
+    /// certificate.
     pub(crate) fn is_rejection(&self) -> bool {
         let is_auth_error = |code| matches!(code, tonic::Code::Unauthenticated | tonic::Code::PermissionDenied);
         match self {
@@ -145,11 +145,10 @@ impl LinkError {
     }
 }
 
-/// Checks whether TLS failed because of a certificate.
+/// Checks whether `error`, or any of its sources, reports a rejected TLS certificate.
 ///
-/// In TLS 1.3 the client finishes its handshake before the server checks the client certificate, so
-/// the rejection may surface on any later read. The HTTP/2 layer preserves only the text of the TLS
-/// error, somewhere in the source chain.
+/// In TLS 1.3, a server's rejection can arrive after the client's handshake has finished. It then
+/// appears only as text in an HTTP/2 error, so error messages are matched too.
 fn is_certificate_rejection(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut next = Some(error);
     while let Some(error) = next {

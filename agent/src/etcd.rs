@@ -28,8 +28,8 @@ const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
 
 /// The request timeout. A local etcd responds within milliseconds, except during an election.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout for a status request to one etcd member. This timeout and [`REQUEST_TIMEOUT`] add up
-/// to less than 8 seconds, the time allowed for [`Host::etcd_report`].
+/// The timeout for a status request to one etcd member. It must be short enough for
+/// [`Host::etcd_report`] to finish within 8 seconds.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// An error while querying etcd.
@@ -50,7 +50,7 @@ pub enum EtcdError {
     /// The local etcd member does not respond.
     #[error("the local etcd does not answer: {0}")]
     Unreachable(String),
-    /// A request to another member failed or timed out.
+    /// A request to a remote etcd member failed or timed out.
     #[error("{0}")]
     Request(String),
 }
@@ -133,7 +133,7 @@ pub(crate) async fn unhealthy_voters(host: &dyn Host) -> Result<Vec<String>, Etc
     Ok(silent)
 }
 
-/// Implements [`Host::etcd_report`].
+/// Lists the etcd members and queries the status of each. Implements [`Host::etcd_report`].
 pub(crate) async fn report(host: &dyn Host) -> Result<EtcdReport, EtcdError> {
     let config = Arc::new(tls(host)?);
     // Run both reads concurrently: without a quorum, the linearizable read blocks until its

@@ -71,9 +71,9 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, reporter: &JobReporte
     upload.send(&job.argument, described, plain).await.map_err(unsent)
 }
 
-/// Writes an etcd snapshot of at most `size_limit` bytes to `file`. Returns the data that a restore
-/// also needs: the API server's encryption configuration, and digests of the cluster's CA and
-/// service account public keys.
+/// Writes an etcd snapshot of at most `size_limit` bytes to `file`. Returns the extra data needed
+/// to restore it: the API server's encryption configuration and digests of the cluster's public
+/// keys.
 async fn copy(host: &dyn Host, file: File, size_limit: u64) -> Result<Preamble, Failure> {
     let unhealthy = |why: String| Failure::untouched(Cause::EtcdUnhealthy, why);
     let keys = || encryption::read(host).map_err(|why| Failure::untouched(Cause::InvalidConfiguration, why));

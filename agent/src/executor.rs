@@ -24,7 +24,7 @@ pub const JOB_EVENT_CAPACITY: usize = 1024;
 /// A job to execute, with all its inputs.
 #[derive(Debug)]
 pub struct Job {
-    /// The join attempt number and step ID that identify the job.
+    /// The job's unique identifier.
     pub key: Key,
     /// The kind of job.
     pub kind: JobKind,
@@ -38,7 +38,7 @@ pub struct Job {
     pub payload: Payload,
     /// A non-secret argument whose meaning depends on the job kind. May be empty.
     pub argument: String,
-    /// The path of the kubeadm configuration, if an earlier step of this join attempt wrote it.
+    /// The path of the kubeadm configuration file, if an earlier step of the join wrote one.
     pub config_path: Option<String>,
     /// The job's timeout, or `None` for the default of its kind.
     pub limit: Option<Duration>,
@@ -131,7 +131,8 @@ impl JobReporter {
     }
 }
 
-/// A machine that only simulates kubeadm. Methods without documentation match those of [`Executor`].
+/// A simulated machine that runs jobs without invoking kubeadm. For the undocumented methods, see
+/// the [`Executor`] methods of the same name.
 #[allow(missing_docs, reason = "documented on `Executor`")]
 #[async_trait::async_trait]
 pub trait SimulatedMachine: Send + Sync {
@@ -168,8 +169,8 @@ impl Executor {
         matches!(self, Self::Simulated(_))
     }
 
-    /// Sets the cluster's requirements that the preflight checks verify. Pass `None` if the server
-    /// has not sent any yet.
+    /// Sets the cluster-specific requirements that the preflight checks test this machine against.
+    /// Pass `None` if the server has not sent any yet.
     pub fn require(&self, requirements: Option<Requirements>) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.require(requirements);
@@ -184,9 +185,8 @@ impl Executor {
         }
     }
 
-    /// Prepares the machine to join again after it was assigned a different node ID. Resets a
-    /// simulated machine. Does nothing on a real machine, whose preflight report asks the
-    /// administrator to reset it.
+    /// Resets a simulated machine, so that it can join again under a new node ID. Does nothing on a
+    /// real machine, which an administrator must reset.
     pub fn prepare_for_new_node(&self, state_dir: &Path) {
         if let Self::Simulated(machine) = self {
             machine.clean(state_dir);
@@ -219,7 +219,8 @@ impl Executor {
         }
     }
 
-    /// Returns the names of this machine's etcd and API server if they fail their readiness checks.
+    /// Returns the names of this machine's control plane Pods that are not ready. Only etcd and the
+    /// API server are checked.
     pub async fn unready_pods(&self) -> Vec<String> {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.unready_pods().await,
@@ -227,8 +228,8 @@ impl Executor {
         }
     }
 
-    /// Returns a hash that changes whenever a file that the preflight checks depend on is modified,
-    /// or 0 if there are no such files. Cheap enough to call every few seconds.
+    /// Returns a hash for detecting changes to the files that the preflight checks read. Returns 0
+    /// if there are no such files. Cheap enough to call every few seconds.
     pub fn stamp(&self) -> u64 {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.stamp(),
@@ -249,7 +250,7 @@ impl Executor {
         matches!(self, Self::Kubeadm(kubeadm) if kubeadm.is_kubeadm_running())
     }
 
-    /// Returns whether a kubeadm or package manager that this agent started is still running.
+    /// Returns whether the agent has a running kubeadm or package manager child process.
     pub fn has_critical_child(&self) -> bool {
         matches!(self, Self::Kubeadm(kubeadm) if kubeadm.has_critical_child())
     }

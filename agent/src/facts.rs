@@ -1,6 +1,5 @@
-//! Collects this machine's facts: hardware identifiers, addresses and host name. Facts are
-//! unverified, so the server uses them only to find the machine's node record, never to grant
-//! access.
+//! Collects this machine's facts: hardware identifiers, addresses and host name. A server uses them
+//! to look up the machine, but never to authenticate it, because they can be forged.
 
 mod cmdline;
 mod network;

@@ -49,8 +49,8 @@ pub struct Call {
 }
 
 impl Call {
-    /// Returns whether this command runs kubeadm or a package manager, directly or through `env`.
-    /// Killing such a command would leave the machine partially modified.
+    /// Returns whether this command runs kubeadm or a package manager. Killing such a command would
+    /// leave the machine partially modified.
     fn is_critical(&self) -> bool {
         let behind_env = self.arguments.iter().find(|word| self.program == "env" && !word.contains('='));
         let name = behind_env.map_or(self.program, String::as_str).rsplit('/').next();
@@ -161,9 +161,8 @@ pub type OnLine<'a> = &'a mut (dyn FnMut(&str) + Send);
 
 /// Access to the machine that the agent manages.
 ///
-/// Paths are absolute paths on that machine; the implementation decides where the machine's root
-/// file system is mounted. The default method implementations suit a fake machine that has only
-/// regular files.
+/// All paths are absolute paths as seen on that machine. The default method implementations are
+/// intended for test fakes.
 #[async_trait]
 pub trait Host: Send + Sync + 'static {
     /// Reads the content of a file.
@@ -185,8 +184,8 @@ pub trait Host: Send + Sync + 'static {
         Ok(self.files(dir)?.into_iter().map(|name| Entry { name, kind: EntryKind::File }).collect())
     }
 
-    /// Copies a file, a symlink, or a directory without its content, preserving owner and
-    /// permissions. Files are copied atomically and durably.
+    /// Copies one file, symlink or directory, preserving its owner and permissions. A directory's
+    /// contents are not copied. Files are copied atomically and durably.
     fn copy(&self, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
         if kind == EntryKind::File { self.write_atomic(to, 0o600, &self.read(from)?) } else { Ok(()) }
     }
@@ -284,11 +283,10 @@ pub trait Host: Send + Sync + 'static {
     /// Deletes a file. A missing file is not an error.
     fn remove(&self, path: &str) -> io::Result<()>;
 
-    /// Turns the regular file `path` into a symlink: moves its content to the file `name` in the
-    /// same directory, and links `path` to that file. Does nothing if `path` is not a regular file.
+    /// Moves the regular file `path` to `name` in the same directory, and leaves a symlink to it at
+    /// `path`. Does nothing if `path` is not a regular file.
     ///
-    /// The default implementation does nothing, because the in-memory hosts used in tests have no
-    /// symlinks.
+    /// The default implementation is a no-op for test fakes.
     fn replace_with_symlink(&self, _path: &str, _name: &str) -> io::Result<()> {
         Ok(())
     }
@@ -333,8 +331,8 @@ pub trait Host: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// Lists the members through the local etcd, and queries each for its status. Takes less than 8
-    /// seconds, and fails only if the local member cannot be queried.
+    /// Lists the etcd members and queries the status of each. Takes less than 8 seconds. Fails only
+    /// if this machine's own member cannot be queried.
     async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
         Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
     }

@@ -1,8 +1,8 @@
-//! This machine's identity: its private keys, which are generated locally and never leave the
-//! machine, and the certificate issued by the fleet.
+//! This machine's identity: its private keys and the certificate that a Muster server issued to it.
+//! The private keys never leave the machine.
 //!
-//! Every key is written to disk before its public part is sent, so a crash never loses a key that a
-//! server has registered.
+//! Each key is written to disk before its public key is sent to a server, so a crash cannot lose a
+//! registered key.
 
 mod fleet;
 
@@ -26,7 +26,7 @@ use muster_common::files;
 /// The machine's stored identity. It contains no private keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The node ID that the fleet assigned to this machine.
+    /// The node ID that a Muster server assigned to this machine.
     pub node_id: String,
     /// The fleet ID.
     pub fleet: String,
@@ -48,8 +48,8 @@ pub struct Identity {
     /// The IDs of the servers that were removed from the fleet.
     #[serde(default)]
     pub removed_servers: BTreeSet<u64>,
-    /// The public key hashes (pins) of the fleet's previous root CAs. The machine's `--ca-hash`
-    /// setting may still be one of them.
+    /// The public key hashes of the fleet's previous root CAs. They are kept so that a `--ca-hash`
+    /// setting from before a CA rotation is still accepted.
     #[serde(default)]
     former_pins: BTreeSet<String>,
 }
@@ -71,7 +71,8 @@ impl Identity {
         }
     }
 
-    /// Returns a copy of this identity with a renewed certificate and key number.
+    /// Returns a copy of this identity with the renewed certificate `chain`. `key` is the file
+    /// number of the certificate's private key.
     #[must_use]
     pub fn renewed(&self, generation: u64, key: u64, chain: &[Vec<u8>]) -> Self {
         Self { generation, key, chain: chain.iter().map(hex::encode).collect(), ..self.clone() }
@@ -107,9 +108,9 @@ fn decode(text: &str) -> Result<CertificateDer<'static>, KeyError> {
     hex::decode(text).map(CertificateDer::from).map_err(|error| KeyError::Certificate(error.to_string()))
 }
 
-/// Returns the time at which to renew a certificate, in milliseconds since the Unix epoch: after
-/// 2/3 of its lifetime, minus a jitter. `share` is a random byte that sets the jitter, from none
-/// (0) to 5% of the lifetime (255), so that machines that enrolled together do not renew together.
+/// Returns when to renew a certificate, in milliseconds since the Unix epoch. Renewal is due after
+/// 2/3 of the certificate's lifetime. The random byte `share` moves it earlier by up to 5% of the
+/// lifetime, so that machines do not all renew at once.
 pub fn renew_at_ms((not_before, not_after): (u64, u64), share: u8) -> u64 {
     let lifetime = not_after.saturating_sub(not_before);
     let early = lifetime / 20 / 255 * u64::from(share);
@@ -157,11 +158,11 @@ impl IdentityKey {
         Pin::from_spki(&self.pair.subject_public_key_info())
     }
 
-    /// Creates a certificate signing request (PKCS#10, DER). The subject is empty, because the
-    /// fleet assigns names.
+    /// Creates a DER-encoded CSR for this key. Its subject is empty, because the Muster server
+    /// chooses the certificate's names.
     ///
     /// # Errors
-    /// Fails if the request cannot be signed.
+    /// Fails if the CSR cannot be signed.
     pub fn request(&self) -> Result<Vec<u8>, KeyError> {
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
@@ -174,9 +175,8 @@ impl IdentityKey {
         self.pair.serialized_der()
     }
 
-    /// Builds a TLS client identity from this key and the leaf of `chain`. The CA certificates are
-    /// omitted: servers already have them, and sending them would cost server memory for each
-    /// connection.
+    /// Builds a TLS client identity from this key and the leaf certificate of `chain`. The CA
+    /// certificates are omitted, because the servers already have them.
     pub fn with_chain(&self, mut chain: Vec<CertificateDer<'static>>) -> TlsIdentity {
         chain.truncate(1);
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(self.pkcs8().to_vec()));
@@ -224,7 +224,8 @@ impl Keyring {
         self.write(&self.dir.join("identity.json"), &text)
     }
 
-    /// Loads the identity key with this number, generating and storing it if it does not exist.
+    /// Loads the private key `identity-<number>.key`. Generates and stores the key if it does not
+    /// exist.
     ///
     /// # Errors
     /// Fails on an I/O error or if the stored key is corrupt.

@@ -12,14 +12,14 @@ use crate::preflight::Requirements;
 
 pub use muster_cluster::JobKind;
 
-/// Identifies a step by its step ID and the number of the attempt to join the cluster that it
-/// belongs to.
+/// The unique identifier of a job on this machine. It combines a step ID with a counter of the
+/// machine's attempts to join the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Key {
     /// The number of the machine's attempt to join the cluster. It increases each time the join
     /// restarts.
     pub attempt: u32,
-    /// The step's ID within the join attempt.
+    /// The step's ID, unique within one attempt to join the cluster.
     pub step: String,
 }
 
@@ -33,7 +33,7 @@ impl fmt::Display for Key {
 /// as an upgrade or an etcd snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
-    /// The step's ID, unique within its join attempt.
+    /// The step's ID, unique within one attempt to join the cluster.
     pub id: String,
     /// The kind of job.
     pub kind: JobKind,
@@ -75,18 +75,18 @@ pub struct Instruction {
     pub complete: bool,
     /// The cluster's Kubernetes version, such as `v1.36.2`.
     pub kubernetes_version: String,
-    /// The requirements for the preflight checks. `None` once the join is complete, or if an older
-    /// server does not send them.
+    /// The cluster-specific requirements that the preflight checks test this machine against.
+    /// `None` after the machine has joined, or if the server is too old to send them.
     pub requirements: Option<Box<Requirements>>,
 }
 
 impl Instruction {
-    /// Returns the step identified by `key`, if it belongs to this instruction's join attempt.
+    /// Returns the step identified by `key`, or `None` if this instruction does not contain it.
     pub fn step(&self, key: &Key) -> Option<&Step> {
         self.steps.iter().find(|step| key.attempt == self.attempt && step.id == key.step)
     }
 
-    /// Returns the key that identifies `step` in this instruction's join attempt.
+    /// Returns the unique identifier of `step`.
     pub fn key(&self, step: &Step) -> Key {
         Key { attempt: self.attempt, step: step.id.clone() }
     }

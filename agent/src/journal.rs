@@ -21,8 +21,8 @@ const FORMAT: u32 = 4;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "state")]
 pub enum State {
-    /// The job has started or was about to start. After a restart, the agent must determine how far
-    /// it got.
+    /// The job was started but has no result yet. This state is saved just before the job runs, so
+    /// a crash may have occurred at any point of the job.
     Started {
         /// The last kubeadm phase observed. Informational only.
         phase: String,
@@ -79,8 +79,8 @@ pub struct Journal {
     pub attempt: u32,
     /// The job records, by join attempt and step ID.
     pub entries: BTreeMap<Key, Entry>,
-    /// The number of the join attempt that modified the machine. `None` if the machine is
-    /// unmodified or has since been reset.
+    /// The number of the attempt to join the cluster during which the machine was modified. `None`
+    /// if the machine is unmodified or has since been reset.
     pub changed_by: Option<u32>,
     /// The kind of the join step that was started but has not succeeded. Cleared when the machine
     /// is reset.
@@ -93,7 +93,7 @@ pub struct Journal {
     pub transient_files: Vec<String>,
 }
 
-/// The version field that all journal formats share.
+/// A journal reduced to its format version. It can be parsed from a journal of any version.
 #[derive(Deserialize)]
 struct FormatOnly {
     format: u32,
@@ -143,13 +143,10 @@ impl Journal {
         serde_json::to_vec_pretty(&stored).unwrap_or_default()
     }
 
-    /// Returns this journal if it belongs to the node `id`. Otherwise returns a new journal,
-    /// because each node numbers its join attempts separately.
+    /// Returns this journal if it belongs to the node `id`, or else a new journal for that node.
     ///
-    /// The new journal keeps the list of files to delete and, if a join was left incomplete, the
-    /// fact that the machine needs a reset. It does not keep the record of a completed join: the
-    /// administrator who approved the machine under a new node ID decides what happens to the old
-    /// node.
+    /// A new journal inherits only two things: which temporary files must still be deleted, and
+    /// whether an incomplete join requires the machine to be reset.
     #[must_use]
     pub fn for_node(self, id: &str) -> Self {
         if self.node == id {
@@ -165,7 +162,7 @@ impl Journal {
         }
     }
 
-    /// Returns whether a join has changed the machine, and has neither completed nor been reset.
+    /// Returns whether an unfinished join has left changes on the machine.
     pub const fn has_partial_join(&self) -> bool {
         self.changed_by.is_some() && !self.joined
     }

@@ -1,9 +1,9 @@
-//! The agent's state machine, which decides when jobs are run, probed, reported and removed from
-//! the journal. It is pure: it uses no clock, disk or network.
+//! The agent's state machine, which decides when to run, recover and report jobs. It is pure: it
+//! uses no clock, disk or network.
 //!
 //! [`Decider::on`] takes the current state and one event, and returns the next state and a list of
-//! actions. An [`Action::Save`] precedes every action that is not idempotent, and the session
-//! executes actions strictly in order.
+//! actions. The caller must execute the actions in order, because an [`Action::Save`] precedes
+//! every action that is not idempotent.
 
 mod event;
 mod probe;
@@ -18,8 +18,8 @@ use crate::report::{Failure, JobResult, Observations, Outcome, Progress};
 pub use event::{Action, Input, Mode};
 pub use probe::{Evidence, Membership, Tristate, Verdict, evaluate_evidence};
 
-/// The maximum number of times the machine is inspected before an interrupted job is abandoned. At
-/// one inspection every 5 seconds this is 4 minutes, which matches kubeadm's timeout for a control
+/// How many times the agent inspects the machine to find out how far an interrupted job got, before
+/// it abandons the job. The inspections span 4 minutes, which is kubeadm's timeout for a control
 /// plane to start.
 pub const PROBES_MAX: u32 = 48;
 
@@ -48,8 +48,8 @@ pub struct Decider {
     stopping: bool,
     sequence: u64,
     unacknowledged: BTreeMap<u64, Key>,
-    /// The jobs whose results were resent on the current stream because the server acknowledged
-    /// them but still lists the jobs as not done.
+    /// The jobs whose results were resent on the current connection because the server appeared to
+    /// have lost them. Each result is resent only once per connection.
     repeated: BTreeSet<Key>,
     busy: Option<ActiveJob>,
     watching: Option<(Key, JobKind)>,
@@ -60,12 +60,13 @@ pub struct Decider {
 }
 
 impl Decider {
-    /// Creates the initial state from the journal of the agent's previous run.
+    /// Creates the state machine from `journal`, the on-disk record of jobs from the agent's
+    /// previous run.
     pub fn new(journal: Journal) -> Self {
         Self { journal, ..Self::default() }
     }
 
-    /// Returns the journal to persist.
+    /// Returns the journal: the record of jobs and their results that the agent stores on disk.
     pub const fn journal(&self) -> &Journal {
         &self.journal
     }
@@ -85,8 +86,8 @@ impl Decider {
         !self.journal.entries.values().any(|entry| entry.state.is_unreported())
     }
 
-    /// Returns whether the server has recorded all assigned jobs as done, the agent is idle, and
-    /// all results are acknowledged.
+    /// Returns whether the agent has no work left: it is idle, and the server has recorded the
+    /// result of every assigned job.
     pub fn is_complete(&self) -> bool {
         let complete = self.instruction.as_ref().is_some_and(|instruction| instruction.complete);
         complete && self.is_idle() && self.is_fully_reported()
@@ -209,8 +210,9 @@ impl Decider {
         }
     }
 
-    /// Returns the first join step that the server has not recorded as done. Returns `None` if the
-    /// server does not allow that step to run yet, or the agent has already finished it.
+    /// Returns the next join step to run, which is the first one that the server has not recorded
+    /// as done. Returns `None` if the server does not allow that step yet, or if the agent has
+    /// already run it.
     fn next_join_step<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
         let step = instruction.steps.iter().filter(|step| step.kind.is_step()).find(|step| !step.done)?;
         (step.open && !self.has_ended(&instruction.key(step))).then_some(step)
@@ -274,8 +276,7 @@ impl Decider {
         actions.push(Action::Run { key, kind, mode });
     }
 
-    /// Checks whether the server still wants the job `key` to run now. The server may have changed
-    /// its request while the agent was inspecting the machine.
+    /// Checks whether the server's latest list of jobs still allows the job `key` to run.
     fn is_wanted(&self, key: &Key) -> bool {
         let Some(instruction) = &self.instruction else {
             return false;
@@ -378,8 +379,7 @@ impl Decider {
         self.report_result(key, actions);
     }
 
-    /// Checks whether the current join attempt has failed, completed or not started. The join's
-    /// temporary files can then be deleted.
+    /// Checks whether no join is in progress, so that the temporary files of a join can be deleted.
     fn no_join_in_progress(&self) -> bool {
         let attempt = self.journal.attempt;
         let mut join =

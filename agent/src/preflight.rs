@@ -9,18 +9,17 @@ use muster_common::files;
 pub use muster_cluster::facts::{Finding, KUBELET_DOWN, Preflight};
 pub use muster_cluster::requirements::{NOT_CHECKED, Requirements};
 
-/// The file in the state directory that caches the preflight requirements last received from a
-/// server. Interactive commands use this cache. An agent that has not joined yet waits for a server
-/// to send current requirements instead.
+/// The name of the file that caches the last preflight check settings received from a server.
+/// Interactive commands, such as `muster-agent preflight`, read this file.
 const REQUIREMENTS: &str = "requirements.json";
 
-/// Loads the last received preflight requirements, or the defaults if there are none.
+/// Loads the cached settings for the preflight checks, or the defaults if none are cached.
 pub(crate) fn load_requirements(state_dir: &Path) -> Requirements {
     let bytes = std::fs::read(state_dir.join(REQUIREMENTS)).unwrap_or_default();
     serde_json::from_slice(&bytes).unwrap_or_default()
 }
 
-/// Stores the requirements for [`load_requirements`].
+/// Caches the preflight check settings received from a server, for [`load_requirements`] to read.
 pub(crate) fn save_requirements(state_dir: &Path, requirements: &Requirements) {
     let json = serde_json::json!(requirements).to_string();
     if let Err(error) = files::replace(&state_dir.join(REQUIREMENTS), 0o600, json.as_bytes()) {
@@ -28,7 +27,7 @@ pub(crate) fn save_requirements(state_dir: &Path, requirements: &Requirements) {
     }
 }
 
-/// Returns the finding for a cluster member whose kubelet is not running.
+/// Returns the preflight warning that a joined node's kubelet is not running.
 pub(crate) fn kubelet_down() -> Finding {
     let message = "the kubelet is not running: see journalctl -u kubelet -n 50".to_owned();
     Finding { check: KUBELET_DOWN.to_owned(), message, fatal: false }
@@ -39,8 +38,7 @@ pub(crate) fn kubelet_down() -> Finding {
 pub struct JoinProgress {
     /// Whether the machine has joined its cluster.
     pub joined: bool,
-    /// Whether a join has modified the machine and no reset has undone the changes. If so, existing
-    /// kubeadm files belong to that join.
+    /// Whether the machine has changes from a Muster join that `kubeadm reset` has not undone.
     pub begun: bool,
 }
 

@@ -108,7 +108,7 @@ pub enum JobResult {
 /// A progress update from a running job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
-    /// kubeadm entered a phase.
+    /// kubeadm entered the phase with this name.
     Phase(String),
     /// The Node's status changed.
     Node(NodeObservation),
@@ -130,7 +130,7 @@ pub enum Outcome {
 /// A status report for one job, sent to the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// The sequence number, unique within a stream.
+    /// The report's sequence number, unique within one gRPC stream to a server.
     pub sequence: u64,
     /// The job that the report is about.
     pub key: Key,

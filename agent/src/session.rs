@@ -42,8 +42,8 @@ use link::{Dialled, Incoming, ServerStream};
 pub use lifecycle::run;
 pub(crate) use link::first_instruction;
 
-/// The minimum delay before reconnecting after a server announces a new root CA, so that the server
-/// is ready to present it. Jitter is added so that agents do not all reconnect at once.
+/// The minimum time that the agent waits before it reconnects to verify a newly announced root CA.
+/// The delay gives the server time to start presenting that CA.
 const ROOT_CHECK_DELAY: Duration = Duration::from_secs(2);
 const ROOT_CHECK_JITTER: Duration = Duration::from_secs(20);
 
@@ -61,7 +61,7 @@ enum Event {
 enum SessionEnd {
     /// The agent has finished its work or was asked to stop.
     Of(Outcome),
-    /// The fleet no longer recognises this machine under its stored node ID.
+    /// The Muster servers no longer recognise this machine under its stored node ID.
     NotThisNode,
     /// The agent's keys are in use by another machine, from which this machine's disk was cloned.
     ClonedIdentity,
@@ -81,7 +81,7 @@ struct Session {
     tasks: TaskTracker,
     /// The cancellation tokens of the running jobs.
     stops: BTreeMap<Key, CancellationToken>,
-    /// A decrypted payload whose job has not started yet.
+    /// The decrypted input (such as files and secrets) of a job that has not started yet.
     opened: Option<(Key, Payload)>,
     lines: link::Lines,
     clocks: Timers,
@@ -278,8 +278,8 @@ impl Session {
         }
     }
 
-    /// Logs a new instruction from the server, and updates the console status and the related
-    /// timers.
+    /// Logs the node's phase and message from the server's update `next`, and shows them on the
+    /// local console. Also updates the session's timers.
     fn show(&mut self, next: &crate::instruction::Instruction) {
         let done = self.phase.journal().attempt;
         if next.attempt < done {
@@ -376,7 +376,8 @@ impl Session {
     }
 }
 
-/// Returns the reason to end the session, if `error` requires that.
+/// Returns a [`SessionEnd`] if `error` means that the server rejected this machine's identity.
+/// Returns `None` for other errors.
 fn session_end_for(error: &LinkError) -> Option<SessionEnd> {
     match error {
         LinkError::NotThisNode => Some(SessionEnd::NotThisNode),

@@ -1,4 +1,4 @@
-//! The agent's resolved settings, independent of their source.
+//! The agent's effective settings, whether they come from flags or from a settings file.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -39,7 +39,7 @@ impl Token {
         TokenProof::new(&self.0, Purpose::Machine, statement)
     }
 
-    /// Returns the token's public ID, or a marker if the token is malformed.
+    /// Returns the token's public ID, or a fixed placeholder if the token is malformed.
     pub(crate) fn id(&self) -> &str {
         muster_trust::token_id(&self.0).unwrap_or(muster_cluster::claim::MALFORMED_TOKEN)
     }
@@ -51,7 +51,8 @@ impl fmt::Debug for Token {
     }
 }
 
-/// The role, name and labels that the machine requests. The server decides whether to use them.
+/// The node role, name and labels that this machine requests at enrolment. The server decides
+/// whether to use them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RequestedAttributes {
     /// The requested role: `worker`, `control-plane`, or empty to let the server choose.
@@ -62,8 +63,8 @@ pub struct RequestedAttributes {
     pub labels: BTreeMap<String, String>,
 }
 
-/// A settings file: `/etc/muster/agent.toml`, or the file of that name in the state directory,
-/// where the agent stores its last settings.
+/// The contents of an `agent.toml` settings file. The agent reads this file from `/etc/muster`, and
+/// saves its last used settings under the same name in its state directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FileSettings {
@@ -80,7 +81,7 @@ pub struct FileSettings {
     pub labels: Option<String>,
     /// The path of a TPM device or socket, or `none`.
     pub tpm: Option<String>,
-    /// Whether to refuse tunnels to etcd.
+    /// Whether to prevent servers from connecting to this machine's etcd through the agent.
     pub no_etcd_tunnel: Option<bool>,
     /// The path of the file that contains the enrolment token.
     pub token_file: Option<PathBuf>,
@@ -114,28 +115,29 @@ pub struct Settings {
     /// Whether to exit once the server has recorded that the node is Ready, instead of staying
     /// connected.
     pub once: bool,
-    /// The time without a reachable server after which the agent exits, or `None` to retry forever.
+    /// How long the agent tries to reach a server before it exits, or `None` to retry forever.
     pub connect_timeout: Option<Duration>,
     /// The source of the facts that the machine reports.
     pub facts: FactSource,
     /// The role, name and labels to request.
     pub requested: RequestedAttributes,
-    /// The shutdown grace period of a running job. It counts from the stop request, or from the
-    /// exit of the job's last kubeadm or package manager process if that is later.
+    /// How long a stopping agent waits for a running job before it cancels the job. If the job is
+    /// running kubeadm or a package manager, the wait begins when that process exits.
     pub grace: Duration,
-    /// Whether to hold the state directory lock, which costs a file descriptor. If `false`, the
-    /// caller must ensure exclusive access, as a simulation of 10,000 machines in one process does.
+    /// Whether the agent locks its state directory. If `false`, the caller must ensure that no
+    /// other agent uses the directory. Large simulations disable the lock to save file descriptors.
     pub exclusive: bool,
     /// The TPM and firmware locations in which to look for the device key, which identifies a
     /// diskless machine across reboots.
     pub device_key: DeviceKeyLocations,
-    /// Whether to refuse tunnels to etcd. The agent still reports etcd's status.
+    /// Whether to prevent servers from connecting to this machine's etcd through the agent. The
+    /// agent still reports etcd's status.
     pub no_etcd_tunnel: bool,
 }
 
 impl Settings {
-    /// Creates settings with the given servers, pin and state directory, and defaults for
-    /// everything else.
+    /// Creates settings with the given server addresses, root CA key hash (`pin`) and state
+    /// directory. All other settings have their defaults.
     pub fn new(servers: Vec<ServerUrl>, pin: Pin, state_dir: PathBuf) -> Self {
         Self {
             servers,
@@ -154,8 +156,8 @@ impl Settings {
         }
     }
 
-    /// Saves the settings in the state directory, so that after a reboot the service continues with
-    /// the flags of a manual run. The token is not saved: it is secret, and already used by then.
+    /// Saves these settings in the state directory, so that the agent can reuse them after a
+    /// reboot. The enrolment token is not saved.
     ///
     /// # Errors
     /// Fails if the file cannot be written.
@@ -181,7 +183,8 @@ impl Settings {
         files::replace(&path, 0o600, text.as_bytes()).map_err(|source| KeyError::Disk { path, source })
     }
 
-    /// Returns the facts to send to the server, including the requested role, name and labels.
+    /// Returns this machine's description for the server, such as its host name and serial number.
+    /// It includes the requested role, name and labels.
     pub(crate) fn facts(&self) -> Facts {
         let facts = match &self.facts {
             FactSource::Machine(sources) => crate::facts::read(sources),

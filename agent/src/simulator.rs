@@ -1,16 +1,21 @@
-//! Simulates kubeadm with the same steps, phases, reports and failures, without modifying the
-//! machine.
+//! Simulates kubeadm without modifying the machine.
 //!
-//! Before a step finishes, it durably appends a line to `<state>/simulator.log`: `<attempt>
-//! <step>`, or `<attempt> <step> reset` if the machine was reset instead. Tests use this log to
-//! check that nothing ran twice. A line with only `reset` means that the machine was cleaned, as an
-//! administrator must clean a real machine before it joins as another node.
+//! The simulator records each finished join step in `<state>/simulator.log`, so that tests can
+//! check that no step ran twice. A line has one of these forms:
 //!
-//! Faults are injected by writing keywords to the file [`Options::faults`], and last until they are
-//! removed. `KubeadmMissing`, `KubeletDown`, `ApiServerDown` and `RenewalFails` cause the fault of
-//! that name. `Runs=v1.37.0` simulates a manual upgrade, and `EtcdNoQuorum` fails etcd's readiness
-//! check. See `maintenance` for upgrade and reboot faults. A joined machine reports all keywords to
-//! the server, whose simulated cluster implements faults such as `Blocks=NODE` and `DnsDown`.
+//! - `<attempt> <step>`: the step finished.
+//! - `<attempt> <step> reset`: the machine was reset instead of finishing the step.
+//! - `reset`: an administrator cleaned the machine so that it can join as another node.
+//!
+//! To inject a fault, write its keyword to the file [`Options::faults`]. The fault lasts until the
+//! keyword is removed.
+//!
+//! - `KubeadmMissing`, `KubeletDown`, `ApiServerDown` and `RenewalFails` do what their names say.
+//! - `Runs=v1.37.0` simulates a manual upgrade to that version.
+//! - `EtcdNoQuorum` fails etcd's readiness check.
+//!
+//! The `maintenance` module lists the keywords for upgrades and reboots. The server simulates other
+//! faults, such as `Blocks=NODE` and `DnsDown`, so a joined machine reports its keywords to it.
 
 mod certificates;
 pub(crate) mod etcd_snapshot;
@@ -45,7 +50,7 @@ pub struct Injection {
     pub step: String,
     /// The cause to report.
     pub cause: Cause,
-    /// Whether to report the machine as clean, as if a reset had succeeded.
+    /// Whether the simulated failure reports that the machine was reset successfully.
     pub clean: bool,
 }
 
@@ -54,7 +59,7 @@ pub struct Injection {
 pub struct Options {
     /// The Kubernetes version to report until the cluster's version is known.
     pub kubernetes_version: String,
-    /// The minimum and maximum duration of a simulated phase.
+    /// The minimum and maximum duration of a simulated kubeadm phase.
     pub phase: (Duration, Duration),
     /// The seed for deterministic phase durations, usually the node's name or ID.
     pub seed: String,
@@ -62,8 +67,8 @@ pub struct Options {
     pub failures: Vec<Injection>,
     /// The file that lists the faults to inject. It need not exist.
     pub faults: Option<PathBuf>,
-    /// The file in which a simulated control plane stores its certificate expiry dates. If unset,
-    /// it has no certificates.
+    /// The file in which a simulated control-plane node stores its certificate expiry dates. If
+    /// `None`, the node has no certificates.
     pub certificates: Option<PathBuf>,
     /// The file that stores the component versions after simulated upgrades. If unset, upgrades are
     /// not persisted.
@@ -151,7 +156,8 @@ impl Simulator {
         self.faults()?.split_whitespace().find_map(|word| word.strip_prefix(key)).map(str::to_owned)
     }
 
-    /// Returns a hash of the faults file, or 0 if there is no such file.
+    /// Returns a hash of the file [`Options::faults`], for detecting changes to the injected
+    /// faults. Returns 0 if the file does not exist.
     pub(crate) fn stamp(&self) -> u64 {
         self.faults().map_or(0, |text| crate::host::change_hash(&text))
     }
@@ -325,7 +331,7 @@ fn node(seed: &str) -> NodeObservation {
     }
 }
 
-/// Returns a member list in which this machine is the only voter.
+/// Returns an etcd member list in which this machine is the only voter.
 fn members(seed: &str) -> EtcdMembers {
     let id = hex::encode(&Sha256::digest(seed.as_bytes())[..8]);
     let own = EtcdMember {

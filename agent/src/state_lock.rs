@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 
 use muster_common::files;
 
-/// The name of the lock file, which contains the process ID and the instance ID.
+/// The name of the lock file in the state directory. The file contains the agent's process ID and a
+/// random ID for its current run.
 const FILE: &str = "agent.lock";
 
 /// An exclusive lock on a state directory. The kernel releases it when the process exits, even
@@ -44,8 +45,8 @@ pub enum StateLockError {
 }
 
 impl StateLock {
-    /// Locks `dir` and records the process ID and `instance` in the lock file. A missing directory
-    /// is created with mode 0700.
+    /// Locks `dir`, creating it with mode 0700 if necessary. Writes the process ID and `instance`,
+    /// a random ID for this run of the agent, to the lock file.
     ///
     /// # Errors
     /// Returns a [`StateLockError`] if another agent holds the lock, or on an I/O error.

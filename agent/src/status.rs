@@ -19,11 +19,12 @@ pub struct Status {
     pub key: String,
     /// The configured server addresses.
     pub servers: Vec<String>,
-    /// The assigned cluster. Empty until the fleet assigns one.
+    /// The name of this machine's cluster. Empty until a server assigns one.
     pub cluster: String,
-    /// The assigned node name. Empty until the fleet assigns one.
+    /// This machine's node name. Empty until a server assigns one.
     pub node: String,
-    /// The node's phase from the server, or the agent's own activity before it has received one.
+    /// The node's lifecycle phase, as reported by a server. Until a server reports one, this
+    /// describes what the agent is doing.
     pub phase: String,
     /// A message that explains what the agent is waiting for.
     pub message: String,
@@ -51,8 +52,8 @@ impl StatusFile {
         Self { path: Some(state_dir.join(FILE)), now: Arc::default() }
     }
 
-    /// Updates the status and writes it if it has changed. A failed write only leaves the console
-    /// out of date.
+    /// Applies `change` to the agent's status, and rewrites the status file if the status changed.
+    /// A write error is not fatal.
     pub(crate) fn update(&self, change: impl FnOnce(&mut Status)) {
         let Some(path) = &self.path else { return };
         let mut now = self.now.lock().unwrap_or_else(PoisonError::into_inner);

@@ -16,7 +16,7 @@ use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Re
 /// faulty.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// A step has a job kind that this agent does not support.
+    /// The server sent a join step whose job kind this agent does not support.
     #[error("step \"{step}\" has the unknown job kind {kind:?}; the agent may need an upgrade")]
     UnknownKind {
         /// The step's ID.
@@ -24,10 +24,11 @@ pub enum WireError {
         /// The name of the unknown job kind.
         kind: String,
     },
-    /// The payload could not be decrypted for this machine, join attempt and step.
+    /// A job's payload could not be decrypted. It was modified, or encrypted for another machine or
+    /// job.
     #[error("cannot decrypt the step's payload: it was encrypted for another machine or step, or was altered")]
     Sealed,
-    /// The decrypted payload is invalid.
+    /// A job's payload was decrypted, but its content is invalid.
     #[error("the server sent an invalid payload for a step: {0}")]
     Payload(String),
 }
@@ -104,7 +105,7 @@ fn convert_payload(message: join::StepPayload) -> Result<Payload, WireError> {
     })
 }
 
-/// The directories that a payload may write to: kubeadm's, and Muster's for temporary join files.
+/// The only directories in which a server may have the agent write a job's files.
 const WRITABLE_DIRS: [&str; 2] = ["/etc/kubernetes/", "/run/muster/"];
 
 fn file(message: join::File) -> Result<PayloadFile, WireError> {
@@ -191,7 +192,7 @@ fn node(node: NodeObservation) -> join::NodeObservation {
     }
 }
 
-/// Converts a proof of token possession to its protobuf message.
+/// Converts a signature made with an enrolment token to its protobuf message.
 pub fn token_proof(proof: TokenProof) -> enrolment::TokenProof {
     let TokenProof { id, public_key, signature } = proof;
     enrolment::TokenProof { id, public_key, signature }

@@ -6,8 +6,8 @@ use prost::Message;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
-/// The initial size of a call's buffer in each direction, which grows as needed. With tonic's
-/// default, every idle agent stream would hold 8 KiB in each direction.
+/// The initial size of a gRPC call's send and receive buffers, which grow as needed. It is smaller
+/// than tonic's default of 8 KiB, to save memory on idle streams.
 const BUFFER_BYTES: usize = 1024;
 /// The maximum number of bytes of queued messages that are batched into one write. This is tonic's
 /// default.

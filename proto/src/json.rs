@@ -1,5 +1,6 @@
-//! Protobuf messages whose only field, `string json = 1`, holds a serde type from `muster-cluster`.
-//! The JSON is parsed once, when the message is decoded. `-o json` prints the object itself.
+//! Protobuf messages that carry a `muster-cluster` type as JSON in their only field, `string json =
+//! 1`. When such a message is serialised with serde, the value appears as an object, not as a
+//! string.
 
 use std::ops::{Deref, DerefMut};
 

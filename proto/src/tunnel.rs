@@ -20,13 +20,14 @@ pub struct Tunnel {
     incoming: Pin<Box<dyn Stream<Item = TunnelFrame> + Send>>,
 }
 
-/// The error returned when a tunnel cannot be opened.
+/// The error returned when a server cannot connect to a service on a node through the node's agent.
 #[derive(Debug, PartialEq, Eq)]
 pub enum OpenError {
-    /// The `Tunnel` call ended before the agent answered, so it is unknown whether the target is
-    /// reachable.
+    /// The `Tunnel` call ended before the agent answered, so it is unknown whether the requested
+    /// service is reachable.
     Closed,
-    /// The agent could not connect to the target. Contains the agent's untrusted error message.
+    /// The agent could not connect to the requested service. Contains the agent's error message,
+    /// which is untrusted input.
     Target(String),
 }
 
@@ -75,9 +76,9 @@ impl Tunnel {
         Some(target.try_into().unwrap_or(TunnelTarget::Unspecified))
     }
 
-    /// Replies to the server's request to open the tunnel. If `connection` is `Ok`, relays its
-    /// bytes through the tunnel. Otherwise sends the error message. Returns when the gRPC call
-    /// ends.
+    /// Answers a server's request to connect to a service on this machine. If `connection` is `Ok`,
+    /// relays its bytes through the tunnel. Otherwise, sends the error message to the server.
+    /// Returns when the gRPC call ends.
     pub async fn answer(mut self, connection: Result<impl AsyncRead + AsyncWrite, String>) {
         let error = connection.as_ref().err().cloned().unwrap_or_default();
         send(&self.outgoing, Frame::Opened(TunnelOpened { error })).await;

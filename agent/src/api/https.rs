@@ -24,7 +24,8 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// The maximum response size in bytes. By default, etcd stores no object larger than 1.5 MiB.
 pub(super) const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
-/// Implements [`Host::api_request`]. The kubeconfig is read each time, because certificates rotate.
+/// Sends a request to the Kubernetes API, implementing [`Host::api_request`]. Rereads `kubeconfig`
+/// on every call, because its certificates may have been renewed.
 pub(crate) async fn send(host: &dyn Host, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
     let invalid = |why: String| Failure::untouched(Cause::InvalidConfiguration, why);
     let config = Kubeconfig::read(host, kubeconfig).map_err(invalid)?;

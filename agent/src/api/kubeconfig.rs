@@ -1,4 +1,5 @@
-//! Reads a kubeconfig with a client certificate, as kubeadm and the kubelet write it.
+//! Parses kubeconfig files that authenticate with a client certificate, such as those of kubeadm
+//! and the kubelet.
 
 use std::path::Path;
 

@@ -10,8 +10,8 @@ use zeroize::{Zeroize as _, Zeroizing};
 use super::certificates::{LEAVES, Leaf, PKI};
 use crate::host::Host;
 
-/// The backup of all files being renewed. It exists only during a renewal. It is stored in a
-/// directory that `kubeadm reset` empties, so a reset deletes the backup too.
+/// The path at which certificates and keys are backed up during a renewal. `kubeadm reset` also
+/// deletes this backup.
 pub(crate) const SAVED: &str = "/etc/kubernetes/pki/muster-before-renewal.json";
 
 /// File contents by path, including private keys.

@@ -11,7 +11,7 @@ use crate::host::Host;
 
 /// kubeadm's directory for certificates and keys.
 pub(crate) const PKI: &str = "/etc/kubernetes/pki";
-/// The file stem of the cluster CA.
+/// The file name of the cluster CA, without the extension.
 pub(crate) const CA: &str = "ca";
 /// The file stems of all CAs, relative to [`PKI`].
 const CAS: [&str; 3] = [CA, "front-proxy-ca", "etcd/ca"];
@@ -21,15 +21,15 @@ const CAS: [&str; 3] = [CA, "front-proxy-ca", "etcd/ca"];
 pub(crate) struct Leaf {
     /// The file name: a certificate under [`PKI`], or a kubeconfig in `/etc/kubernetes`.
     pub(crate) file: &'static str,
-    /// The file stem of the signing CA.
+    /// The file name of the CA that signs this certificate, without the extension.
     pub(crate) ca: &'static str,
 }
 
 /// The API server's serving certificate.
 pub(crate) const API_SERVER: Leaf = Leaf { file: "apiserver.crt", ca: CA };
 
-/// All leaf certificates. Some are absent with external etcd, or on a control-plane node other than
-/// the first.
+/// All leaf certificates that kubeadm can renew. A control-plane node may lack some of them, for
+/// example if etcd is external.
 pub(super) const LEAVES: [Leaf; 11] = [
     API_SERVER,
     Leaf { file: "apiserver-kubelet-client.crt", ca: CA },
@@ -114,7 +114,8 @@ pub(crate) fn can_sign(host: &dyn Host, ca: &str) -> bool {
     host.exists(&format!("{PKI}/{ca}.key"))
 }
 
-/// Reads the signing certificate of the CA `ca`, which is the first in its file.
+/// Reads the first certificate in the file of the CA named `ca`. If the file is a bundle, the first
+/// certificate is the one used for signing.
 pub(crate) fn ca(host: &dyn Host, ca: &str) -> Option<CertificateInfo> {
     CertificateInfo::from_pem(&host.read(&format!("{PKI}/{ca}.crt")).ok()?)
 }
@@ -137,8 +138,9 @@ fn decoded(value: &Value) -> Option<Vec<u8>> {
     STANDARD.decode(value.as_str()?).ok()
 }
 
-/// Returns the kubeconfig `renewed` with the CA certificates that it had before the renewal
-/// (`before`), or `None` if the renewal dropped none.
+/// Restores the CA certificates that kubeadm dropped when it renewed a kubeconfig. `before` and
+/// `renewed` are the old and new file contents. Returns the repaired kubeconfig, or `None` if no CA
+/// was dropped.
 ///
 /// kubeadm embeds only the first certificate of `ca.crt`, which would break a CA rotation in
 /// progress.

@@ -21,18 +21,18 @@ use crate::report::{JobResult, Progress};
 
 /// The components that read their kubeconfig only at startup.
 const READ_ONCE: [(Pod, &str); 2] = [(CONTROLLER_MANAGER, "controller-manager.conf"), (SCHEDULER, "scheduler.conf")];
-/// A certificate renewal also restarts the API server if its in-memory loopback certificate expires
-/// within this many milliseconds. Other certificates are renewed when half as much time remains.
+/// A certificate renewal restarts the API server if its loopback certificate expires within this
+/// many milliseconds. The API server generates that certificate only at startup.
 const LOOPBACK_MIN_REMAINING_MS: u64 = 180 * DAY_MS;
 /// The interval between checks on a restarting component.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The grace period before a process is killed. On shutdown, an API server waits 1 minute for open
-/// watch requests to end.
+/// The time between SIGTERM and SIGKILL when a control plane component is restarted. It allows for
+/// the API server's shutdown, which waits 1 minute for open watches.
 const TERMINATION_GRACE: Duration = Duration::from_secs(75);
-/// The timeout for the kubelet to restart a component. Its backoff is up to 5 minutes.
+/// The timeout for the kubelet to restart a control plane component. The kubelet's restart backoff
+/// can reach 5 minutes.
 const START_LIMIT: Duration = Duration::from_secs(6 * 60);
-/// How long a restarted component must keep running before the agent assumes that the renewed
-/// certificates work.
+/// How long a control plane component must stay up for its restart to count as successful.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
 /// The timeout for the kubelet and the API server to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
@@ -41,9 +41,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 /// pass after the components are restarted.
 #[derive(Clone, Copy)]
 pub(super) struct HealthBeforeRenewal {
-    /// Whether a certificate had expired before the renewal. If so, the agent does not wait for
-    /// restarted components, because they may crash until the other control-plane nodes are renewed
-    /// too.
+    /// Whether any certificate had already expired when the renewal began. If so, restarted
+    /// components are not required to stay up, because the other control-plane nodes may still have
+    /// expired certificates.
     had_expired: bool,
     api_was_ready: bool,
 }
@@ -84,8 +84,8 @@ pub(super) async fn restart_affected(
     Ok(restarted)
 }
 
-/// Restarts the control plane component that uses the kubeconfig `file`, but only if its process
-/// start time (Unix milliseconds) lies in the range `within`.
+/// Restarts the control plane component that uses the kubeconfig `file`, if the component started
+/// during the time range `within` (Unix milliseconds).
 pub(crate) async fn restart_if_started_within(
     kubeadm: &Kubeadm,
     file: &str,
@@ -102,8 +102,8 @@ pub(crate) async fn restart_if_started_within(
     Ok(())
 }
 
-/// Restarts `pod` if it is running, and returns whether it did. A stopped component reads the new
-/// files when it starts.
+/// Restarts the static Pod `pod`, so that it loads its renewed certificate. Returns `false` if the
+/// Pod was not running.
 async fn restart(
     kubeadm: &Kubeadm,
     pod: Pod,
@@ -162,8 +162,8 @@ fn pid(host: &dyn Host, pod: Pod) -> Option<i32> {
     pod.process(host).map(|process| process.pid)
 }
 
-/// Sleeps for [`POLL_INTERVAL`]. Returns a job failure with the message `problem` instead if
-/// `limit` has already elapsed since `started_at`.
+/// Sleeps for [`POLL_INTERVAL`] between two polls. Fails with the message `problem` if more than
+/// `limit` has elapsed since `started_at`.
 async fn pause(started_at: Instant, limit: Duration, job: &Job, problem: &str) -> Result<(), JobResult> {
     if started_at.elapsed() >= limit {
         return Err(failed(Cause::ControlPlaneUnhealthy, format!("after {} s: {problem}", limit.as_secs())));

@@ -80,8 +80,8 @@ fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
     Executor::kubeadm(Arc::new(mk_machine(&args.place, dir.display().to_string()).with_shutdown(shutdown)))
 }
 
-/// Creates an executor for an interactive command, using the preflight requirements last received
-/// from a server.
+/// Creates an executor for subcommands that a user runs by hand. Its preflight checks use the
+/// cluster requirements that the agent last saved to disk.
 fn interactive_executor(dirs: &DirectoryArgs) -> Executor {
     let executor = Executor::kubeadm(Arc::new(mk_machine(dirs, String::new())));
     executor.require(Some(crate::preflight::load_requirements(&dirs.state_dir)));

@@ -16,8 +16,8 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 const COLUMNS: usize = 80;
 /// The column in which the values of all rows begin.
 const INDENT: usize = 14;
-/// The number of characters of the key fingerprint that the console shows on the first of its two
-/// lines: `sha256:` and 32 hex digits.
+/// The length of the first line of the key fingerprint on the console: `sha256:` plus 32 hex
+/// digits.
 const KEY_HALF: usize = 7 + 32;
 /// Moves the cursor to the top left and clears the screen.
 const CLEAR: &str = "\x1b[H\x1b[2J";

@@ -17,7 +17,7 @@ use super::sources::{SettingsError, install_settings};
 use super::{InstallArgs, exit_with_message};
 use system::System;
 
-/// The service's token file, readable only by root. It is not needed after enrolment.
+/// The path of the enrolment token file for the installed agent. Only root can read it.
 const TOKEN: &str = "/etc/muster/token";
 const UNIT: &str = "muster-agent.service";
 /// The systemd unit, identical to the one shipped in packages.
@@ -25,8 +25,8 @@ const UNIT_TEXT: &str = include_str!("../../../deploy/systemd/muster-agent.servi
 /// Standard paths of the agent binary in packages and images. If the agent runs from one of these
 /// paths, `install` does not copy the binary.
 const STANDARD_PATHS: [&str; 2] = ["/usr/bin/muster-agent", "/usr/local/bin/muster-agent"];
-/// The directory in which an initramfs leaves the agent for the booted system. It is a separate
-/// tmpfs, because some systems mount /run with `noexec`.
+/// The directory in which `install --next-root` stores the agent binary. A separate tmpfs is
+/// mounted there, because some systems mount /run with `noexec`.
 const NEXT_ROOT_DIR: &str = "/run/muster-boot";
 /// Mount options of the tmpfs at [`NEXT_ROOT_DIR`]. Its size is several times that of the agent
 /// binary.
@@ -120,15 +120,14 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Insta
     Ok("installed and started muster-agent.service; run `muster-agent console` to see its status".to_owned())
 }
 
-/// Returns the systemd unit text with the absolute path of the binary. A bare name would be
-/// unreliable: systemd searches only a few directories, and requires absolute paths before version
-/// 239.
+/// Returns the agent's systemd unit file, edited to run the binary at `program`. An absolute path
+/// is used because systemd searches only a few directories, and none before version 239.
 fn unit_for(program: &Path) -> String {
     UNIT_TEXT.replace("=muster-agent ", &format!("={} ", program.display()))
 }
 
-/// Installs the agent and its unit from an initramfs into `/run`, for the system that boots next.
-/// The settings come from the kernel command line or the firmware.
+/// Installs the agent binary and its systemd unit into `/run`. Called from an initramfs, whose
+/// `/run` the booted system inherits. Writes no settings file.
 fn install_into_next_root() -> Result<String, InstallError> {
     let install_path = Path::new(NEXT_ROOT_DIR);
     let program = std::env::current_exe().map_err(disk_error(Path::new("muster-agent")))?;

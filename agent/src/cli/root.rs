@@ -1,12 +1,12 @@
-//! Checks for root privileges before a token is used or anything is written.
+//! Checks that the user is root before a subcommand uses an enrolment token or writes files.
 
 use std::path::Path;
 
 use super::Command;
 
-/// Returns an error message that suggests sudo if `command` requires root and the caller is not
-/// root. If `has_variables` is set, some settings come from environment variables, so the message
-/// also suggests `--preserve-env`.
+/// Returns an error message if `command` requires root and the caller is not root. The message
+/// suggests `sudo`. It also suggests `--preserve-env` if `has_variables` indicates that
+/// `MUSTER_AGENT_*` variables are set.
 pub(super) fn missing_root_error(command: &Command, is_root: bool, has_variables: bool) -> Option<String> {
     let (subcommand, enrolment) = match command {
         _ if is_root => return None,

@@ -52,7 +52,7 @@ pub enum SettingsError {
          the kernel command line"
     )]
     NoServer,
-    /// No CA pin is configured.
+    /// The hash of the fleet's root CA key (`--ca-hash`) is not configured.
     #[error(
         "no CA pin is configured: set --ca-hash sha256:…, MUSTER_AGENT_CA_HASH or muster.ca= on the kernel command \
          line; `muster pin` prints it"
@@ -61,7 +61,7 @@ pub enum SettingsError {
     /// A server address is invalid.
     #[error(transparent)]
     Url(#[from] UrlError),
-    /// The CA pin is invalid.
+    /// The hash of the fleet's root CA key (`--ca-hash`) is invalid.
     #[error("invalid CA hash: {0}")]
     Pin(#[from] muster_trust::PinError),
     /// The requested role is invalid.
@@ -130,7 +130,7 @@ impl SettingsSources {
         })
     }
 
-    /// Validates the settings that `run` would read from these sources if it had no flags.
+    /// Validates the settings from all sources other than command-line flags.
     ///
     /// # Errors
     /// Returns a [`SettingsError`] for the first missing or invalid setting.
@@ -143,10 +143,14 @@ impl SettingsSources {
         no_etcd_tunnel(&enrolment, self).map(drop)
     }
 
-    /// Returns a setting's value from the highest-priority source that defines it. `flag` and
-    /// `file` are its values on the command line and in the settings file. `environment` is its
-    /// name in the environment (such as `ca_hash`), and `short` is its name as a `muster.*` kernel
-    /// parameter or systemd credential (such as `ca`).
+    /// Returns a setting's value from the highest-priority source that defines it. In order of
+    /// priority, the sources are:
+    ///
+    /// 1. `flag`, the value on the command line.
+    /// 2. The `MUSTER_AGENT_*` variable whose lower-case suffix is `environment`.
+    /// 3. The kernel parameter `muster.<short>`.
+    /// 4. The systemd credential `muster.<short>`.
+    /// 5. `file`, the value in the settings file.
     fn pick(&self, flag: Option<String>, environment: &str, short: &str, file: Option<&String>) -> Option<String> {
         flag.or_else(|| self.environment.get(environment).cloned())
             .or_else(|| self.kernel.muster(short).map(str::to_owned))
@@ -161,11 +165,10 @@ impl SettingsSources {
         self.credentials.as_ref().and_then(of_systemd).or_else(|| self.firmware.get(short).cloned())
     }
 
-    /// Checks whether any source, or the settings saved by an earlier run, provides a server
-    /// address.
+    /// Checks whether a server address is configured, or was saved by an earlier run of the agent.
     ///
-    /// This runs in `ExecCondition=`, before systemd 252 has loaded the unit's credentials. It
-    /// therefore also looks directly in systemd's credential store directories.
+    /// Also searches systemd's credential stores, because systemd 252 runs `ExecCondition=` before
+    /// it loads a unit's credentials.
     pub(super) fn has_server(&self, state_dir: &Path) -> bool {
         let file = self.file.server.first();
         self.pick(None, "server", "server", file).is_some()
@@ -211,11 +214,12 @@ fn read_token(path: &Path) -> Result<Token, SettingsError> {
     Token::new(&zeroize::Zeroizing::new(text::decode(&bytes))).ok_or_else(|| error("it is empty".to_owned()))
 }
 
-/// Converts the flags of `install` into a settings file and a token. Returns `None` if no flags
-/// were given; the settings then come from the kernel command line or the firmware.
+/// Converts the flags of `install` into a settings file and an enrolment token. Returns `None` if
+/// no flags were given.
 ///
 /// # Errors
-/// Returns a [`SettingsError`] if a flag is invalid, or the server or pin is missing.
+/// Returns a [`SettingsError`] if a flag is invalid, or if the server address or CA hash is
+/// missing.
 pub(super) fn install_settings(
     enrolment: &EnrolmentArgs,
 ) -> Result<Option<(FileSettings, Option<Token>)>, SettingsError> {
@@ -283,9 +287,10 @@ fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, 
     })
 }
 
-/// Selects where to look for the device key, which identifies a machine across reboots. A machine
-/// with a disk uses a TPM only if one is configured explicitly. Otherwise, anyone who can
-/// network-boot the machine could use its TPM to impersonate the node.
+/// Selects where to look for the device key, which identifies a machine across reboots.
+///
+/// Only diskless machines use their TPM by default. On a machine with a disk, a key in the TPM
+/// would let anyone who can network-boot the machine impersonate it.
 fn device_key_locations(
     args: &RunArgs,
     sources: &SettingsSources,

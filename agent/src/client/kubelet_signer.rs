@@ -11,19 +11,19 @@ use tonic::Status;
 
 use crate::etcd_backup::upload::Upload;
 
-/// The request timeout. It leaves time for the servers to commit a Raft entry on a slow disk (1
-/// second) and to elect a leader (a few seconds).
+/// The timeout for requesting a kubelet certificate. It allows for a Raft leader election and a
+/// commit on a slow disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Obtains a kubelet client certificate signed by the cluster's CA.
 #[async_trait]
 pub trait KubeletSigner: fmt::Debug + Send + Sync {
-    /// Requests a kubelet certificate (DER) for the PKCS#10 request `csr_der`. `attempt` is the
-    /// number of the current join attempt.
+    /// Sends the CSR `csr_der` to a Muster server and returns the signed kubelet certificate (DER).
+    /// `attempt` is the number of this machine's current attempt to join the cluster.
     ///
     /// # Errors
-    /// Returns `ALREADY_EXISTS` if a Ready Node already has this node's name, or another status if
-    /// the server refuses the request or cannot be reached.
+    /// Returns `ALREADY_EXISTS` if a Ready Node already has this node's name. Returns another
+    /// status if the server refuses the request or cannot be reached.
     async fn sign(&self, attempt: u32, csr_der: Vec<u8>) -> Result<Vec<u8>, Status>;
 }
 

@@ -1,6 +1,6 @@
-//! Stores the device key, which identifies a diskless machine across reboots, in a UEFI variable.
-//! The key is written once, and only after a Muster server has confirmed that the node's pool
-//! allows keys in firmware. The machine's root user can copy this key.
+//! Stores the device key in a UEFI variable. This key identifies a diskless machine across reboots.
+//! It is created only with a Muster server's permission. Unlike a key in a TPM, it can be copied by
+//! root.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
@@ -19,13 +19,13 @@ pub(super) const VARIABLE: &str = "MusterDeviceKey-6b1f0c5e-7d52-4c8a-9e34-2f8a5
 /// The attribute header of the efivarfs file: non-volatile, with boot service and runtime access.
 const ATTRIBUTES: [u8; 4] = 7_u32.to_le_bytes();
 
-/// Checks whether the UEFI variable exists and is not empty.
+/// Checks whether a device key is stored in a UEFI variable.
 pub(super) fn has_key(variables: &Path) -> bool {
     fs::metadata(variables.join(VARIABLE)).is_ok_and(|file| file.len() > 0)
 }
 
-/// Signs with the key in the UEFI variable, creating the key first if `may_make` is set. Returns
-/// `None` if there is no key.
+/// Signs `message` with the device key stored in a UEFI variable. `may_make` allows a missing key
+/// to be created. Returns `None` if there is no key.
 pub(super) fn sign(variables: &Path, message: &[u8], may_make: bool) -> io::Result<Option<Proof>> {
     let path = variables.join(VARIABLE);
     let mut stored = match fs::read(&path) {

@@ -148,8 +148,8 @@ impl Drop for Tpm {
     }
 }
 
-/// Builds the `CreatePrimary` command for the device key. Never change this template: every machine
-/// would derive a different key and need approval again.
+/// Builds the `CreatePrimary` command that derives the device key. Never change its parameters:
+/// every TPM would derive a different key, and every machine would need to be approved again.
 pub(super) fn create_primary() -> Result<TpmCreatePrimaryCommand, TpmError> {
     let details = TpmuAsymScheme::Hash(TpmsSchemeHash { hash_alg: TpmAlgId::Sha256 });
     let parameters = TpmsEccParms {
@@ -196,8 +196,8 @@ pub(super) fn frame(command: &impl TpmFrame, with_password: bool) -> Result<Vec<
     Ok(writer.as_bytes().to_vec())
 }
 
-/// Returns the parameter area of a TPM response. `after_handles` is the rest of the response after
-/// its handles, and starts with a 4-byte size field, which is skipped.
+/// Returns the parameter area of a TPM response. `after_handles` must start at the 4-byte size
+/// field that precedes the parameters.
 fn parameters(after_handles: &[u8]) -> &[u8] {
     after_handles.get(4..).unwrap_or_default()
 }

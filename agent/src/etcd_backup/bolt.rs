@@ -1,9 +1,9 @@
-//! Verifies an etcd snapshot, which is a bbolt database followed by its SHA-256. `etcdutl snapshot
-//! status` does not verify that checksum. etcd computes the checksum even over a corrupt database,
-//! so the page tree is validated too.
+//! Verifies an etcd snapshot, which is a bbolt database followed by its SHA-256. Checks the
+//! database's page tree as well as the checksum, because a snapshot of a corrupt database still has
+//! a valid checksum.
 //!
-//! The layout is bbolt's format 2 (go.etcd.io/bbolt, internal/common), in native byte order. Only
-//! headers and keys are read, so large values use no memory.
+//! The layout is bbolt's format 2 (go.etcd.io/bbolt, internal/common), in native byte order. Values
+//! are not loaded into memory.
 
 use std::fs::File;
 use std::io;
@@ -101,7 +101,8 @@ enum Bucket {
 struct Walk<'a> {
     file: &'a File,
     meta: Meta,
-    /// The number of pages that may still be visited. It bounds the walk if pages form a cycle.
+    /// How many more database pages may be visited. This limit stops the traversal if corrupt pages
+    /// form a cycle.
     pages_left: u64,
     revision: Option<u64>,
 }
@@ -124,8 +125,7 @@ impl Walk<'_> {
         self.elements((at, at + pages * self.meta.page_bytes), bucket, depth, last)
     }
 
-    /// Validates the elements of the page in the byte range `at..end`. A small bucket stores its
-    /// page inline in its value.
+    /// Validates the elements of the bbolt page stored in the byte range `at..end`.
     fn elements(&mut self, (at, end): (u64, u64), bucket: Bucket, depth: u32, last: &mut Vec<u8>) -> io::Result<()> {
         let wrong = || damaged(&format!("the page at byte {at} is damaged"));
         let header = read(self.file, at, HEADER)?;

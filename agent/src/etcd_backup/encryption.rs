@@ -55,15 +55,15 @@ struct HostPath {
 /// is configured.
 ///
 /// # Errors
-/// Returns a message if the file cannot be located from the manifest, or cannot be read.
+/// Returns a message if the configuration file cannot be located or read.
 pub(super) fn read(host: &dyn Host) -> Result<Zeroizing<Vec<u8>>, String> {
     let read = |path: &str| host.read(path).map_err(|error| format!("cannot read {path}: {error}"));
     let path = path_on_machine(&String::from_utf8_lossy(&read(MANIFEST)?))?;
     Ok(Zeroizing::new(path.map(|path| read(&path)).transpose()?.unwrap_or_default()))
 }
 
-/// Returns the host path of the encryption configuration, by mapping the flag's container path
-/// through the most specific volume mount.
+/// Returns the host path of the file that `--encryption-provider-config` names in the API server's
+/// Pod `manifest`.
 fn path_on_machine(manifest: &str) -> Result<Option<String>, String> {
     if !manifest.contains(FLAG) {
         return Ok(None);

@@ -30,8 +30,8 @@ pub(crate) struct SnapshotMetadata {
 }
 
 impl Upload {
-    /// Encrypts and uploads an etcd snapshot, and waits until a Muster server has stored it. `id`
-    /// is both the snapshot's ID and the hex-encoded public key to encrypt it with.
+    /// Encrypts and uploads an etcd snapshot, and waits until a Muster server has stored it. The
+    /// snapshot's `id` is a hex-encoded public key, which is used for the encryption.
     pub(crate) async fn send(
         &self,
         id: &str,

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// Alternative names for kernel parameters, so that the names of the agent's flags and settings
-/// also work on the kernel command line.
+/// Aliases for `muster.*` kernel parameters. They let users write a parameter with the same name as
+/// its command-line flag or setting.
 const ALIASES: [(&str, &str); 3] =
     [("muster.ca-hash", "muster.ca"), ("muster.ca_hash", "muster.ca"), ("muster.servers", "muster.server")];
 

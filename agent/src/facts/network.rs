@@ -27,8 +27,7 @@ pub(super) fn addresses(proc: &Path) -> Vec<String> {
     found.into_iter().take(LIST_MAX).map(|address| address.to_string()).collect()
 }
 
-/// Returns the source address of the default IPv4 route. Connecting a UDP socket sends no packets,
-/// and the destination is in the documentation range.
+/// Returns the source address of the default IPv4 route. Sends no packets.
 fn source_v4() -> Option<IpAddr> {
     source_towards(Ipv4Addr::new(203, 0, 113, 1).into())
 }
@@ -37,8 +36,8 @@ fn source_v6() -> Option<IpAddr> {
     source_towards(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1).into())
 }
 
-/// Returns `source` if it is stable, or else a stable address of the same interface. With IPv6
-/// privacy extensions the source address changes daily, so it must not end up in control plane
+/// Returns `source`, or a stable address of the same interface if `source` is a temporary IPv6
+/// address. Temporary addresses change daily, so they must not be used in control plane
 /// certificates.
 fn stable_address(source: IpAddr, table: &str) -> IpAddr {
     let IpAddr::V6(own) = source else { return source };

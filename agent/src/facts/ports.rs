@@ -1,7 +1,7 @@
 //! Finds the MAC addresses of the machine's physical network ports.
 //!
-//! A physical port's address is unique and survives reboots. This does not hold for virtual
-//! functions, bridges, the interfaces of guests and Pods, or the USB link to a BMC.
+//! These addresses identify the machine, because they are unique and survive reboots. The addresses
+//! of virtual interfaces and of USB links to a BMC do not.
 
 #[cfg(test)]
 mod regression_tests;
@@ -16,8 +16,8 @@ const VIRTUAL: &str = "docker cni br- virbr flannel cali cilium lxc veth kube- n
                        podman tap tun wg macvtap macvlan ipvlan vnet antrea- genev_ idrac vusb bmc tmfifo_";
 /// Drivers of USB links between two computers, such as a host and its BMC.
 const USB_LINKS: [&str; 3] = ["rndis_host", "cdc_eem", "cdc_subset"];
-/// USB network drivers that serve both BMC links and real USB adapters. A real adapter is
-/// recognised by its vendor-assigned MAC address.
+/// USB network drivers that are used both for internal links to a BMC and for ordinary USB Ethernet
+/// adapters. Only the adapters have vendor-assigned MAC addresses.
 const USB_ADAPTERS: [&str; 2] = ["cdc_ether", "cdc_ncm"];
 /// The `addr_assign_type` of an address that the kernel generated randomly (`NET_ADDR_RANDOM`).
 const RANDOM: &str = "1";
@@ -28,16 +28,15 @@ const RANDOM: &str = "1";
 enum Kind {
     /// A physical device.
     Port,
-    /// An interface with no device and no lower interface, such as one end of a veth pair in a test
-    /// lab.
+    /// A virtual interface that is not stacked on another one, such as one end of a veth pair.
     Plain,
     /// An interface whose address may change on reboot or be shared with other machines.
     Unstable,
 }
 
-/// Returns the sorted MAC addresses that identify this machine. Only interfaces of the most
-/// reliable [`Kind`] on the machine are included, plus the boot interface (`boot_mac`). An
-/// InfiniBand address is reduced to its port GUID, because the rest can change.
+/// Returns the sorted MAC addresses that identify this machine. Prefers physical ports, and falls
+/// back to other [`Kind`]s of interface only if there are none. The boot interface (`boot_mac`) is
+/// included whatever its kind.
 pub(super) fn macs(net: &Path, boot_mac: &str) -> Vec<String> {
     let entries = fs::read_dir(net).into_iter().flatten().flatten();
     let mut all: Vec<(Kind, String)> = entries
@@ -102,8 +101,7 @@ fn has_virtual_function_name(name: &str) -> bool {
     name.starts_with("en") && port.is_some_and(|port| port.ends_with(|c: char| c.is_ascii_digit()))
 }
 
-/// Checks whether the interface is the host-side representor of a virtual function or subfunction,
-/// such as `pf0vf3`.
+/// Checks whether the interface is a switchdev port representor, such as `pf0vf3`.
 fn is_representor(interface: &Path) -> bool {
     read_attribute(interface, "phys_port_name").is_some_and(|port| port.contains("vf") || port.contains("sf"))
 }

@@ -1,5 +1,5 @@
-//! File system helpers for the real machine. Paths are used as given, so callers must already have
-//! prefixed them with the mount point of the machine's root file system.
+//! File system helpers for the real machine. Unlike `Host` methods, they do not prefix paths with
+//! the machine's root directory.
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -19,9 +19,9 @@ const HARD_LINK_THRESHOLD_BYTES: u64 = 1024 * 1024;
 /// The number of bytes read from the end of a log file.
 const TAIL_BYTES: u64 = 64 * 1024;
 
-/// Fails if `path`, or any of its parents below `root`, is a symlink with an absolute target. The
-/// agent would resolve such a target from `/`, but kubeadm, which runs chrooted to `root`, would
-/// resolve it from `root`.
+/// Fails if `path` passes through a symlink with an absolute target. Only components below `root`
+/// are checked. kubeadm runs chrooted to `root` and the agent does not, so they would resolve such
+/// a symlink differently.
 pub(super) fn refuse_absolute_links(root: &Path, path: &Path) -> io::Result<()> {
     let mut below_root = path.ancestors().take_while(|part| *part != root);
     let Some(link) = below_root.find(|part| fs::read_link(part).is_ok_and(|to| to.is_absolute())) else {

@@ -37,8 +37,8 @@ const FALLBACK_PATH_DIRS: &[&str] = &[
     "/snap/bin",
 ];
 
-/// How long the agent waits for its own shutdown signal after a child process was killed by a
-/// signal. If one arrives in time, the child counts as interrupted rather than failed.
+/// How long to wait for an agent shutdown after a signal kills a child process. A system shutdown
+/// may signal the child before the agent, and this must not be reported as a job failure.
 const SIGNAL_DELAY: Duration = Duration::from_millis(500);
 
 /// The real machine that the agent runs on.
@@ -70,10 +70,9 @@ impl Machine {
         Self { shutdown, ..self }
     }
 
-    /// Returns whether a child process's `exit` may have been caused by the agent's shutdown. If
-    /// `is_critical` is set (kubeadm or a package manager), any non-zero exit code during shutdown
-    /// qualifies: apt turns a signal into an exit code, and kubeadm fails when the kubelet is
-    /// stopped.
+    /// Returns whether a child process may have exited because the agent is shutting down.
+    /// Normally, only a child that was killed by a signal qualifies. If `is_critical` is set
+    /// (kubeadm or a package manager), a non-zero exit code also qualifies.
     async fn is_interrupted(&self, exit: &Exit, is_critical: bool) -> bool {
         match exit {
             Exit::Code(None) => timeout(SIGNAL_DELAY, self.shutdown.cancelled()).await.is_ok(),
@@ -89,7 +88,7 @@ impl Machine {
         Self { proxy, ..self }
     }
 
-    /// Resolves a path on the machine to a path for this process.
+    /// Prefixes `path` with the mount point of the machine's root file system.
     fn resolve(&self, path: &str) -> PathBuf {
         self.root.join(path.trim_start_matches('/'))
     }

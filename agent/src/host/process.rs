@@ -149,13 +149,11 @@ async fn terminate_group(group: Option<Pid>, child: &mut Child) {
     drop(child.wait().await);
 }
 
-/// Terminates the processes left by an earlier run of the agent: those whose name is in `names` and
-/// whose [`TAG`] environment variable equals `tag`.
+/// Terminates processes left by an earlier run of the agent. A process matches if its name is in
+/// `names` and its [`TAG`] environment variable equals `tag`.
 ///
-/// Such a process would die on its next write anyway, because its output pipe is closed. The agent
-/// later inspects the machine to determine how far it got. Tagged processes with other names keep
-/// running: they are daemons that kubeadm started, such as the kubelet on a machine without
-/// systemd.
+/// The name filter spares daemons that inherited the variable, such as a kubelet that kubeadm
+/// started.
 pub(super) async fn terminate_tagged(tag: &str, names: &[&str]) {
     let env_entry = format!("{TAG}={tag}");
     let signalled_at = Instant::now();

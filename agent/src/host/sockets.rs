@@ -70,8 +70,8 @@ struct Image {
     name: String,
 }
 
-/// One protobuf message that stands in for the CRI's `ImageStatusRequest`, `PullImageRequest` and
-/// `RemoveImageRequest`. With no image set, it also serves as an empty request.
+/// A CRI image request. It is wire-compatible with `ImageStatusRequest`, `PullImageRequest` and
+/// `RemoveImageRequest`. Its default value encodes as an empty message.
 #[derive(Clone, PartialEq, prost::Message)]
 struct ImageRequest {
     #[prost(message, tag = "1")]
@@ -82,8 +82,7 @@ struct ImageRequest {
     verbose: bool,
 }
 
-/// A generic response to an image request. In `ImageStatusResponse`, the first field is unset if
-/// the image is absent.
+/// The response to a CRI image request, such as an `ImageStatusResponse`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct ImageResponse {
     #[prost(bytes = "vec", optional, tag = "1")]

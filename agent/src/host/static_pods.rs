@@ -14,10 +14,10 @@ const NAME_BYTES: usize = 15;
 /// One tick in /proc, in milliseconds (`USER_HZ` is 100).
 const TICK_MS: u64 = 10;
 
-/// Lists the static Pod processes that run one of `programs`.
+/// Lists the processes of kubeadm's static Pods that run one of `programs`.
 ///
-/// A user's Pod may run a binary of the same name, such as a second scheduler or a hosted control
-/// plane. kubeadm's Pods are recognised by using the host network and files in `/etc/kubernetes`.
+/// Other Pods may run binaries with the same names. A process therefore matches only if it uses the
+/// host network and has an argument that points into `/etc/kubernetes`.
 pub(super) fn find(programs: &[&'static str]) -> Vec<PodProcess> {
     let own_network = fs::read_link("/proc/self/ns/net").ok();
     let one = |pid: i32| {

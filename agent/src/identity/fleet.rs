@@ -6,7 +6,7 @@ use rustls_pki_types::CertificateDer;
 use super::{Identity, KeyError};
 
 impl Identity {
-    /// Returns the pin of the fleet's root CA.
+    /// Returns the public key hash of the fleet's root CA.
     ///
     /// # Errors
     /// Fails if the stored root certificate is corrupt.
@@ -36,8 +36,8 @@ impl Identity {
         issued_under.is_some_and(|pin| self.pin().is_ok_and(|own| own != pin))
     }
 
-    /// Builds a TLS verifier that accepts only this fleet's voting (Raft) servers, and rejects
-    /// servers that were removed from the fleet.
+    /// Builds a TLS verifier that accepts only the Muster servers that are Raft voters in this
+    /// fleet. Removed servers are rejected.
     ///
     /// # Errors
     /// Fails if the stored root certificate is corrupt.

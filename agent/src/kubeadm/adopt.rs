@@ -15,8 +15,8 @@ const REQUIRED_FILES: [&str; 3] =
     ["/etc/kubernetes/admin.conf", "/etc/kubernetes/kubelet.conf", "/etc/kubernetes/manifests/kube-apiserver.yaml"];
 
 impl Kubeadm {
-    /// Checks that this machine runs a control plane whose CA matches the one that the server sent,
-    /// and that its etcd has no alarm.
+    /// Verifies that this machine runs a control plane with the cluster's CA, and that the local
+    /// etcd has no active alarm.
     pub(super) async fn adopt(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let refuse = |why: String| JobResult::Failed(Failure::untouched(Cause::InvalidConfiguration, why));
         if let Some(path) = REQUIRED_FILES.iter().find(|path| !self.host.exists(path)) {

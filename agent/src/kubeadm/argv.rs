@@ -16,8 +16,8 @@ const ETCD_JOIN_SINCE: u32 = 31;
 
 /// Returns the kubeadm arguments for an init or join job, or `None` for any other `kind`.
 ///
-/// `user_skips` is the configuration's `skipPhases`. kubeadm ignores that field if `--skip-phases` is
-/// given, so the flag repeats those phases.
+/// `user_skips` is the `skipPhases` field of the kubeadm configuration. Its phases are added to
+/// `--skip-phases`, because that flag overrides the field.
 pub fn join_arguments(kind: JobKind, config: &str, user_skips: &[String]) -> Option<Vec<String>> {
     let (words, own_skips): (&[&str], &[&str]) = match kind {
         JobKind::Init => (&["init"], &[]),
@@ -50,9 +50,8 @@ pub(super) fn join_remainder(config: &str, user_skips: &[String], minor: Option<
     arguments.map(|argument| if lacks_phase { argument.replace(",etcd-join", "") } else { argument }).collect()
 }
 
-/// Returns the kubeadm invocations that finish an interrupted `kubeadm init` once the control plane
-/// is up, one per phase. Each is idempotent. `user_skips` lists the phases that the configuration
-/// skips.
+/// Returns one kubeadm command line for each phase that is needed to finish an interrupted `kubeadm
+/// init`. The control plane must already be running. Phases in `user_skips` are omitted.
 pub fn init_remainder(config: &str, user_skips: &[String]) -> Vec<Vec<String>> {
     let phase = |words: &[&str]| -> Vec<String> {
         ["init", "phase"].iter().chain(words).chain(&["--config", config]).map(|word| (*word).to_owned()).collect()

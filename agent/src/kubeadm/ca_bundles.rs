@@ -1,11 +1,11 @@
-//! Preserves additional CAs in kubeconfigs, for example during a cluster CA rotation.
+//! Preserves the CA bundles of kubeconfigs that trust more than one CA, as they do during a CA
+//! rotation.
 //!
-//! When kubeadm renews a kubeconfig, it embeds only the first certificate of `ca.crt` and keeps no
-//! backup. The agent therefore records each kubeconfig's CA bundle, so that the bundle can be
-//! restored.
+//! When kubeadm renews a kubeconfig, it keeps only the first certificate of `ca.crt`. The agent
+//! therefore saves a copy of each bundle, so that it can restore the other CAs.
 //!
-//! A missing CA is attributed to kubeadm only if the client certificate changed at the same time
-//! and `ca.crt` did not. Otherwise an administrator is assumed to have removed the CA.
+//! An administrator may also remove a CA on purpose. The agent assumes that kubeadm removed it only
+//! if the kubeconfig's client certificate has changed and `ca.crt` has not.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,8 +20,8 @@ use super::Kubeadm;
 use crate::host::Host;
 use crate::preflight::Finding;
 
-/// The file that records the CA bundles. It exists only while a kubeconfig has more than one CA.
-/// `kubeadm reset` deletes it.
+/// The file in which the agent saves the CA bundles of kubeconfigs that trust more than one CA.
+/// `kubeadm reset` deletes this file.
 const CA_RECORD_FILE: &str = "/etc/kubernetes/pki/muster-cas.json";
 const CA: &str = "/etc/kubernetes/pki/ca.crt";
 /// The kubeconfigs that kubeadm renews.
@@ -29,10 +29,11 @@ const KUBECONFIGS: [&str; 4] = ["admin.conf", "super-admin.conf", "controller-ma
 const CAS: &str = "certificate-authority-data:";
 const CLIENT: &str = "client-certificate-data:";
 
-/// The recorded trust settings of one kubeconfig. Contains no secrets.
+/// A saved copy of a kubeconfig's CA bundle, with hashes to detect certificate changes. Contains no
+/// secrets.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 struct Trust {
-    /// SHA-256 of `ca.crt` when the record was made.
+    /// The SHA-256 hash of `ca.crt` at the time the kubeconfig's CA bundle was saved.
     ca: String,
     /// SHA-256 of the kubeconfig's client certificate.
     client: String,
@@ -99,8 +100,8 @@ pub(super) fn restore_ca_bundle(host: &dyn Host, name: &str) -> io::Result<()> {
 }
 
 impl Kubeadm {
-    /// Records the CA bundle of each kubeconfig that trusts more than one CA. Keeps the existing
-    /// record of a kubeconfig that has lost a CA or is unreadable.
+    /// Saves a copy of the CA bundle of each kubeconfig that trusts more than one CA. If kubeadm
+    /// has dropped a CA from a kubeconfig, the earlier copy is kept so that it can be restored.
     pub fn record_ca_bundles(&self) {
         let host = self.host.as_ref();
         let (before, lost) = (read_ca_records(host), lost(host));

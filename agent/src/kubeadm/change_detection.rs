@@ -1,4 +1,4 @@
-//! Detects changes to a joined machine without spawning processes.
+//! Detects changes to a node's Kubernetes binaries and kubeadm files, without spawning processes.
 
 use serde_json::Value;
 
@@ -27,8 +27,8 @@ pub(super) fn backups(host: &dyn Host) -> Vec<String> {
     names.map(|name| format!("{dir}/{name}")).collect()
 }
 
-/// Returns the time of the last `kubeadm upgrade` in Unix milliseconds, or 0 if there was none.
-/// Uses the kubelet configuration backup that every upgrade writes.
+/// Returns the time of the last `kubeadm upgrade` in Unix milliseconds, or 0 if there was none. The
+/// time is taken from kubeadm's newest backup of the kubelet configuration.
 pub(super) fn upgraded_ms(host: &dyn Host) -> u64 {
     backups(host).iter().map(|dir| host.written_ms(&format!("{dir}/config.yaml"))).max().unwrap_or_default()
 }

@@ -28,7 +28,8 @@ pub(crate) const PODS: [Pod; 4] = [ETCD, API, CONTROLLER_MANAGER, SCHEDULER];
 /// A file that exists only on a control-plane node with a local etcd member.
 const ETCD_PEER_CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/peer.crt";
 
-/// The name under which the API server's loopback certificate is reported.
+/// The name that the agent's list of certificates uses for the API server's in-memory loopback
+/// certificate.
 const LOOPBACK: &str = "kube-apiserver:loopback";
 
 impl Pod {

@@ -1,7 +1,9 @@
-//! The `reconcile-control-plane` and `reconcile-worker` jobs. They reapply the kubeadm patches
-//! (`--patches`) that an upgrade dropped from a node's files, and restore the CAs that kubeadm
-//! dropped from its kubeconfigs. The files are checked only once after each `kubeadm upgrade`, so
-//! later manual changes are preserved.
+//! The `reconcile-control-plane` and `reconcile-worker` jobs, which repair a node after `kubeadm
+//! upgrade`.
+//!
+//! An upgrade can drop kubeadm patches (`--patches`) from the node's files, and CAs from its
+//! kubeconfigs. These jobs restore both. They check for dropped patches only once per upgrade, so
+//! that later manual edits are preserved.
 
 use std::time::Duration;
 
@@ -28,8 +30,8 @@ const READY_LIMIT: Duration = Duration::from_secs(5 * 60);
 /// The precision of the kernel's process start times, in milliseconds.
 const START_SLACK_MS: u64 = 2_000;
 
-/// A static Pod manifest or kubelet configuration that an upgrade rewrote without the configured
-/// kubeadm patches. Holds its content with and without the patches.
+/// A static Pod manifest or kubelet configuration file from which an upgrade dropped the kubeadm
+/// patches.
 struct UnpatchedFile {
     target: &'static str,
     without: Zeroizing<String>,
@@ -182,8 +184,8 @@ impl Kubeadm {
         Ok(pods.filter(|pod| !pod.hash.is_empty()).collect())
     }
 
-    /// Writes the patched manifests, which restarts their Pods. If they do not become Ready,
-    /// reverts the manifests and returns `false`.
+    /// Writes the patched version of each static Pod manifest in `lost`, which restarts its Pod. If
+    /// any of these Pods does not become Ready, reverts the manifests and returns `false`.
     async fn patch_pods(&self, lost: &[UnpatchedFile], job: &Job, done: &mut Vec<String>) -> Result<bool, JobResult> {
         let before = self.static_pods().await.map_err(JobResult::Failed)?;
         if let Some(pod) = before.iter().find(|pod| pod.node != job.node_name && !pod.ready) {

@@ -15,18 +15,18 @@ use crate::{
     maintenance::{reboot, upgrade},
 };
 
-/// The timeout of a kubeadm call that normally takes a second.
+/// The timeout for quick kubeadm commands, such as `kubeadm config validate`.
 pub(super) const SHORT_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
-/// How far back to read component logs when diagnosing a failure, in milliseconds. Not used for the
-/// first step of a join, which reads only the logs written since it started.
+/// How far back to read component logs when diagnosing a failure, in milliseconds.
 pub(super) const LOG_LOOKBACK_MS: u64 = 5 * 60_000;
 
 /// The job executor that runs unmodified kubeadm on a machine.
 #[derive(Clone)]
 pub struct Kubeadm {
     pub(crate) host: SharedHost,
-    /// The preflight requirements. `None` until a server has sent them.
+    /// The cluster's requirements that the preflight checks verify on this machine. `None` until a
+    /// Muster server has sent them.
     requirements: Arc<Mutex<Option<Requirements>>>,
     /// Serialises preflight runs. kubeadm's checks bind ports briefly, so concurrent runs could
     /// fail.

@@ -1,6 +1,8 @@
-//! Refuses `kubeadm init` if the cluster's endpoint already serves a certificate from the cluster's
-//! CA. A Muster server that was restored from a backup may not know that the cluster was
-//! initialised. A second init would create a second etcd cluster behind the same endpoint and CA.
+//! Prevents `kubeadm init` from running for a cluster that already exists.
+//!
+//! A Muster server that was restored from a backup may not know that a cluster was initialised. A
+//! second init would create a second etcd cluster. The agent therefore refuses to run it if the
+//! control-plane endpoint already serves a certificate from the cluster's CA.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,10 +28,10 @@ const CA_FILE: &str = "/etc/kubernetes/pki/ca.crt";
 /// The timeout for name lookup, connect and handshake. It allows two retransmissions of the SYN.
 const TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Returns the failure to report if the job would initialise a cluster that already exists. Must be
-/// called after any reset and before any file is written.
+/// Returns a failure if `job` would initialise a cluster that already exists. An unreachable
+/// control-plane endpoint is not a failure, because that is normal for a new cluster.
 ///
-/// The init may proceed if the endpoint is unreachable, because that is normal for a new cluster.
+/// Call this after resetting the machine, if a reset is needed, and before writing the job's files.
 pub(crate) async fn refusal(job: &Job) -> Option<Failure> {
     // A resumed init would find this machine's own API server.
     if job.kind != JobKind::Init || job.mode == Mode::Remainder {
@@ -71,9 +73,8 @@ async fn serves_ca(endpoint: &str, ca_pem: &[u8]) -> bool {
     Box::pin(handshake).await.is_some()
 }
 
-/// A TLS verifier that checks only the issuer of the server's certificate. A certificate that has
-/// expired or lacks the endpoint's name still proves that the cluster exists. No data is sent over
-/// the connection.
+/// A TLS verifier that checks only who issued the server's certificate, ignoring its expiry and
+/// host names. It is used only to detect an existing cluster; no data is sent over the connection.
 #[derive(Debug)]
 struct IssuerVerifier {
     roots: RootCertStore,

@@ -220,9 +220,8 @@ pub(super) fn hint_for_message(text: &str) -> Option<&'static str> {
     HINTS_BY_PATTERN.iter().find(|(words, _)| words.iter().all(|word| text.contains(word))).map(|(_, advice)| *advice)
 }
 
-/// Appends a remediation hint to `message`. `max_bytes` is the space to reserve for text that is
-/// added later: `message` is truncated so that the result plus `max_bytes` fits in
-/// [`MESSAGE_BYTES_MAX`].
+/// Appends a remediation hint to `message`. Truncates `message` if needed, so that the caller can
+/// add another `max_bytes` bytes without exceeding [`MESSAGE_BYTES_MAX`].
 pub(super) fn append_hint(cause: Cause, message: &str, max_bytes: usize) -> String {
     // Log excerpts are ordered by relevance, so try the shortest prefix first.
     let mut ends = message.match_indices("; log of ").map(|(at, _)| at).skip(1).chain([message.len()]);

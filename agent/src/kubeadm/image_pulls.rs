@@ -1,10 +1,11 @@
-//! Protects the images of a join or an upgrade against power loss.
+//! Protects newly pulled container images against power loss.
 //!
-//! By default containerd (1.7 and 2) commits an image to its database without flushing the unpacked
-//! files (containerd/containerd#5854). After a power loss the image is listed but its files are
-//! empty, and neither `kubeadm reset` nor another pull repairs it. So the agent records which
-//! images were on disk before the pulls. If the machine rebooted before the pulls were flushed, the
-//! agent removes the new images so that they are pulled again.
+//! By default, containerd (1.7 and 2) registers an image without flushing its files to disk
+//! (containerd/containerd#5854). After a power loss, the image is listed but its files are empty.
+//! Neither `kubeadm reset` nor another pull repairs it.
+//!
+//! The agent therefore records which images exist before a join or an upgrade. If the machine
+//! reboots before the new images are flushed, the agent removes them so that they are pulled again.
 
 use std::convert::Infallible;
 use std::io;
@@ -17,11 +18,11 @@ use crate::executor::JobReporter;
 use crate::host::Host;
 use crate::maintenance::reboot::boot_id;
 
-/// A record of the images present before the pulls. Exists from [`ImagePulls::begin`] until the
-/// pulled images are flushed.
+/// The file that lists the images that were present before a job began to pull images. It exists
+/// from [`ImagePulls::begin`] until the new images are flushed to disk.
 const RECORD: &str = "/var/lib/muster-agent-pulls.json";
 
-/// The interval between flushes. By default the kernel writes dirty pages only after 30 s.
+/// How often newly pulled images are flushed to disk. By default, the kernel would wait 30 s.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Serialize, Deserialize)]
@@ -30,8 +31,8 @@ struct Record {
     flushed_images: Vec<String>,
 }
 
-/// Tracks the image pulls of one container runtime. Errors are only logged, because the pull itself
-/// fails if the runtime is down.
+/// Protects the images that one container runtime pulls against power loss. Its methods log errors
+/// instead of failing the job.
 pub(crate) struct ImagePulls<'a> {
     host: &'a dyn Host,
     /// The path of the runtime's CRI socket.
@@ -53,9 +54,9 @@ impl Kubeadm {
 }
 
 impl ImagePulls<'_> {
-    /// Prepares for image pulls: removes the images that a power loss may have damaged, then
-    /// records which images are present. An image is removed only if `will_fetch` returns `true`
-    /// for it, meaning that the job will pull it again.
+    /// Removes images that a power loss may have damaged, then records which images are present.
+    /// `will_fetch` tells whether the job will pull a given image again; only such images are
+    /// removed.
     pub(crate) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) {
         if let Err(error) = self.try_begin(will_fetch, reporter).await {
             tracing::debug!(%error, "cannot protect image pulls against power loss");
@@ -76,9 +77,11 @@ impl ImagePulls<'_> {
         self.host.write_atomic(RECORD, 0o600, &serde_json::to_vec(&record)?)
     }
 
-    /// Flushes the pulled images to disk and deletes [`RECORD`]. Does nothing if `has_succeeded` is
-    /// false and [`RECORD`] was written before the last reboot, because an image damaged by a power
-    /// loss may have caused the job's failure.
+    /// Flushes newly pulled images to disk and deletes [`RECORD`].
+    ///
+    /// Does nothing if the job has not succeeded and the machine has rebooted since [`RECORD`] was
+    /// written. In that case the images may be damaged, and the next job needs [`RECORD`] to find
+    /// them.
     pub(crate) async fn end(&self, has_succeeded: bool) {
         if self.host.exists(RECORD)
             && (has_succeeded || self.record_of_earlier_boot().is_none())
@@ -88,8 +91,8 @@ impl ImagePulls<'_> {
         }
     }
 
-    /// Flushes images to disk periodically while the kubelet pulls them for a new Node. The join
-    /// has already finished, so the agent would not pull these images again after a power loss.
+    /// Periodically flushes container images to disk, and never returns. This protects the images
+    /// that the kubelet pulls right after a join against power loss.
     pub(super) async fn keep_flushing(&self) -> Infallible {
         loop {
             tokio::time::sleep(FLUSH_INTERVAL).await;

@@ -22,12 +22,12 @@ use crate::instruction::JobKind;
 use crate::phase::Mode;
 use crate::report::{Failure, JobResult, Observations};
 
-/// The timeout of a join step. The slowest observed success took 247 s (a control plane with one
-/// dead etcd member). kubeadm's own timeouts add up to 23 min.
+/// The default timeout of a join step. It exceeds the sum of kubeadm's own timeouts, which is 23
+/// minutes.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// How long to wait for the local etcd to confirm the learner promotion that kubeadm reported. etcd
-/// normally applies its log within seconds.
+/// How long to wait for the local etcd member to confirm that it is a voter, after kubeadm has
+/// promoted it.
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The interval between polls of the local etcd.
@@ -36,7 +36,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The directories that kubeadm and the kubelet write to.
 const WRITTEN: [&str; 2] = ["/etc/kubernetes", "/var/lib/kubelet"];
 
-/// The manifest that kubeadm writes after pulling the images and writing the certificates.
+/// The path of the API server's static Pod manifest. Once it exists, kubeadm has finished pulling
+/// images and writing certificates.
 const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
 
 /// How often to check whether kubeadm has written a manifest.
@@ -45,8 +46,8 @@ const MANIFEST_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The number of bytes in a failed join's error message that are reserved for the result of the
 /// cleanup, such as whether the machine was reset.
 const OUTCOME_BYTES: usize = 384;
-/// The number of bytes in a failure message that are reserved for a prefix that the server adds.
-/// Without this reserve, the server would truncate the end of the prefixed message.
+/// The number of bytes to leave unused in a failure message, so that the Muster server can add a
+/// prefix without truncating the message.
 const PREFIX_BYTES: usize = 128;
 
 impl Kubeadm {
@@ -103,8 +104,10 @@ impl Kubeadm {
     }
 
     /// Checks that the machine has no files from an earlier join, and backs up the files that a
-    /// reset would delete. kubeadm's own check runs too late: by then, the files sent by the server
-    /// would have overwritten the keys of an existing cluster member.
+    /// reset would delete.
+    ///
+    /// kubeadm has a similar check, but it runs only after the agent has written the join's files.
+    /// Those could overwrite the keys of a node that has already joined.
     fn begin_join(&self) -> Result<(), Failure> {
         let traces = self.traces();
         if !traces.is_empty() {
@@ -119,7 +122,8 @@ impl Kubeadm {
         })
     }
 
-    /// Runs the step's kubeadm commands. Returns `None` if the agent is stopping.
+    /// Runs the kubeadm commands of the init or join step `job`. Returns `None` if the agent is
+    /// stopping.
     async fn run_step(
         &self,
         job: &Job,
@@ -148,9 +152,8 @@ impl Kubeadm {
         self.confirm_etcd_voter(job.kind).await.map(Some)
     }
 
-    /// Finishes an interrupted worker join whose Node has registered: sets the CRI socket
-    /// annotation and deletes the bootstrap kubeconfig. No kubeadm phase does only this. `kubeadm
-    /// upgrade node` 1.34 fails if a Node from 1.33 or earlier lacks the annotation.
+    /// Finishes an interrupted worker join whose Node is already registered. Sets the Node's CRI
+    /// socket annotation, which later upgrades need, and deletes the bootstrap kubeconfig.
     async fn finish_worker(&self, job: &Job) -> Result<(), Diagnosis> {
         let host = self.host.as_ref();
         let failure = |cause, message| Diagnosis { cause, message, phase: Some("kubelet-start".to_owned()) };
@@ -168,13 +171,12 @@ impl Kubeadm {
         host.remove(path).map_err(|error| failure(Cause::FilesNotWritten, format!("cannot remove {path}: {error}")))
     }
 
-    /// Flushes the control plane's files and images to disk while kubeadm runs, because neither
+    /// Flushes a control-plane node's files and images to disk while kubeadm runs, because neither
     /// kubeadm nor the kubelet calls fsync. Never returns.
     ///
-    /// After a power loss, the machine needs its certificates to remove its own etcd learner. If
-    /// its etcd member is already a voter, it also needs the etcd manifest, the kubelet's files and
-    /// the sandbox image to restart that member. kubeadm does not wait for the flushes, but each
-    /// one happens seconds before the files become essential.
+    /// The node needs these files to recover from a power loss, either by restarting its etcd
+    /// member or by removing that member. The flushes are not synchronised with kubeadm, but they
+    /// happen seconds before the files become essential.
     async fn sync_before_promotion(&self, job: &Job, pulls: &ImagePulls<'_>) -> std::convert::Infallible {
         if matches!(job.kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) {
             let is_written = |path| self.host.read(path).is_ok_and(|content| !content.is_empty());
@@ -200,7 +202,8 @@ impl Kubeadm {
         }
     }
 
-    /// Writes the payload's files and returns the arguments of each kubeadm command to run.
+    /// Writes the files that the server sent with `job`, and returns the arguments of each kubeadm
+    /// command to run.
     fn prepare(&self, job: &Job) -> Result<Vec<Vec<String>>, Diagnosis> {
         self.write_atomic(&job.payload.files)?;
         let resume = job.payload.files.iter().map(|file| &file.path).find(|path| *path == RESUME_CONFIG);
@@ -217,9 +220,8 @@ impl Kubeadm {
         })
     }
 
-    /// Runs `kubeadm config validate` before the machine is changed. Fails only if the
-    /// configuration is invalid. A kubeadm version that lacks this command validates the
-    /// configuration during the join instead.
+    /// Runs `kubeadm config validate`, and fails if it reports an invalid configuration. Other
+    /// errors are ignored, because some kubeadm versions lack this command.
     async fn validate_config(&self, job: &Job, scrubber: &Scrubber, reporter: &JobReporter) -> Result<(), Diagnosis> {
         let Some(config) = job.payload.config_path.as_ref().filter(|_| job.kind.begins_join()) else { return Ok(()) };
         if job.mode == Mode::Remainder {
@@ -255,9 +257,9 @@ impl Kubeadm {
         }
     }
 
-    /// Cleans up after a failed join step and returns the failure, with excerpts from the logs
-    /// written since `since_ms`. Resets the machine only if the step changed it, the step cannot be
-    /// resumed, and a reset is known to be safe.
+    /// Cleans up after a failed join step, and returns the failure with excerpts of the logs
+    /// written since `since_ms`. If the step changed the machine and cannot be resumed, resets the
+    /// machine when that is safe.
     async fn clean_up(
         &self,
         job: &Job,
@@ -289,10 +291,12 @@ impl Kubeadm {
         JobResult::Failed(Failure { clean, ..Failure::untouched(diagnosis.cause, message) })
     }
 
-    /// Checks whether a failed join step should be left for a retry to resume, rather than undone
-    /// by resetting the machine. Once the local etcd member is a voter, resuming is safer than
-    /// removing it. However, a step cannot be resumed while the kubelet still depends on its
-    /// bootstrap token, which may have expired.
+    /// Checks whether a failed init or join step should be resumed later, instead of resetting the
+    /// machine.
+    ///
+    /// A control-plane join is resumed if the local etcd member is already a voter and the kubelet
+    /// has its client certificate. An init is resumed if `job` was itself resuming an interrupted
+    /// init.
     async fn should_resume(&self, job: &Job) -> bool {
         match job.kind {
             JobKind::Init => job.mode == Mode::Remainder,
@@ -303,8 +307,8 @@ impl Kubeadm {
         }
     }
 
-    /// Deletes the files that the server sent for the join, after kubeadm failed without changing
-    /// anything. They may include CA keys, which must remain only on control-plane nodes.
+    /// Deletes the files that the server sent with `job`. They may include CA keys, which must not
+    /// remain on a machine that failed to join.
     fn remove_payload(&self, job: &Job) -> std::io::Result<()> {
         let mut written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
         written.extend([kubelet_certificate::CURRENT, kubelet_certificate::WRITTEN].map(str::to_owned));

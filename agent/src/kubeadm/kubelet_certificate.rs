@@ -1,8 +1,8 @@
 //! Manages the kubelet's certificates.
 //!
-//! The kubelet prefers its certificate file to any bootstrap token (kubelet
-//! pkg/kubelet/certificate/bootstrap). A certificate from an earlier cluster, or one truncated by a
-//! power loss, would therefore lock the machine out permanently.
+//! If the kubelet has a client certificate file, it ignores its bootstrap token (kubelet
+//! pkg/kubelet/certificate/bootstrap). A stale or damaged file would therefore prevent the kubelet
+//! from ever authenticating.
 
 use std::io;
 use std::time::Duration;
@@ -34,8 +34,8 @@ pub(super) const SERVING: [&str; 2] = ["/var/lib/kubelet/pki/kubelet.crt", "/var
 /// The kubeconfig that the kubelet uses to request its first certificate.
 pub(super) const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
 
-/// Checks whether the certificate file exists but is invalid, which prevents the kubelet from
-/// starting.
+/// Checks whether the kubelet's client certificate file exists but is invalid, which prevents the
+/// kubelet from starting.
 pub(super) fn is_broken(host: &dyn Host) -> bool {
     host.exists(CURRENT) && !host.read(CURRENT).is_ok_and(|pem| has_certificate_and_key(&pem))
 }
@@ -51,9 +51,8 @@ pub(crate) fn expired(host: &dyn Host) -> Option<CertificateInfo> {
     CertificateInfo::from_pem(&Zeroizing::new(host.read(CURRENT).ok()?)).filter(|it| it.ends_ms <= host.unix_ms())
 }
 
-/// Turns [`CURRENT`] into a symlink if it is a regular file. The kubelet starts with a regular file
-/// but cannot rotate it: "expected … to be a symlink" (client-go
-/// util/certificate/certificate_store.go).
+/// Turns [`CURRENT`] into a symlink if it is a regular file. The kubelet can rotate its client
+/// certificate only if that path is a symlink (client-go util/certificate/certificate_store.go).
 pub(super) fn enable_rotation(host: &dyn Host) -> io::Result<()> {
     host.replace_with_symlink(CURRENT, WRITTEN.rsplit('/').next().unwrap_or_default())
 }
@@ -115,8 +114,8 @@ const TEMP_KUBECONFIG_DIR: &str = "/run/muster";
 const LIMIT: Duration = Duration::from_secs(60);
 
 impl Kubeadm {
-    /// Generates the kubelet's key, requests a certificate from a Muster server, and writes both.
-    /// The kubelet then submits no CSR, so the rest of the join does not depend on Muster.
+    /// Generates a key for the kubelet, obtains a client certificate for it from a Muster server,
+    /// and writes both to disk. The kubelet then does not need to submit a CSR.
     pub(super) async fn request_kubelet_certificate(&self, job: &Job, reporter: &JobReporter) -> Result<(), Diagnosis> {
         let failure = |cause, why: &dyn std::fmt::Display| Diagnosis {
             cause,
@@ -141,12 +140,12 @@ impl Kubeadm {
         written.map_err(|error| failure(Cause::FilesNotWritten, &format!("cannot write {CURRENT}: {error}")))
     }
 
-    /// Issues the certificate of a cluster's first kubelet before `kubeadm init` runs.
+    /// Issues the client certificate of a cluster's first kubelet before `kubeadm init` runs, so
+    /// that this kubelet submits no CSR.
     ///
-    /// Otherwise the kubelet would submit a CSR as soon as the API server is up, which has two
-    /// problems. During init, the cluster auto-approves the CSR regardless of the configured
-    /// approver. And if the CSR is not approved in time, kubeadm leaves a `kubelet.conf` whose
-    /// certificate is never renewed, so the kubelet fails after a year.
+    /// A CSR during init would be approved automatically, even if the cluster is configured with
+    /// another approver. Also, if the approval came late, kubeadm would leave a `kubelet.conf`
+    /// whose certificate is never renewed.
     pub(super) async fn certify_kubelet(&self, job: &Job, scrubber: &Scrubber, reporter: &JobReporter) {
         if let Some(config) = &job.payload.config_path {
             self.certify_kubelet_with_config(config, job, scrubber, reporter).await;

@@ -18,18 +18,17 @@ const RUNTIMES: [&str; 3] = ["containerd", "crio", "cri-docker"];
 const JOURNAL_LINES: &str = "400";
 /// The number of lines from each log that are sent to the server.
 const LINES_SENT: usize = 15;
-/// The maximum number of logs quoted in one message.
+/// The maximum number of log excerpts in one failure message.
 const REASONS_MAX: usize = 3;
 const REASON_BYTES_MAX: usize = 480;
-/// The maximum number of container logs to send. A control plane has 4 containers, plus a few for
-/// its virtual IP.
+/// The maximum number of container logs that are sent to the server after a failure.
 const CONTAINERS_MAX: usize = 8;
 /// A log is ignored as stale if it was last written more than this many milliseconds before the
 /// failed command started.
 const STALE_MS: u64 = 60_000;
 /// The kubelet's maximum container restart backoff.
 const RESTART_BACKOFF_MAX_MS: u64 = 5 * 60_000;
-/// The maximum length of the quoted error of a crashing container.
+/// The maximum length in bytes of an error line that is quoted from a crashing container's log.
 const CRASH_BYTES_MAX: usize = 300;
 
 /// Substrings of fatal errors, including systemd's errors for a service that cannot start.
@@ -149,7 +148,8 @@ impl Log {
         self.error_line().map(|(level, text)| (level, format!("{}: {}", self.name, shortened(text, REASON_BYTES_MAX))))
     }
 
-    /// Sends the last lines of the log to `reporter`, preceded by the most severe line if it is older.
+    /// Sends the last lines of the log to `reporter`. If they do not include the log's most severe
+    /// line, sends that line first.
     fn send(&self, reporter: &JobReporter) {
         let first = self.lines.len().saturating_sub(LINES_SENT);
         let best = self.best().map(|(_, at)| at).filter(|at| *at < first);
@@ -250,9 +250,9 @@ fn container_logs(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Lo
     logs
 }
 
-/// Returns `message` with the most relevant log errors since `since_ms` appended, and sends each
-/// log's tail to `reporter`. `max_bytes` is the space to reserve for a suffix: `message` is
-/// truncated so that the result and the suffix fit in [`MESSAGE_BYTES_MAX`].
+/// Appends to `message` the most severe errors logged since `since_ms`, and sends the tail of each
+/// component's log to `reporter`. Truncates `message` if needed, so that the caller can add another
+/// `max_bytes` bytes without exceeding [`MESSAGE_BYTES_MAX`].
 pub(crate) async fn explain(
     host: &dyn Host,
     (message, max_bytes): (&str, usize),
@@ -272,13 +272,14 @@ pub(crate) async fn explain(
     clip(message, MESSAGE_BYTES_MAX.saturating_sub(excerpts.len() + max_bytes)) + &excerpts
 }
 
-/// Returns `; log of kubelet: …` with the kubelet's last fatal error of the past 10 minutes, or an
-/// empty string.
+/// Returns the kubelet's last fatal error of the past 10 minutes, formatted as a suffix for a
+/// failure message. Returns an empty string if there is none.
 pub(super) async fn last_kubelet_error(host: &dyn Host) -> String {
     last_fatal_error(host, &["kubelet"], host.unix_ms().saturating_sub(10 * 60_000)).await
 }
 
-/// Returns `; log of RUNTIME: …` with the container runtime's last fatal error, or an empty string.
+/// Returns the container runtime's last fatal error, formatted as a suffix for a failure message.
+/// Returns an empty string if there is none.
 pub(super) async fn last_runtime_error(host: &dyn Host) -> String {
     last_fatal_error(host, &RUNTIMES, 0).await
 }

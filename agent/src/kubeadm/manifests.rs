@@ -16,7 +16,7 @@ const KUBEADM_PODS: &[&str] = &["etcd", "kube-apiserver", "kube-controller-manag
 /// The namespace of kubeadm's static Pods.
 const NAMESPACE: &str = "kube-system";
 
-/// A Pod or a Pod list; the kubelet accepts both.
+/// The content of a static Pod manifest, which is either a Pod or a list of Pods.
 #[derive(Deserialize)]
 struct Manifest {
     #[serde(default)]
@@ -63,7 +63,8 @@ pub(super) fn copies(paths: &[String]) -> Vec<String> {
     paths.iter().filter(|path| path.starts_with(MANIFESTS) && !is_own(path)).cloned().collect()
 }
 
-/// Returns the comma-separated values of each `--name=` in the text of a manifest.
+/// Returns the values of the flag `--{name}` in `manifest`. A comma-separated list yields one value
+/// per item.
 pub(super) fn flag_values<'a>(manifest: &'a str, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let prefix = format!("--{name}=");
     let words = manifest.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\''));

@@ -17,8 +17,8 @@ const PEER_PORT: u16 = 2380;
 /// This machine's etcd member, as local files describe it.
 pub(super) struct LocalMember {
     manifest: Option<String>,
-    /// The directories that may hold the local etcd member's data: the manifest's `--data-dir`,
-    /// kubeadm's default, and the directory in the cluster file.
+    /// The directories that may hold the local etcd member's data. They come from etcd's
+    /// `--data-dir` flag, kubeadm's default and the cluster's configuration.
     pub(super) data_dirs: BTreeSet<String>,
     /// Whether any of `data_dirs` contains etcd data.
     pub(super) has_data: bool,
@@ -30,15 +30,15 @@ impl LocalMember {
         self.manifest.is_some() || self.has_data
     }
 
-    /// Returns the comma-separated values of a flag in the manifest.
+    /// Returns the values of the flag `name` in etcd's static Pod manifest, split at commas.
     fn flag<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a str> {
         manifests::flag_values(self.manifest.as_deref().unwrap_or_default(), name)
     }
 }
 
-/// The result of looking up this machine in a linearizable member list from another etcd member.
+/// This machine's etcd membership, according to another etcd member.
 pub(super) struct Listing {
-    /// `HOST:PORT` of the member that responded.
+    /// The `HOST:PORT` of the etcd member that returned the member list.
     pub(crate) endpoint: String,
     /// This machine's entry in etcd's member list, if it has one.
     pub(crate) own: Option<EtcdMember>,
@@ -75,8 +75,8 @@ impl Kubeadm {
         self.host.etcd_members(true).await.ok().filter(EtcdMembers::self_is_voter)
     }
 
-    /// Queries the other etcd members to find out whether `local` is a member. The local etcd
-    /// cannot be used: a learner does not serve the member list, and a removed member exits.
+    /// Asks the other etcd members whether this machine is a member. The local etcd cannot always
+    /// answer: it serves no member list while it is a learner, and it exits once it is removed.
     pub(super) async fn list_through_peer(&self, local: &LocalMember) -> Result<Listing, MembershipError> {
         let requirements = self.requirements().unwrap_or_default();
         let cached = self.host.etcd_members(false).await.ok();
@@ -124,7 +124,8 @@ impl Kubeadm {
     }
 }
 
-/// Returns the client endpoint of the member with this URL or `HOST:PORT`.
+/// Returns the `HOST:PORT` at which an etcd member serves clients: the host of `url`, with etcd's
+/// default client port.
 fn client_endpoint(url: &str) -> Option<String> {
     let (host, _) = url.trim_start_matches("https://").rsplit_once(':')?;
     Some(format!("{host}:{CLIENT_PORT}"))

@@ -1,9 +1,8 @@
 //! Reapplies kubeadm patches after an upgrade that was run without `--patches`.
 //!
-//! Patches are applied to the current files. Rerunning `kubeadm upgrade` instead would undo later
-//! manual edits and might upgrade the machine. kubectl is needed only for strategic merge patches
-//! of static Pods, because it knows the merge keys of a Pod's lists. Patches may contain secrets,
-//! so errors never quote them.
+//! The agent patches the node's current files itself, because rerunning `kubeadm upgrade` would
+//! undo manual edits. Strategic merge patches of static Pods are applied with kubectl. Patches may
+//! contain secrets, so error messages never quote them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,7 +16,7 @@ use crate::host::{Call, Host, LINE_BYTES_MAX};
 
 /// The patch target for the kubelet configuration.
 pub(crate) const KUBELET: &str = "kubeletconfiguration";
-/// The patch targets that are files on a node (kubeadm util/patches).
+/// The kubeadm patch targets that correspond to a file on a node (kubeadm util/patches).
 pub(super) const TARGETS: [&str; 5] = [KUBELET, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
 /// The temporary file from which kubectl reads a patch. `/run` is a tmpfs.
@@ -25,13 +24,14 @@ const PATCH: &str = "/run/muster/patch.yaml";
 /// The timeout for `kubectl patch --local`, which contacts no server.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// Returns the path of the file that `target` patches.
+/// Returns the path of the file for a kubeadm patch target, such as `etcd`.
 pub(crate) fn path(target: &str) -> String {
     if target == KUBELET { KUBELET_CONFIG.to_owned() } else { format!("/etc/kubernetes/manifests/{target}.yaml") }
 }
 
-/// Returns the content of `target` with the patches in `dir` reapplied, or `None` if no upgrade has
-/// reverted a patched value. `backups` lists kubeadm's upgrade backup directories.
+/// Reapplies the kubeadm patches in `dir` to the file for the patch target `target`, and returns
+/// the patched content. Returns `None` if no upgrade has dropped a patch. `backups` lists the
+/// backup directories of earlier upgrades.
 ///
 /// # Errors
 /// Returns a message naming the file that cannot be read or applied.
@@ -120,12 +120,12 @@ async fn apply_strategic(host: &dyn Host, object: &str, patch: &str) -> Result<O
     Ok((output.succeeded() && is_whole && parse(&text).is_object()).then_some(text))
 }
 
-/// Checks whether an upgrade reverted a kubeadm patch: some field's current value (`now`) differs
-/// both from its value `before` the upgrade and from its value with the patches reapplied
-/// (`patched`).
+/// Checks whether an upgrade dropped a kubeadm patch from a file. The arguments are the file's
+/// content `before` the upgrade, its content `now`, and its content once `patched` again.
 ///
-/// Comparing only `now` with `patched` is not enough, because kubeadm normalises `0.5` to `500m`
-/// and JSON patches are not idempotent.
+/// A patch counts as dropped if the upgrade changed a field and patching would change that field
+/// too. Patching alone can change a field that is already correct, because kubeadm normalises
+/// values and JSON patches are not idempotent.
 fn is_lost(before: &Value, now: &Value, patched: &Value) -> bool {
     let [before, now, patched] = [before, now, patched].map(|object| {
         let mut all = BTreeMap::new();

@@ -42,8 +42,8 @@ impl Kubeadm {
         !self.traces().is_empty()
     }
 
-    /// Checks whether this machine has joined but its kubelet is not running. Spawns no process,
-    /// and probes the kubelet's port only if its socket does not respond.
+    /// Checks whether this machine has joined a cluster but its kubelet is not running. The check
+    /// tries to connect to the kubelet and spawns no process.
     pub async fn is_kubelet_down(&self) -> bool {
         !self.host.answers(KUBELET_SOCKET).await && self.is_member() && !self.host.port_in_use(KUBELET_PORT)
     }
@@ -235,7 +235,8 @@ fn holds_etcd(host: &dyn Host) -> bool {
     host.exists("/etc/kubernetes/manifests/etcd.yaml") || host.is_nonempty_dir("/var/lib/etcd/member")
 }
 
-/// Returns findings for problems on a joined machine that no other check reports.
+/// Returns preflight findings for a joined node: an invalid or expired kubelet certificate, and
+/// duplicate static Pod manifests.
 fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
     let mut findings = Vec::new();
     if report.joined && kubelet_certificate::is_broken(host) {
@@ -274,11 +275,7 @@ fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
     findings
 }
 
-/// Parses the top-level phases from the output of `kubeadm join --help`. Only these can be run
-/// individually.
-///
-/// Testing each phase name instead would not work, because `kubeadm join phase ANYTHING --help`
-/// always succeeds.
+/// Parses the names of the top-level phases from the output of `kubeadm join --help`.
 pub(crate) fn join_phases(help: &[String]) -> Vec<String> {
     let is_fence = |line: &&String| line.trim() == "```";
     let listed = help.iter().skip_while(|line| !is_fence(line)).skip(1).take_while(|line| !is_fence(line));

@@ -14,7 +14,8 @@ use super::manifests;
 use crate::certificate_renewal::backup;
 use crate::host::{EntryKind, Host};
 
-/// The root of the backup, which mirrors the original paths and directory permissions.
+/// The directory in which user-provided files are backed up during a reset. It mirrors their
+/// original paths and directory permissions.
 const BACKUP_DIR: &str = "/var/lib/muster-agent-kept/files";
 /// A marker file that exists once the pre-join backup is complete.
 const COMPLETE_MARKER: &str = "/var/lib/muster-agent-kept/whole";
@@ -70,9 +71,8 @@ pub(super) fn before_reset(host: &dyn Host, installed: &[String]) -> io::Result<
     host.sync_dirs(&[BACKUP_DIR])
 }
 
-/// Checks whether `path`, relative to the PKI directory, is a kubeadm file or a copy of one of its
-/// keys (such as `backup/ca.key`, `ca.key.old` or Muster's own copies). These must not survive a
-/// reset.
+/// Checks whether `path` is one of kubeadm's certificates or keys, or a copy such as `ca.key.old`.
+/// Such files must not survive a reset. `path` is relative to the PKI directory.
 fn is_kubeadm_pki_file(path: &str) -> bool {
     let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
     let stem = name.trim_start_matches('.').split('.').next().unwrap_or_default();
@@ -104,7 +104,8 @@ fn back_up(host: &dyn Host, directory: &str, should_back_up: PathFilter<'_>) -> 
     })
 }
 
-/// Restores each backed-up file that is missing. The backup remains until [`delete_backup`] is called.
+/// Restores the backed-up files that are missing from their original paths. Keeps the backup until
+/// [`delete_backup`] is called.
 pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
     for (backup_dir, directory) in [(BACKUP_DIR, ""), (LEGACY_POD_BACKUP_DIR, manifests::MANIFESTS)] {
         walk(host, backup_dir, "", &mut |path, kind| {
@@ -118,7 +119,8 @@ pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
     Ok(())
 }
 
-/// Deletes the backup. Call it once all files are in place and no reset will follow.
+/// Deletes the backup of user-provided files. Call this only when no file remains to be restored
+/// and no reset will follow.
 pub(super) fn delete_backup(host: &dyn Host) {
     if let Err(error) =
         [COMPLETE_MARKER, ALL, LEGACY_POD_BACKUP_DIR].into_iter().try_for_each(|path| host.remove_all(path))

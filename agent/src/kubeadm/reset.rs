@@ -1,5 +1,5 @@
-//! Returns a machine to its state before the join. This is the only caller of `kubeadm reset`, and
-//! it requires a safety proof from [`guard`].
+//! Returns a machine to its state before the join. Only this module runs `kubeadm reset`, and only
+//! after [`guard`] has verified that a reset is safe.
 
 mod etcd_data;
 mod guard;
@@ -69,9 +69,9 @@ impl Kubeadm {
         (!dir.is_empty() && dir != ETCD_DIR).then(|| format!("{dir}/member"))
     }
 
-    /// Resets the machine if that is provably safe or a user has forced it. Returns text to append
-    /// to the job's message: the location of the etcd data backup, or an empty string if there is
-    /// no backup.
+    /// Resets the machine if that is known to be safe, or if a user has forced the reset. Returns a
+    /// message suffix that says where etcd's data was backed up, or an empty string if there is no
+    /// backup.
     pub(super) async fn undo(
         &self,
         job: &Job,

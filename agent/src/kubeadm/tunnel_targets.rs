@@ -1,6 +1,6 @@
-//! Connects a server's tunnel to the service that it requests, such as the local API server or
-//! etcd. Addresses come only from this machine's files, so that a server cannot use the agent to
-//! reach anything else.
+//! Opens connections to services such as the local API server or etcd on behalf of a Muster server,
+//! which tunnels its requests through the agent. The agent reads the addresses from this machine's
+//! files, so a Muster server cannot use it to reach anything else.
 
 use std::io::Cursor;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -20,11 +20,11 @@ use crate::host::Host;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Kubeadm {
-    /// Opens a connection to `target`.
+    /// Opens a connection to `target` on behalf of a Muster server.
     ///
     /// # Errors
-    /// Returns a description of why the target is unreachable. Servers match the start of the text:
-    /// `NAME is crash-looping` or `NAME is not running`.
+    /// Returns a message that explains why `target` is unreachable. Muster servers recognise
+    /// messages that start with `NAME is crash-looping` or `NAME is not running`.
     pub(crate) async fn connect_tunnel(&self, target: TunnelTarget) -> Result<impl AsyncRead + AsyncWrite, String> {
         let host = self.host.as_ref();
         let (pod, address) = match target {

@@ -22,27 +22,30 @@ const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const MARKER_FILES: [&str; 2] = ["/run/reboot-required", "/run/reboot-needed"];
 /// The list of packages that requested the reboot, on Debian and Ubuntu.
 const PACKAGES: &str = "/run/reboot-required.pkgs";
-/// The rpm database files. The result of `needs-restarting` is cached until one of them changes.
+/// The paths of the rpm database. A change to it invalidates the cached result of
+/// `needs-restarting`.
 const RPM: [&str; 3] = ["/var/lib/rpm/rpmdb.sqlite", "/usr/lib/sysimage/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages"];
 /// Lock files that dpkg and rpm hold while changing packages.
 const LOCKS: [&str; 4] =
     ["/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"];
 /// zypper's process names. zypper runs scripts between rpm calls, without holding rpm's lock.
 const ZYPPER: [&str; 2] = ["zypper", "Zypp-main"];
-/// The file that records the reason if packages still require a reboot right after the machine has
-/// rebooted. The next boot deletes the file.
+/// A file that records why packages still require a reboot even though the machine has just
+/// rebooted. It is deleted at the next boot.
 const STILL_REQUIRED_FILE: &str = "/run/muster/reboot-in-vain";
 
-/// The timeout for each of a reboot job's two waits: for blocking conditions (such as a package
-/// installation) to end, and for the Node to become Ready after the reboot.
+/// How long a reboot job waits for blockers, such as a package installation, to end. The same
+/// timeout applies to the Node becoming Ready after the reboot.
 const WAIT_LIMIT: Duration = Duration::from_secs(10 * 60);
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The timeout for `systemctl reboot` and `needs-restarting`, which take a few seconds.
 const CALL_LIMIT: Duration = Duration::from_secs(20);
-/// How long to wait for the shutdown to stop the agent. The kubelet delays it while Pods terminate.
+/// How long to wait for the machine to shut down after a reboot is requested. The kubelet delays
+/// the shutdown while Pods terminate.
 const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10 * 60);
 
-/// The cached result of `needs-restarting`, with the fingerprint of the rpm database at that time.
+/// The cached result of `needs-restarting`, with a hash that detects later changes to the rpm
+/// database.
 #[derive(Default)]
 pub(crate) struct NeedsRestartingCache(Mutex<Option<(u64, Option<String>)>>);
 
@@ -50,8 +53,10 @@ fn failed(cause: Cause, message: String) -> JobResult {
     JobResult::Failed(Failure::untouched(cause, message))
 }
 
-/// Reboots the machine if its boot ID still equals the job's argument. After the reboot, the agent
-/// resumes the job, sees a new boot ID and waits for the Node to become Ready.
+/// Reboots the machine and waits for its Node to become Ready.
+///
+/// The job's argument is the boot ID from before the reboot. When the agent resumes the job with a
+/// different boot ID, it does not reboot again.
 pub(crate) async fn reboot(
     host: &dyn Host,
     cache: &NeedsRestartingCache,
@@ -165,9 +170,9 @@ pub(crate) fn stamp(host: &dyn Host) -> u64 {
     ))
 }
 
-/// Returns a preflight finding if installed packages require a reboot. If the same reason persisted
-/// through the last reboot, the finding is named `RebootDidNotHelp`, which does not trigger another
-/// automatic reboot.
+/// Returns a preflight finding if installed packages require a reboot. If the previous reboot did
+/// not clear that requirement, the finding is `RebootDidNotHelp`, which triggers no automatic
+/// reboot.
 pub(crate) async fn finding(host: &dyn Host, cache: &NeedsRestartingCache) -> Option<Finding> {
     let why = reason(host, cache).await?;
     let (check, advice) = if host.read(STILL_REQUIRED_FILE).is_ok_and(|noted| noted == why.as_bytes()) {

@@ -36,8 +36,8 @@ use crate::report::{Failure, JobResult, Observations, Progress};
 
 use checkpoint::{KUBELET_FILES, STAGE};
 
-/// The minimum and maximum polling interval. The interval grows the longer a wait lasts, because
-/// many upgrading nodes may be polling the API server at once.
+/// The minimum and maximum interval between polls in an upgrade job. The interval grows during a
+/// long wait, to limit the load on the API server.
 const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
 /// How long an upgrade job retries while the API server or etcd is unavailable, for example because
 /// another control-plane node is restarting.
@@ -190,7 +190,7 @@ impl Upgrade<'_> {
         Ok(done(format!("fetched the binaries and {} images for {}", images.len(), self.target.version)))
     }
 
-    /// Checks the prerequisites of the later upgrade jobs on this machine.
+    /// Checks that this machine meets the prerequisites for an upgrade.
     fn check_machine(&self) -> Result<(), JobResult> {
         let patches = &self.target.patches;
         if !patches.is_empty() && !self.host.exists(patches) {
@@ -269,8 +269,8 @@ impl Upgrade<'_> {
         self.request(request).await?.ok_or_else(missing)
     }
 
-    /// Returns the phases of `kubeadm upgrade apply` or `kubeadm upgrade node` in the installed
-    /// kubeadm.
+    /// Returns the phases that the installed kubeadm supports for `kubeadm upgrade {command}`,
+    /// where `command` is `apply` or `node`.
     async fn phases(&self, command: &str) -> Vec<String> {
         join_phases(&output(self.host, "kubeadm", &["upgrade", command, "--help"]).await)
     }

@@ -11,23 +11,22 @@ pub enum Mode {
     Fresh,
     /// Run only the remaining part of an interrupted job.
     Remainder,
-    /// Abandon an interrupted job: reset the machine if that is safe, and report a failure. The
-    /// join then has to start over, so that a new kubelet never reuses a bootstrap token.
+    /// Abandon an interrupted job: reset the machine if that is safe, and report a failure.
     GiveUp,
 }
 
 /// An event that the state machine processes.
 #[derive(Debug)]
 pub enum Input {
-    /// A stream to a server was opened.
+    /// The agent has connected to a Muster server.
     Attached,
-    /// The stream to the server has ended.
+    /// The agent's connection to a Muster server has ended.
     Detached,
     /// The agent is stopping: running jobs may finish, but no new job starts.
     Stopping,
     /// The server sent the current list of jobs for this machine.
     Instruction(Instruction),
-    /// A server acknowledged the report with this sequence number.
+    /// A Muster server acknowledged the job report with this sequence number.
     Acknowledged(u64),
     /// The agent has decrypted the payload (configuration files and secrets) of the next job.
     Opened {
@@ -45,10 +44,10 @@ pub enum Input {
     Ended(Key, JobResult, u64),
 }
 
-/// A side effect that the state machine asks the session to perform.
+/// A side effect that the agent's state machine asks its caller to perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Write the journal durably before executing the next action.
+    /// Flush the agent's journal of jobs to disk before executing the next action.
     Save,
     /// Inspect the machine to determine how far an interrupted job got.
     Probe {
@@ -60,7 +59,8 @@ pub enum Action {
         /// before inspecting it again.
         again: bool,
     },
-    /// Decrypt this job's payload and pass the result back as an input.
+    /// Decrypt the files and secrets that the server sent with this job, and pass the result to the
+    /// state machine as an [`Input`].
     Open(Key),
     /// Run the job.
     Run {

@@ -23,7 +23,8 @@ pub enum Membership {
     Voter,
     /// The machine is a learner that has not been promoted yet.
     Learner,
-    /// The machine is not an etcd member: it has no local etcd, or another member does not list it.
+    /// The machine is not an etcd member: it has no local etcd, or it is missing from the cluster's
+    /// member list.
     Absent,
     /// The local etcd does not respond, and the machine may be a voter.
     #[default]

@@ -7,8 +7,8 @@ use crate::journal::State;
 use crate::phase::{Action, ActiveJob, Decider};
 use crate::report::{Outcome, Report};
 
-/// The maximum number of resent results that may be unacknowledged at once. The send queue is
-/// bounded, and the journal may hold hundreds of results.
+/// The maximum number of resent job results that may await the server's acknowledgement at once.
+/// The limit prevents a large backlog from overflowing the agent's send queue.
 const REPORTS_IN_FLIGHT_MAX: usize = 64;
 
 impl Decider {
@@ -27,7 +27,8 @@ impl Decider {
         }
     }
 
-    /// Sends the next batch of results that the server has not acknowledged.
+    /// Sends job results that the server has not acknowledged, keeping at most
+    /// [`REPORTS_IN_FLIGHT_MAX`] in flight.
     fn send_pending_results(&mut self, actions: &mut Vec<Action>) {
         let capacity = REPORTS_IN_FLIGHT_MAX.saturating_sub(self.unacknowledged.len());
         let in_flight: BTreeSet<&Key> = self.unacknowledged.values().collect();
@@ -46,8 +47,9 @@ impl Decider {
         busy.into_iter().chain(self.watching.as_ref().map(|(key, _)| key)).chain(&self.copying)
     }
 
-    /// Resends results that a server acknowledged but still lists as not done, which means that a
-    /// server failure lost the report. Each result is resent once per stream.
+    /// Resends job results that a Muster server lost. A result is considered lost if the server
+    /// acknowledged it but still lists the job as unfinished. Each result is resent at most once
+    /// per connection.
     pub(super) fn resend_lost_results(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;

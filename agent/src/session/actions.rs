@@ -1,4 +1,4 @@
-//! Executes the state machine's actions, strictly in order.
+//! Executes the actions that the agent's state machine returns, strictly in order.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::session::Session;
 use crate::session::link::ServerStream;
 use crate::wire;
 
-/// The delay before an interrupted job is probed again.
+/// The delay between inspections of the machine to determine how far an interrupted job got.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Session {

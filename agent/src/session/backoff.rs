@@ -9,11 +9,10 @@ const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
 /// again.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
-/// Returns the delay before connection attempt `tries` (counted from 0). The delay doubles after
-/// each round over all `servers`.
+/// Returns the delay before the next connection attempt, given the number of earlier `tries`. The
+/// delay doubles each time that all `servers` have been tried.
 ///
-/// `share` is a random byte that scales the delay to between 50% and 100%, so that agents do not
-/// all reconnect at once.
+/// `share` is a random byte for jitter. It scales the delay to between 50% and 100%.
 pub(super) fn backoff_delay(tries: u32, servers: usize, share: u8) -> Duration {
     let Some(before) = tries.checked_sub(1) else {
         return Duration::ZERO;

@@ -33,9 +33,8 @@ use crate::wire;
 /// The version of the enrolment protocol.
 const PROTOCOL: u32 = 2;
 
-/// The number of times the agent retries an unresponsive TPM before enrolling without the TPM's
-/// key. Until then it withholds its enrolment token, because a machine that enrols without that key
-/// cannot register the key until its next boot.
+/// The number of times that the agent retries an unresponsive TPM during enrolment. After that, the
+/// agent enrols without registering the TPM's key.
 const TPM_RETRIES_MAX: u32 = 3;
 
 /// Whether an enrolment request waits for a user to approve the machine.
@@ -53,8 +52,7 @@ pub(super) enum EnrolmentOutcome {
     Issued(Box<Identity>),
     /// The machine is waiting for a user's approval.
     Pending,
-    /// The server rejected the enrolment request. The rejection is temporary or caused by the
-    /// enrolment token.
+    /// The server rejected the enrolment request, but a later request may succeed.
     Refused(proto::Refused),
 }
 
@@ -76,8 +74,8 @@ pub(super) struct EnrolmentClient<'a> {
     /// The number of attempts in which the TPM did not respond in time.
     tpm_timeouts: AtomicU32,
     tls: Arc<ClientConfig>,
-    /// A TLS configuration that ignores certificate validity periods. Used only to make a machine
-    /// with a wrong clock visible in the approval queue.
+    /// A TLS configuration that ignores certificate validity periods. It is used only to tell a
+    /// server that this machine's clock is wrong.
     tls_at_any_time: Arc<ClientConfig>,
 }
 
@@ -88,8 +86,8 @@ impl Drop for EnrolmentClient<'_> {
 }
 
 impl<'a> EnrolmentClient<'a> {
-    /// Creates an enrolment client that uses the key of `identity`, or the machine's first key if
-    /// it has never enrolled. `token` is the enrolment token, if any.
+    /// Creates an enrolment client. `identity` is the machine's identity from an earlier enrolment,
+    /// whose key is reused. `token` is the enrolment token, if any.
     pub(super) fn new(agent: &'a Agent, identity: Option<&Identity>, token: Option<Token>) -> Result<Self, Error> {
         let removed = identity.into_iter().flat_map(|identity| &identity.removed_servers).map(ToString::to_string);
         // If the fleet has rotated its root, the configured pin is out of date: use the stored one.
@@ -177,8 +175,9 @@ impl<'a> EnrolmentClient<'a> {
         }
     }
 
-    /// Drops a rejected token, so that the machine retries without it and appears in the approval
-    /// queue.
+    /// Discards the enrolment token if the server rejected it, so that the next request asks for
+    /// manual approval. If only the node name was taken, keeps the token and sends one request
+    /// without it.
     async fn after_refusal(&mut self, refused: &proto::Refused, at: usize) {
         let waits_for_name = refused.reason() == Reason::NameTaken;
         let Some(token) = self.token.take_if(|_| is_token_rejection(refused) || waits_for_name) else { return };
@@ -219,9 +218,11 @@ impl<'a> EnrolmentClient<'a> {
         }
     }
 
-    /// Asks `server` to list this machine as pending approval, so that a user can see that the
-    /// machine's clock is wrong. The wrong clock makes every certificate appear invalid, so the
-    /// server is not trusted: the agent does not use its token or accept a certificate.
+    /// Reports this machine's wrong date (`day`) to `server`, which shows it to users in the list
+    /// of machines that await approval.
+    ///
+    /// The agent cannot check whether the server's certificate has expired, so it neither uses its
+    /// enrolment token nor accepts a certificate.
     async fn report_wrong_clock(&self, server: &ServerUrl, day: String) -> Result<EnrolmentOutcome, LinkError> {
         let channel = client::connect_server(server, Arc::clone(&self.tls_at_any_time)).await?;
         self.run_exchange(channel, WaitPolicy::None, Some(day)).await.map(|_| EnrolmentOutcome::Pending)
@@ -323,8 +324,9 @@ impl<'a> EnrolmentClient<'a> {
         }
     }
 
-    /// Checks a certificate before it is stored: it must be for this machine's key, from the fleet
-    /// that sent the challenge, and under the pinned root.
+    /// Validates a newly issued certificate and returns the machine's new identity. The certificate
+    /// must match this machine's key. The response must name the fleet `challenged_fleet` and
+    /// include the trusted root CA.
     fn accept(&self, issued: proto::Issued, challenged_fleet: &str) -> Result<Identity, LinkError> {
         if issued.fleet != challenged_fleet {
             return Err(protocol_error("the certificate and the challenge are from different fleets"));
@@ -353,7 +355,7 @@ impl<'a> EnrolmentClient<'a> {
     }
 }
 
-/// Checks whether the token caused the rejection, so that a request without it may succeed.
+/// Returns whether a server rejected an enrolment request because of its enrolment token.
 fn is_token_rejection(refused: &proto::Refused) -> bool {
     matches!(
         refused.reason(),

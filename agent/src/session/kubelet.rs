@@ -1,5 +1,5 @@
-//! Monitors a joined machine: its kubelet, its control plane, and changes to its binaries and
-//! kubeadm's files. A new preflight report is sent only when something has changed.
+//! Monitors a joined machine's kubelet, control plane Pods, Kubernetes binaries and kubeadm files.
+//! When any of them changes, the agent sends a new preflight report.
 
 use std::time::Duration;
 
@@ -8,9 +8,8 @@ use tokio::time::Instant;
 use super::{Event, Session};
 use crate::preflight::{KUBELET_DOWN, Preflight};
 
-/// The minimum interval between checks of the kubelet's status and of changes to Kubernetes
-/// binaries and kubeadm's files. It is slightly shorter than an idle agent's timer interval, so
-/// that a check runs each time the timer fires.
+/// The minimum interval between checks of the kubelet, the Kubernetes binaries and kubeadm's files.
+/// It is slightly shorter than an idle agent's 5-second tick, so that every tick runs a check.
 const CHECK_INTERVAL: Duration = Duration::from_secs(4);
 /// The minimum interval between control plane checks, which read about a dozen files and the
 /// process list.
@@ -24,7 +23,8 @@ pub(super) struct KubeletWatch {
     was_down: bool,
     control_plane_at: Option<Instant>,
     stamp: u64,
-    /// The hash of the monitored files at the time of the last report.
+    /// The hash of the Kubernetes binaries and kubeadm's files when a change to them was last
+    /// reported.
     reported: u64,
 }
 
@@ -61,8 +61,8 @@ impl Session {
         }
     }
 
-    /// Replaces the versions in `report` with the previously reported ones while kubeadm is
-    /// running, and schedules another report. This avoids reporting a partial upgrade.
+    /// Hides a partial upgrade from the server. While kubeadm is running, returns `report` with the
+    /// previously reported Kubernetes versions, and schedules another report.
     pub(super) fn mask_partial_upgrade(&mut self, report: Preflight) -> Preflight {
         if !(report.joined && self.agent.executor.is_kubeadm_running()) {
             return report;

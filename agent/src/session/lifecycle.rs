@@ -1,5 +1,5 @@
-//! The agent's lifecycle: it enrols, runs a session, and enrols again if the fleet no longer
-//! recognises its node.
+//! The agent's lifecycle. The agent enrols, then connects to a server to receive jobs. It enrols
+//! again if the servers no longer recognise its node ID.
 
 use std::sync::Arc;
 

@@ -39,30 +39,31 @@ use crate::url::ServerUrl;
 use crate::wire;
 use server_order::{ServerOrder, node_urls};
 
-/// The capacity of the send queue. If it fills up, the stream is closed and reports are resent on
-/// the next one.
+/// The maximum number of messages queued for sending to a server. If the queue fills up, the agent
+/// reconnects and resends its job reports.
 const SEND_QUEUE_CAPACITY: usize = 256;
 
-/// The timeout for a connected server to accept the stream.
+/// How long the agent waits, after connecting, for a server to accept its gRPC stream.
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The number of consecutive certificate rejections after which the machine enrols again with its
-/// key. The certificate has probably expired, or the fleet was restored under a new ID.
+/// The number of consecutive times that servers may reject the agent's certificate before the agent
+/// enrols again to get a new one.
 const REJECTIONS_MAX: u32 = 3;
 
-/// The number of times the agent tries every known server address without success before it enrols
-/// again to get the current addresses.
+/// The number of failed passes through all known server addresses after which the agent enrols
+/// again. Enrolment returns the current addresses.
 const ROUNDS_MAX: usize = 3;
 
 /// The extra backoff after another agent with the same node identity has replaced this agent's
 /// stream. Without the delay, the 2 agents would keep displacing each other.
 const TAKEOVER_BACKOFF: Duration = Duration::from_secs(5);
 
-/// The server's limits on lines per message and bytes per line.
+/// The maximum number of job output lines that a server accepts in one message.
 const LINES_PER_MESSAGE: usize = 100;
 const LINE_BYTES_MAX: usize = 1024;
 
-/// The number of most recent output lines buffered while disconnected.
+/// The maximum number of job output lines that the agent buffers while disconnected. The most
+/// recent lines are kept.
 const BUFFERED_LINES_MAX: usize = 400;
 
 /// A message received from the server.
@@ -78,7 +79,7 @@ pub(super) struct ServerStream {
     pub(super) server: ServerUrl,
     /// The server's ID.
     pub(super) number: String,
-    /// The successor of the currently trusted root CA, if the server presented one.
+    /// The fleet's new root CA certificate, if the server presented one during a CA rotation.
     pub(super) next_root: Option<CertificateDer<'static>>,
     pub(super) channel: Channel,
     outgoing: mpsc::Sender<proto::AgentMessage>,
@@ -153,8 +154,8 @@ impl Lines {
         self.waiting.push_back((key, clip(&line, LINE_BYTES_MAX)));
     }
 
-    /// Sends the buffered lines. Delivery is best effort: lines that do not fit into the queue are
-    /// dropped.
+    /// Sends the buffered job output lines to the server. Lines are dropped if the send queue of
+    /// `link` is full.
     pub(super) fn send(&mut self, link: &ServerStream) {
         while let Some((key, line)) = self.waiting.pop_front() {
             let mut lines = vec![line];
@@ -172,10 +173,11 @@ impl Lines {
 
 /// The result of a connection attempt.
 pub(super) struct Dialled {
-    /// The stream, and the preflight report that was sent over it.
+    /// The newly opened stream to a server and the preflight report sent over it, or the connection
+    /// error.
     pub(super) link: Result<(ServerStream, Preflight), LinkError>,
-    /// The new identity, if the machine enrolled again. It is set even if the connection then
-    /// failed.
+    /// The machine's new identity, if it enrolled again before connecting. It is set even if the
+    /// connection then failed.
     pub(super) identity: Option<Identity>,
 }
 
@@ -292,8 +294,7 @@ impl Dial {
     }
 
     /// Enrols again with the machine's existing key, to get a valid certificate and the current
-    /// server addresses. This succeeds only if the fleet still recognises the machine as the same
-    /// node.
+    /// server addresses. This succeeds only if the servers still recognise the machine's node ID.
     async fn re_enrol(&self) -> Result<Result<Identity, LinkError>, Error> {
         tracing::info!("asking an enrolment listener for a certificate and the current server addresses");
         let applicant = EnrolmentClient::new(&self.agent, Some(&self.identity), None)?;

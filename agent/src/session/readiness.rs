@@ -1,5 +1,5 @@
-//! Checks the readiness of a control plane's etcd and API server. The check also runs during joins
-//! and other jobs, because those hang when etcd loses its quorum.
+//! Checks the readiness of etcd and the API server on a control-plane node. The checks continue
+//! while a job runs, because a job can hang when etcd loses quorum.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use super::{Event, Session};
 use crate::clock::unix_ms;
 use crate::preflight::Preflight;
 
-/// The minimum interval between checks while they pass.
+/// The minimum interval between readiness checks while etcd and the API server are ready.
 const INTERVAL: Duration = Duration::from_secs(9);
-/// The minimum interval between checks after a failure.
+/// The minimum interval between readiness checks after one has failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(4);
 
 /// The state of the periodic readiness checks of the local etcd and API server.
@@ -23,7 +23,8 @@ pub(super) struct Readiness {
     /// agent's shutdown.
     check: Option<AbortOnDropHandle<()>>,
     failed_last: Vec<String>,
-    /// The Pods that failed two checks in a row. One failure may be a restart or an election.
+    /// The static Pods that failed two readiness checks in a row. A single failure is ignored,
+    /// because a restart or an etcd leader election can cause it.
     pub(super) unready: Vec<String>,
 }
 
@@ -35,7 +36,8 @@ impl Readiness {
 }
 
 impl Session {
-    /// Starts a check if one is due and none is running.
+    /// Starts a readiness check of the local etcd and API server, if one is due and none is
+    /// running.
     pub(super) fn check_readiness(&mut self, now: Instant) {
         let Readiness { started, check, failed_last, .. } = &mut self.readiness;
         let interval = if failed_last.is_empty() { INTERVAL } else { RETRY_INTERVAL };

@@ -18,7 +18,7 @@ use crate::session::backoff::random_byte;
 use crate::session::lifecycle::Agent;
 use crate::session::link::ServerStream;
 
-/// The time of the next renewal.
+/// The schedule for renewing the agent's certificate.
 pub(super) struct Schedule {
     at_ms: u64,
     expires_ms: u64,
@@ -99,9 +99,11 @@ pub(super) fn begin(
     tasks.spawn(work.in_current_span());
 }
 
-/// Requests a new agent certificate for a new key. Keys are numbered sequentially, so a retry after
-/// a crash presents the same key. If `may_make` is set, a machine without a TPM may also create a
-/// key in its firmware, which identifies the machine across reboots.
+/// Generates a new key and requests an agent certificate for it. A retry after a crash reuses that
+/// key.
+///
+/// If `may_make` is set, a machine without a TPM may also store a device key in its firmware. A
+/// device key identifies the machine across reboots.
 async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Identity) -> Result<Identity, String> {
     let (keyring, number) = (&agent.keyring, identity.key + 1);
     let key = keyring.key(number).map_err(|error| error.to_string())?;

@@ -1,5 +1,5 @@
-//! Reports the last seen Raft log position and the local time, which servers use to detect a
-//! rollback of their data or a clock jump.
+//! Helps servers detect a rollback of their data or a jump of their clock. For this, the agent
+//! reports the last Raft log position that it received, and its local time.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,9 +10,8 @@ use super::Session;
 
 const POSITION_FILE: &str = "log-position";
 
-/// The minimum interval between reports of this machine's time. Servers accept a jump of their own
-/// clock after 10 seconds, so a report must arrive sooner. This interval is short enough for an
-/// idle agent to report on every 5-second tick.
+/// The minimum interval at which the agent reports its time to a server. A server uses these
+/// reports to detect a jump of its own clock, and waits only 10 seconds for one.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Reads the last log position received from a server. Returns an empty vector if there is none.

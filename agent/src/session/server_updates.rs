@@ -1,5 +1,5 @@
-//! Persists the configuration that servers send: their addresses, the removed servers and the
-//! preflight requirements.
+//! Stores the configuration that the agent receives from servers: server addresses, the IDs of
+//! removed servers and the preflight check settings.
 
 use tokio::time::Instant;
 
@@ -10,8 +10,8 @@ use crate::instruction::Instruction;
 use crate::preflight::{self, Requirements};
 
 impl Session {
-    /// Applies the preflight requirements sent by the server if they have changed, and schedules
-    /// the checks to run immediately.
+    /// Applies the preflight check settings in the server's message `next`. If they have changed,
+    /// schedules the preflight checks to run immediately.
     pub(super) fn update_requirements(&mut self, next: &Instruction) {
         let last = self.phase.instruction();
         if last.is_some_and(|last| next.requirements.is_none() || last.requirements == next.requirements) {
@@ -32,9 +32,10 @@ impl Session {
         self.clocks.preflight_at = Instant::now();
     }
 
-    /// Schedules an immediate certificate renewal when the server first asks the machine to create
-    /// a device key (which identifies it across reboots) in its firmware. The renewal request
-    /// registers that key for the node.
+    /// Records whether the server wants this machine to store a device key in its firmware. A
+    /// device key identifies the machine across reboots.
+    ///
+    /// A new request triggers a certificate renewal, which creates and registers the key.
     pub(super) fn update_firmware_key_request(&mut self, is_wanted: bool) {
         let was_wanted = std::mem::replace(&mut self.wants_firmware_key, is_wanted);
         if is_wanted && !was_wanted && self.agent.settings.device_key.variables.is_some() {

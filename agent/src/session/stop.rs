@@ -23,8 +23,7 @@ const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 /// no new job.
 pub(super) struct Stopping {
     started_at: Instant,
-    /// The time at which the running job is cancelled. The next run resumes the job from its
-    /// journal entry.
+    /// The time at which the running job is cancelled. The agent resumes the job after a restart.
     cancel_at: Instant,
 }
 
@@ -43,9 +42,9 @@ impl Session {
         Ok(())
     }
 
-    /// Returns whether a requested shutdown can complete, because the agent is idle or the running
+    /// Returns whether a stopping agent may exit now. It may exit once it is idle or the running
     /// job's grace period has ended. The grace period is extended while kubeadm or a package
-    /// manager runs, so that the job can report its result.
+    /// manager runs.
     pub(super) fn may_exit(&mut self) -> bool {
         let Some(Stopping { started_at, cancel_at }) = &mut self.stopping else { return false };
         let now = Instant::now();

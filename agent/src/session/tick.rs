@@ -1,5 +1,5 @@
-//! Periodic work: sending output lines, repeating the preflight checks, renewing the certificate,
-//! and timeouts.
+//! The agent's periodic work: sending job output, repeating the preflight checks, renewing its
+//! certificate and enforcing timeouts.
 
 use std::time::Duration;
 

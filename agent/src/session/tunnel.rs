@@ -1,6 +1,6 @@
-//! Lets the connected server open tunnels to services on this machine. The agent keeps one idle
-//! `Tunnel` gRPC call open, and connects it to a service when the server requests one. This is
-//! independent of jobs, so it also works during an upgrade.
+//! Tunnels, through which a server reaches services on this machine, such as etcd. The agent keeps
+//! one idle `Tunnel` gRPC call open. When the server requests a service, the agent relays a TCP
+//! connection to that service over the call.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,19 +26,20 @@ use crate::executor::Executor;
 use crate::kubeadm::Kubeadm;
 use crate::url::ServerUrl;
 
-/// The maximum number of tunnels in use. At this limit the agent opens no further idle `Tunnel`
-/// call, because rejecting a request would look to the server like an outage of the target service.
+/// The maximum number of connections that servers may tunnel through this agent at once. At this
+/// limit, the agent offers no new tunnel until one closes.
 const TUNNELS_MAX: usize = 32;
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// The maximum number of connection attempts to reach one specific server behind a load balancer or
 /// shared DNS name, before backing off.
 const DIALS_MAX: usize = 8;
 
-/// The tunnels of a session. Dropping it ends them all.
+/// The tunnels through which servers reach services on this machine. Dropping this value closes
+/// them all.
 pub(super) struct Tunnels {
     offering: Option<AbortOnDropHandle<()>>,
     permits: Arc<Semaphore>,
-    /// The cancellation tokens of the tunnels in use, by server ID.
+    /// The cancellation token that closes all of a server's tunnels, by server ID.
     stops: BTreeMap<String, CancellationToken>,
 }
 
@@ -49,8 +50,7 @@ impl Default for Tunnels {
 }
 
 impl Tunnels {
-    /// Ends the idle `Tunnel` call, so that the server can open no new tunnel. Tunnels in use
-    /// continue.
+    /// Stops the server from opening new tunnels to this machine. Open tunnels are not affected.
     pub(super) fn withdraw(&mut self) {
         self.offering = None;
     }
@@ -142,9 +142,8 @@ impl Offer {
         Ok((channel, tunnel, target))
     }
 
-    /// Opens a new connection to the server that holds this agent's main stream, because the leader
-    /// looks for the agent's tunnels only there. Behind a load balancer or a shared DNS name, the
-    /// same address may lead to a different server.
+    /// Opens a second connection to the server that this agent is already connected to. Retries if
+    /// a load balancer or a shared DNS name leads to a different server.
     async fn connect_to_attached(&self) -> Result<Channel, LinkError> {
         for _ in 0..DIALS_MAX {
             let (channel, certificates) = client::connect_and_identify(&self.server, self.config.clone()).await?;

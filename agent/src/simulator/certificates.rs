@@ -1,5 +1,4 @@
-//! The certificates of a simulated control plane. Only their expiry dates are modelled, using the
-//! machine's own clock.
+//! The certificates of a simulated control-plane node. Only their expiry dates are modelled.
 
 use muster_cluster::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS, RenewalSettings};
 use muster_common::files;
@@ -12,12 +11,12 @@ use crate::kubeadm::Cause;
 use crate::preflight::ControlPlane;
 use crate::report::Failure;
 
-/// A subset of the certificates of a real control plane.
+/// The names of the simulated certificates, a subset of those on a real control-plane node.
 const NAMES: [&str; 3] = ["apiserver.crt", "etcd/peer.crt", "admin.conf"];
 
 impl Simulator {
-    /// Returns the status of the simulated control plane. Like a real one, its API server stops
-    /// when a certificate expires.
+    /// Returns the certificates and stopped Pods of a simulated control-plane node. Its API server
+    /// counts as stopped once a certificate has expired.
     pub(crate) fn control_plane(&self) -> ControlPlane {
         let stored = self.options.certificates.as_ref().and_then(|file| std::fs::read(file).ok());
         let certificates: Vec<CertificateValidity> =

@@ -10,8 +10,7 @@ const META: u16 = 4;
 const FREE_LIST: u16 = 16;
 const TEXT: &[u8] = b"simulated: this snapshot is made up, and restores nothing";
 
-/// Builds a minimal snapshot at `revision`: 2 meta pages, an empty free list, the root page and the
-/// SHA-256.
+/// Builds a minimal etcd snapshot at `revision`: a 4-page bbolt database, followed by its SHA-256.
 pub(crate) fn database(revision: u64) -> Vec<u8> {
     let key = [revision.to_be_bytes().as_slice(), b"_", &[0; 8]].concat();
     let bucket = [vec![0; HEADER], leaf(0, 0, &key, TEXT)].concat();

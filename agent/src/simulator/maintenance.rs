@@ -30,8 +30,8 @@ impl Simulator {
         stored.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
     }
 
-    /// Returns the injected faults to report to the server, as space-separated keywords. The
-    /// `OldEtcd=` keyword is omitted once an `upgrade-etcd` job has run.
+    /// Returns the faults injected into this simulated machine, as space-separated keywords.
+    /// `OldEtcd=`, which simulates an outdated etcd, is omitted after etcd has been upgraded.
     pub(crate) fn reported_faults(&self) -> String {
         let faults = self.faults().unwrap_or_default();
         let applies = |word: &&str| !(word.starts_with("OldEtcd=") && self.versions().has_new_etcd);

@@ -7,12 +7,10 @@ pub fn archive(server: &str, architecture: &str) -> String {
     format!("{server}/boot/current/{architecture}.cpio.gz")
 }
 
-/// Returns an iPXE script that boots the `kernel` URL with the space-separated initrd URLs in
-/// `images`. The script loads the agent from the first of `servers` that has it.
+/// Returns an iPXE script that boots a machine with the Muster agent.
 ///
-/// The script names each initrd in an `initrd=` argument, which Linux's EFI stub needs. These
-/// arguments are harmless on BIOS machines and where iPXE passes all files automatically. `netX` is
-/// the network device that the machine booted from.
+/// `kernel` is the kernel's URL, and `arguments` is added to its command line. `images` holds
+/// space-separated initrd URLs. The agent is downloaded from the first of `servers` that has it.
 pub fn ipxe(kernel: &str, images: &str, arguments: &str, servers: &[String]) -> String {
     let archives = servers.iter().map(|server| format!("initrd --name muster {}", archive(server, "${buildarch}")));
     let name = |at: usize| if at == 0 { "image".to_owned() } else { format!("image{}", at + 1) };

@@ -7,9 +7,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Atomically replaces the file at `path` with `content`. Writes a temporary file in the same
-/// directory, fsyncs it, renames it and fsyncs the directory. When run as root, the file keeps its
-/// previous owner, and a new file gets the directory's owner.
+/// Atomically and durably replaces the file at `path` with `content`.
+///
+/// If the process runs as root, an existing file keeps its owner, and a new file gets the owner of
+/// its directory.
 ///
 /// # Errors
 /// Returns any I/O error. The file is never left partially written.
@@ -81,8 +82,8 @@ pub fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Returns the temporary path for `path`. It is a hidden file, so that directory scanners such as
-/// the kubelet's manifest watcher ignore it.
+/// Returns the path of the temporary file used to replace `path` atomically. The file is hidden, so
+/// that the kubelet does not read it as a static Pod manifest.
 fn temporary_for(path: &Path) -> PathBuf {
     path.with_file_name(format!(".{}.new", path.file_name().unwrap_or_default().to_string_lossy()))
 }

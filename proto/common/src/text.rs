@@ -1,6 +1,6 @@
-//! Normalises text that users write or paste. Editors, shells, chat clients and web pages can
-//! introduce invisible or look-alike characters. File contents are cleaned. Command-line arguments
-//! are used unchanged, and a suspicious character is reported if the command fails.
+//! Handles invisible and look-alike characters in text that users write or paste. Such characters
+//! are removed or replaced in file contents. In command-line arguments they are only reported, and
+//! only if the command fails.
 
 use std::ffi::OsString;
 
@@ -34,9 +34,8 @@ pub fn read(bytes: &[u8]) -> String {
     clean(&zeroize::Zeroizing::new(decode(bytes)))
 }
 
-/// Replaces look-alike spaces, hyphens and CRLF with their ASCII forms, and removes invisible
-/// characters. Curly quotes are replaced on lines that have no ASCII quotes. Line numbers are
-/// preserved.
+/// Removes invisible characters, converts CRLF to LF, and replaces look-alike spaces and hyphens
+/// with ASCII ones. Also replaces curly quotes, except on lines that contain ASCII quotes.
 #[must_use]
 pub fn clean(text: &str) -> String {
     let mut cleaned = String::with_capacity(text.len());
@@ -59,8 +58,8 @@ pub fn clean(text: &str) -> String {
     cleaned
 }
 
-/// Cleans a single value from an environment variable or file, and strips surrounding whitespace
-/// and quotes. Docker's `--env-file` does not remove quotes.
+/// Applies [`clean`] to a single value, and strips surrounding whitespace and quotes. Quotes are
+/// stripped because Docker's `--env-file` leaves them in environment variables.
 #[must_use]
 pub fn value(text: &str) -> String {
     zeroize::Zeroizing::new(clean(text)).trim().trim_matches(['"', '\'']).to_owned()

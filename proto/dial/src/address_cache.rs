@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::Fault;
 
-/// How long a failed or unusable address is tried only after the host's other addresses. RFC 6555
+/// How long an IP address stays at the end of a host's connection order after it fails. RFC 6555
 /// recommends 10 minutes.
 const PENALTY_DURATION: Duration = Duration::from_secs(600);
 /// The maximum number of `HOST:PORT` entries in the cache. A server needs one for each Raft peer
@@ -28,12 +28,12 @@ struct Name {
     addresses: Vec<SocketAddr>,
     /// The address of the most recent connection.
     used: Option<SocketAddr>,
-    /// The deprioritised addresses, each with the reason and start time.
+    /// The addresses to try last, each with the reason and the time at which it was deprioritised.
     penalties: BTreeMap<SocketAddr, (PenaltyReason, Instant)>,
 }
 
-/// The reason why an address is tried after the host's other addresses. Addresses with an earlier
-/// variant are tried before those with a later one.
+/// The reason why an IP address is tried after a host's other addresses. `Skipped` addresses are
+/// tried before `Failed` ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum PenaltyReason {
     Skipped,
@@ -67,7 +67,8 @@ fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     interleaved.flatten().copied().collect()
 }
 
-/// Returns the cached addresses, or an empty list if the name never resolved.
+/// Returns the cached IP addresses of `authority` (`HOST:PORT`), or an empty list if there are
+/// none.
 pub(crate) fn addresses(authority: &str) -> Vec<SocketAddr> {
     NAMES.lock().get(authority).map(|name| name.addresses.clone()).unwrap_or_default()
 }
@@ -80,9 +81,10 @@ pub(crate) fn in_order(authority: &str, mut addresses: Vec<SocketAddr>) -> Vec<S
     addresses
 }
 
-/// Records that connecting to `authority` succeeded at the address `used` and failed at those in
-/// `faults`. Returns the addresses that were not already marked as failed. If `used` is `None`,
-/// marks no address as failed.
+/// Records the result of connecting to `authority`. `used` is the address that worked, and `faults`
+/// lists those that failed. Returns the addresses that are newly marked as failed.
+///
+/// If no address worked, none is marked, because there is no better address to prefer.
 pub(crate) fn note(authority: &str, used: Option<SocketAddr>, faults: &[(SocketAddr, Fault)]) -> Vec<SocketAddr> {
     let mut names = NAMES.lock();
     let Some(name) = names.get_mut(authority) else { return Vec::new() };
@@ -97,8 +99,8 @@ pub(crate) fn note(authority: &str, used: Option<SocketAddr>, faults: &[(SocketA
     faults.iter().map(|(address, _)| *address).filter(is_new_failure).collect()
 }
 
-/// Deprioritises the address last used for `HOST:PORT`. Call this when the connection succeeded but
-/// the server was unusable. The next attempt prefers the other addresses, unless they have failed.
+/// Makes later connections to `authority` (`HOST:PORT`) prefer other IP addresses to the one used
+/// last. Call this when a connection succeeded but the server was unusable.
 pub fn deprioritise_last_address(authority: &str) {
     if let Some(name) = NAMES.lock().get_mut(authority)
         && let Some(used) = name.used.take()

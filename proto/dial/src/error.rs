@@ -109,13 +109,14 @@ impl fmt::Display for Fault {
     }
 }
 
-/// The error returned when no address of a host could be used. The message omits the host name,
-/// which the caller should prepend. The error's source is the first [`Fault::Tls`].
+/// The error returned when connecting fails at every address of a host. The message omits the host
+/// name, so the caller should prepend it.
 #[derive(Debug)]
 pub struct Error {
     /// Whether the target was a DNS name instead of an IP address.
     pub(crate) is_name: bool,
-    /// The DNS error, if resolution failed. Any `faults` then refer to previously cached addresses.
+    /// The DNS error, if name resolution failed. In that case, only previously cached addresses
+    /// were tried.
     pub unresolved: Option<String>,
     /// The failure at each address, in the order of the attempts.
     pub faults: Vec<(SocketAddr, Fault)>,

@@ -32,8 +32,8 @@ enum Step<S> {
 pub(crate) struct Race<'a, S> {
     addresses: Vec<SocketAddr>,
     handshake: Handshake<'a, S>,
-    /// One entry per started connection attempt: its address, and the error to report unless the
-    /// attempt succeeds.
+    /// The address of each connection attempt started so far, and the error to report if that
+    /// attempt does not succeed.
     faults: Vec<(SocketAddr, Fault)>,
     running: FuturesUnordered<BoxFuture<'a, (usize, Step<S>)>>,
 }
@@ -43,8 +43,9 @@ impl<'a, S: Send + 'a> Race<'a, S> {
         Self { addresses, handshake, faults: Vec::new(), running: FuturesUnordered::new() }
     }
 
-    /// Returns the first successful connection, and the faults of the addresses that were tried
-    /// earlier. If no connection succeeds, returns the faults of all addresses.
+    /// Tries the addresses until one connects or `deadline` passes. Returns the connection, if any,
+    /// and an error for each address that was tried before the successful one. If none connects,
+    /// every address has an error.
     pub(crate) async fn run(mut self, deadline: Instant) -> (Option<(SocketAddr, S)>, Vec<(SocketAddr, Fault)>) {
         let mut next = Instant::now();
         loop {

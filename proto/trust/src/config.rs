@@ -12,8 +12,8 @@ use rustls::{CipherSuite, ClientConfig, ServerConfig};
 use crate::identity::{IdentityCell, IdentityError, TlsIdentity};
 use crate::verify::{Anchor, CallerVerifier, ServerVerifier};
 
-/// The ALPN protocol of the HTTPS listeners for browsers and kubeadm. Agents and the CLI never
-/// accept this protocol, so their connections cannot be redirected to those listeners.
+/// The ALPN protocol ID of HTTP/1.1, used by the HTTPS listeners for browsers and kubeadm. Agents
+/// and the CLI accept only HTTP/2, so they cannot be redirected to those listeners.
 pub const ALPN_HTTP1: &[u8] = b"http/1.1";
 
 /// The ALPN protocol of Muster's gRPC listeners.
@@ -29,12 +29,12 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(provider)
 }
 
-/// Builds the TLS configuration for connecting to a server of the fleet that `anchor` identifies.
-/// If `fleet` is given, the server must have that fleet ID. Without a `client` certificate, only
-/// the enrolment listener accepts the connection.
+/// Builds the TLS configuration for connecting to a Muster server. The server's certificate must
+/// chain to `anchor`, and must have the fleet ID `fleet` if one is given. `client` is the client
+/// certificate, which every listener except the enrolment listener requires.
 ///
 /// # Errors
-/// Fails if the client's key does not match its certificate, or the certificate has no identity.
+/// Fails if the client's key does not match its certificate, or the certificate has no SPIFFE ID.
 pub fn client_config(
     anchor: Anchor,
     fleet: Option<&str>,
@@ -72,12 +72,11 @@ pub fn client_config_with(
     Ok(config)
 }
 
-/// Builds the TLS configuration for a listener that presents `identity`, whose chain must include
-/// the fleet root. `client_auth` verifies client certificates. Without it, anyone may connect, as
-/// enrolment requires.
+/// Builds the TLS configuration for a listener that presents `identity`. The chain in `identity`
+/// must include the fleet's root CA. If `client_auth` is `None`, clients need no certificate.
 ///
 /// # Errors
-/// Fails if the key does not match the certificate, or the certificate has no identity.
+/// Fails if the key does not match the certificate, or the certificate has no SPIFFE ID.
 pub fn server_config(
     identity: TlsIdentity,
     client_auth: Option<CallerVerifier>,
@@ -116,8 +115,8 @@ pub fn https_config(certificate: Arc<dyn ResolvesServerCert>) -> Result<ServerCo
     Ok(sessionless(builder.with_no_client_auth().with_cert_resolver(certificate), ALPN_HTTP1))
 }
 
-/// Sets the ALPN protocol and disables resumption, because a resumed session would outlive its
-/// certificate.
+/// Sets the ALPN protocol and disables TLS session resumption. Resumption could let a client
+/// reconnect after its certificate has expired.
 fn sessionless(mut config: ServerConfig, protocol: &[u8]) -> ServerConfig {
     config.alpn_protocols = vec![protocol.to_vec()];
     config.session_storage = Arc::new(NoServerSessionStorage {});

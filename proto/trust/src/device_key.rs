@@ -1,8 +1,8 @@
-//! Signatures made with a machine's device key. The device key is stored in a TPM or in firmware
-//! variables, so it survives power loss and can certify the machine's volatile keys
-//! (docs/decisions/0019-readmit-workers-by-device-key.md).
+//! Signatures made with a machine's device key, which is stored in a TPM or in firmware variables.
+//! A diskless machine loses its other keys when it reboots, and uses the device key to prove that
+//! it is the same machine (docs/decisions/0019-readmit-workers-by-device-key.md).
 //!
-//! The signed bytes are `"muster/device-key/v1\0"` followed by the parts of a [`Subject`], each
+//! The signed bytes are `"muster/device-key/v1\0"` followed by the fields of a [`Subject`], each
 //! prefixed with its length as 8 big-endian bytes.
 
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED, UnparsedPublicKey};
@@ -23,18 +23,18 @@ pub enum Subject<'a> {
     Enrolment {
         /// The fleet ID.
         fleet: &'a str,
-        /// The nonce of the enrolment stream.
+        /// The random challenge that the server sent for this enrolment.
         nonce: &'a [u8],
-        /// The DER-encoded PKCS#10 request for the machine's TLS client certificate.
+        /// The DER-encoded CSR for the machine's TLS client certificate.
         csr: &'a [u8],
-        /// The HPKE public key.
+        /// The HPKE public key with which servers encrypt secrets for the machine.
         sealing_key: &'a [u8],
     },
     /// The data signed at certificate renewal, which ties the node's new TLS key to its device key.
     Renewal {
         /// The current DER certificate, which identifies the fleet and the node.
         certificate: &'a [u8],
-        /// The DER-encoded PKCS#10 request for the new key.
+        /// The DER-encoded CSR for the node's new TLS key.
         csr: &'a [u8],
     },
 }
@@ -75,12 +75,11 @@ impl DeviceKeyProof {
         Pin::from_spki(&[&P256_SPKI_PREFIX[..P256_SPKI_PREFIX.len() - 1], &self.public_key].concat())
     }
 
-    /// Verifies the signature and returns the key's fingerprint.
+    /// Verifies the device key's signature over `subject`, and returns the key's fingerprint.
     ///
     /// # Errors
-    /// Returns [`StatementError::PublicKey`] if the point is not uncompressed, which ensures that
-    /// each key has one fingerprint. Returns [`StatementError::Signature`] if the signature is
-    /// invalid.
+    /// Returns [`StatementError::PublicKey`] unless the public key is an uncompressed P-256 point.
+    /// Returns [`StatementError::Signature`] if the signature is invalid.
     pub fn verify(&self, subject: Subject<'_>) -> Result<Pin, StatementError> {
         if self.public_key.len() != POINT_BYTES || self.public_key.first() != P256_SPKI_PREFIX.last() {
             return Err(StatementError::PublicKey);

@@ -78,7 +78,7 @@ impl IdentityCell {
         Ok(())
     }
 
-    /// Returns the current identity and its validity period.
+    /// Returns the SPIFFE ID, fingerprints and validity period of the current certificate.
     pub fn peer(&self) -> Peer {
         self.current.read().unwrap_or_else(PoisonError::into_inner).peer.clone()
     }

@@ -11,7 +11,8 @@ use rustls::crypto::aws_lc_rs::hpke::DH_KEM_X25519_HKDF_SHA256_AES_256 as SUITE;
 use rustls::crypto::hpke::{EncapsulatedSecret, Hpke, HpkePrivateKey, HpkePublicKey};
 use zeroize::Zeroizing;
 
-/// The domain separator, which keeps these ciphertexts apart from other uses of the same keys.
+/// The HPKE domain separator for secrets encrypted to a machine. It prevents a ciphertext from
+/// being decrypted for another purpose.
 const DOMAIN: &[u8] = b"muster/seal-to-node/v1\0";
 
 /// The X25519 public key with which servers encrypt secrets for one machine.

@@ -22,8 +22,8 @@ use zeroize::Zeroizing;
 use crate::pin::Pin;
 use crate::sealing::{self, SealedToNode, SealingPrivateKey, SealingPublicKey};
 
-/// The plaintext size of an uploaded chunk, in bytes. Only the last chunk is shorter. Servers accept
-/// messages of up to 256 KiB from agents.
+/// The plaintext size of each chunk in which an agent uploads an etcd snapshot, in bytes. The last
+/// chunk may be shorter. A chunk must fit in the server's message limit of 256 KiB.
 pub const CHUNK_BYTES: u64 = 192 * 1024;
 /// The size of the two empty blocks that end a tar archive, in bytes.
 pub const TAR_END_BYTES: usize = 2 * TAR_BLOCK_BYTES;
@@ -42,7 +42,7 @@ const DATABASE: &str = "etcd.db";
 /// An error from encoding, encrypting or decrypting an etcd snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
-    /// The key is invalid, or the system's random number generator failed.
+    /// Encryption failed because the public key is invalid or the random number generator failed.
     #[error("cannot encrypt the etcd snapshot: the public key is invalid, or the random number generator failed")]
     Key,
     /// An encrypted chunk of the snapshot was modified, truncated or reordered, or the decryption
@@ -57,12 +57,13 @@ pub enum SnapshotError {
     Malformed,
 }
 
-/// The files in `/etc/kubernetes/pki` whose keys must be the same after a restore.
+/// The files in `/etc/kubernetes/pki` whose public keys must not change between taking an etcd
+/// snapshot and restoring it.
 pub const PUBLIC_KEY_FILES: [&str; 4] = ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt", "sa.pub"];
 
-/// Hashes the set of public keys in a PEM file of certificates or keys. The result does not depend
-/// on their order, and survives a renewal with the same key. Other file formats are hashed as they
-/// are.
+/// Hashes the public keys in a PEM file of certificates or public keys. The hash does not change if
+/// the entries are reordered, or if a certificate is renewed with the same key. If `pem` has no
+/// such entries, hashes its contents instead.
 #[must_use]
 pub fn public_keys_digest(pem: &[u8]) -> [u8; 32] {
     let certified = CertificateDer::pem_slice_iter(pem).flatten().flat_map(|der| Pin::of_certificate(&der));
@@ -72,7 +73,7 @@ pub fn public_keys_digest(pem: &[u8]) -> [u8; 32] {
     Sha256::digest(if pins.is_empty() { pem.trim_ascii() } else { &pins }).into()
 }
 
-/// The part of a snapshot's archive that precedes the contents of `etcd.db`.
+/// The metadata at the start of an etcd snapshot's tar archive, before the contents of `etcd.db`.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Preamble {
     /// The contents of the API server's `--encryption-provider-config` file, or empty if there is
@@ -112,11 +113,12 @@ impl Preamble {
         vec![0; tar_padding(self.database_bytes).len() + TAR_END_BYTES]
     }
 
-    /// Splits the start of a snapshot's archive into the preamble and the bytes that follow it.
+    /// Parses the [`Preamble`] at the start of an etcd snapshot's tar archive. Returns it and the
+    /// remaining bytes.
     ///
     /// # Errors
-    /// Returns an error unless `archive` starts with exactly what [`Preamble::encode`] produces. A
-    /// control plane node therefore cannot add paths or links that `tar` would later extract.
+    /// Fails unless `archive` starts with exactly what [`Preamble::encode`] produces. This prevents
+    /// a compromised node from adding files or links to the archive.
     pub fn split(archive: &[u8]) -> Result<(Self, &[u8]), SnapshotError> {
         let preamble = Self::parse(archive).ok_or(SnapshotError::Malformed)?;
         let rest = archive.strip_prefix(preamble.encode()?.as_slice()).ok_or(SnapshotError::Malformed)?;
@@ -178,8 +180,8 @@ fn chunk_context((offset, total_bytes): (u64, u64)) -> Vec<u8> {
     [CONTEXT, &offset.to_be_bytes(), &total_bytes.to_be_bytes()].concat()
 }
 
-/// Encrypts one chunk of an upload. `position` is the chunk's offset in the upload and the upload's
-/// total size, both in encrypted bytes.
+/// Encrypts one chunk of an etcd snapshot for upload. `position` is `(chunk offset, total size)`,
+/// both measured in bytes of the encrypted snapshot.
 ///
 /// # Errors
 /// Returns [`SnapshotError::Key`] if the key is invalid.

@@ -52,12 +52,12 @@ pub struct SpiffeId {
 }
 
 impl SpiffeId {
-    /// Creates the identity of `id` with `role` in `fleet`.
+    /// Creates the SPIFFE ID `spiffe://<fleet>/<role>/<id>`.
     ///
     /// # Errors
-    /// Returns [`SpiffeError::Name`] unless both names have 1 to 253 characters from `a-z 0-9 . -`,
-    /// start and end with a letter or digit, and have no consecutive dots. Lower-case UUIDs and DNS
-    /// names are valid.
+    /// Returns [`SpiffeError::Name`] if `fleet` or `id` is invalid. Each must have 1 to 253
+    /// characters from `a-z 0-9 . -`, start and end with a letter or digit, and have no consecutive
+    /// dots.
     pub fn new(fleet: &str, role: Role, id: &str) -> Result<Self, SpiffeError> {
         check_name(fleet)?;
         check_name(id)?;
@@ -143,7 +143,8 @@ pub enum SpiffeError {
     /// The role is unknown.
     #[error("the role in a SPIFFE ID must be server, node or user")]
     Role,
-    /// The fleet or ID has an invalid character, an empty part or an invalid length.
+    /// The fleet ID or the holder's ID is not a valid name: for example, it is empty, too long or
+    /// has an invalid character.
     #[error(
         "a fleet or id in a SPIFFE ID must have 1 to 253 characters of a-z, 0-9, '.' and '-', and start and end \
          with a letter or digit"

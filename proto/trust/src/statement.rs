@@ -1,15 +1,15 @@
-//! Proof of possession at enrolment: a machine signs its enrolment request (the statement) with the
-//! key that it wants certified.
+//! Signs and verifies enrolment requests. A machine signs its request to prove that it holds the
+//! key for which it wants a certificate. This module calls the encoded request a "statement" and
+//! treats it as opaque bytes.
 //!
-//! Signatures are ECDSA P-256 with SHA-256 in ASN.1. They cover a domain separator for the
-//! [`Purpose`], such as `"muster/enrolment/v1\0"`, followed by the statement. Callers build the
-//! statement (nonce, CSR, sealing key and hardware facts). This module treats it as opaque bytes.
+//! Signatures are ECDSA P-256 with SHA-256, in ASN.1. The signed bytes are a prefix that names the
+//! [`Purpose`], such as `"muster/enrolment/v1\0"`, followed by the statement.
 
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, UnparsedPublicKey};
 
-/// The purpose of a signed enrolment request. Each purpose has its own domain separator, so a
-/// signature cannot be reused for another purpose, in TLS or in a CSR.
+/// Whether a signed request enrols a machine or a server. The purpose is part of the signed bytes,
+/// so that a signature for one purpose is invalid for any other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     /// The enrolment of a machine.
@@ -66,15 +66,14 @@ pub fn sign_for(purpose: Purpose, key_pkcs8_der: &[u8], statement: &[u8]) -> Res
 /// request.
 ///
 /// # Errors
-/// Returns [`StatementError::PublicKey`] unless the key is a P-256 key in canonical DER with an
-/// uncompressed point, which ensures that each key has one fingerprint. Returns
+/// Returns [`StatementError::PublicKey`] if [`check_key`] rejects the key, or
 /// [`StatementError::Signature`] if the signature is invalid.
 pub fn verify(spki_der: &[u8], statement: &[u8], signature: &[u8]) -> Result<(), StatementError> {
     verify_for(Purpose::Machine, spki_der, statement, signature)
 }
 
-/// Verifies the signature on the encoded enrolment request `statement` like [`verify`]. `purpose`
-/// selects whether it must have been made to enrol a machine or a server.
+/// Verifies that the holder of the key `spki_der` signed the encoded enrolment request `statement`.
+/// The signature must have been made for `purpose` (enrolling a machine or a server).
 ///
 /// # Errors
 /// See [`verify`].
@@ -103,10 +102,10 @@ fn p256_point(spki_der: &[u8]) -> Result<&[u8], StatementError> {
 /// An error from signing or verifying an enrolment request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum StatementError {
-    /// The private key is not usable.
+    /// The signing key is not a P-256 private key in PKCS#8 form.
     #[error("the identity key is not a P-256 key in PKCS#8 form")]
     PrivateKey,
-    /// The public key is not usable.
+    /// The public key is not a P-256 key with an uncompressed point.
     #[error("the identity key must be a P-256 key with an uncompressed point")]
     PublicKey,
     /// The signature is invalid.

@@ -1,8 +1,8 @@
-//! Tokens that admit a machine or server: `mst-<id>-<secret>`. A token is used as a signing key and
-//! is never sent, so neither an intermediary nor a copy of the fleet's state can reuse it.
+//! Tokens that authorise a machine or server to join the fleet: `mst-<id>-<secret>`.
 //!
-//! The key is Ed25519 (RFC 8032). Its seed is the SHA-256 of `"muster/token/v1\0"` and the token
-//! text. The fleet stores the SHA-256 of the public key.
+//! The holder never sends its token. Instead, it signs its request with an Ed25519 key (RFC 8032)
+//! derived from the token. The key's seed is the SHA-256 of `"muster/token/v1\0"` and the token
+//! text. Servers store only the SHA-256 of the public key, so their data cannot reveal a token.
 
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 use sha2::{Digest as _, Sha256};
@@ -35,7 +35,8 @@ pub fn token_id(token: &str) -> Option<&str> {
     (is_part(id, TOKEN_ID_LENGTH) && is_part(secret, TOKEN_SECRET_LENGTH)).then_some(id)
 }
 
-/// Returns the SHA-256 of a token's public key, which is the form that the fleet stores.
+/// Returns the SHA-256 of the public key derived from `token`. Servers store this hash instead of
+/// the token.
 pub fn token_key_sha256(token: &str) -> [u8; 32] {
     Sha256::digest(key(token).public_key()).into()
 }
@@ -51,10 +52,10 @@ fn key(token: &str) -> Ed25519KeyPair {
 pub struct TokenProof {
     /// The token ID. Empty if the token is malformed.
     pub id: String,
-    /// The token's public key, 32 bytes.
+    /// The 32-byte Ed25519 public key derived from the token.
     pub public_key: Vec<u8>,
-    /// The 64-byte Ed25519 signature of the enrolment request, made with the key derived from the
-    /// token. It also covers whether a machine or a server is enrolling.
+    /// The 64-byte Ed25519 signature of the enrolment request and its [`Purpose`], made with the
+    /// key derived from the token.
     pub signature: Vec<u8>,
 }
 

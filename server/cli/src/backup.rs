@@ -24,7 +24,7 @@ use crate::{context, new_file};
 pub(crate) mod args;
 pub(crate) mod key;
 
-/// The word for the output file in the "file exists" error message.
+/// The noun that names a backup file in the error message for an existing output path.
 const FILE_NOUN: &str = "backup";
 
 /// Rejects an existing output path before prompting or calling a server.
@@ -159,8 +159,8 @@ impl<'a> PendingBackup<'a> {
         Ok((Self { path, file, key, passphrase, new_key }, recipient))
     }
 
-    /// Verifies the backup and moves it to its final path. On return, the backup is either durably
-    /// stored there or does not exist.
+    /// Verifies the backup, moves it to its final path and syncs it to disk. A failure never leaves
+    /// a partial backup at that path.
     fn keep(self, console: &mut Console) -> Result<Exit, Failure> {
         let Self { path, mut file, key, passphrase, new_key } = self;
         let failed = |error: std::io::Error| backup_failed(path, &error.into());

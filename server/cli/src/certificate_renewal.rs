@@ -49,8 +49,8 @@ pub(super) async fn run(
     console.print_result("Cluster", &cluster, &name, &format!("{name}: {done}"))
 }
 
-/// Prints the progress of certificate renewal until no control plane has a renewal running or
-/// waiting.
+/// Prints the progress of certificate renewal until it is no longer running or pending on any
+/// control-plane node.
 async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) -> Result<Cluster, Failure> {
     let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
     let (mut watch, mut printed) = (Watch::new(&[Kind::Cluster], request), BTreeMap::new());

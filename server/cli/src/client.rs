@@ -1,5 +1,5 @@
-//! The admin API client. Connects over mutual TLS, trusts only the fleet's pinned root CA, and
-//! tries the context's voters in order.
+//! The admin API client. It connects over mutual TLS, trusts only the fleet's pinned root CA, and
+//! fails over between the servers in the client context.
 
 pub(crate) mod address;
 mod connect;

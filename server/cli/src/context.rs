@@ -71,8 +71,8 @@ impl Context {
         self.servers.iter().chain(learned).cloned().collect()
     }
 
-    /// Returns the IDs of the servers removed from `fleet`. The fleet ID matters because a restored
-    /// fleet keeps its root CA and reuses server IDs.
+    /// Returns the IDs of the servers removed from the fleet whose ID is `fleet`. Removals are
+    /// tracked per fleet ID because a fleet restored from a backup reuses server IDs.
     pub(crate) fn removed_from(&self, fleet: &str) -> Vec<String> {
         let numbers = self.removed.iter().filter_map(|removed| removed.strip_prefix(fleet)?.strip_prefix('/'));
         numbers.map(str::to_owned).collect()
@@ -85,10 +85,10 @@ impl Context {
     }
 }
 
-/// Returns the configuration file's path: `explicit`, else `MUSTER_CONFIG`, else the default under
-/// `HOME`. Returns `None` if none of these is set.
+/// Returns the path of the client configuration file: the first available of `explicit`,
+/// `MUSTER_CONFIG` and the default path under `HOME`.
 ///
-/// Used by the server, which writes the file on its first start.
+/// A server uses this path to write a context on its first start.
 pub fn default_path(explicit: Option<&Path>) -> Option<PathBuf> {
     own_path(explicit, &Environment::from_process())
 }
@@ -113,9 +113,10 @@ pub(crate) fn trusted_pin(
     pin.parse().map_err(|error| Failure::new(Exit::Invalid, format!("invalid fleet pin: {error}")))
 }
 
-/// Returns the path of the configuration file that commands read, normally the user's own. For the
-/// root user, falls back to a private copy of the admin context that `muster.service` writes, if
-/// root has no file and specifies none.
+/// Returns the path of the client configuration file to read.
+///
+/// This is normally the user's own file. If the root user has none, it is root's copy of the file
+/// that `muster.service` generates (see [`ServiceContext`]).
 fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
     let own = own_path(explicit, environment);
     let is_named = explicit.is_some() || environment.config.is_some();
@@ -123,8 +124,8 @@ fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf
     environment.service.as_ref().filter(|service| !has_own && service.exists()).map(ServiceContext::path).or(own)
 }
 
-/// Returns the [`ServiceContext`] if `path` is the root user's private copy of the admin context
-/// that `muster.service` writes. A generated kubeconfig may pass that path explicitly.
+/// Returns the [`ServiceContext`] if `path` is the root user's copy of the client configuration
+/// that `muster.service` generates, or `None` for any other path.
 fn service_at<'a>(path: &Path, environment: &'a Environment) -> Option<&'a ServiceContext> {
     environment.service.as_ref().filter(|service| service.path() == path)
 }
@@ -142,8 +143,8 @@ pub(super) fn config_exists(globals: &Globals, environment: &Environment) -> boo
         .is_some_and(|path| service_at(&path, environment).is_some() || path.try_exists().unwrap_or(true))
 }
 
-/// Checks whether the user expects a context to be used: a configuration file exists, or a flag
-/// specifies a file, context or server.
+/// Checks whether the user expects this command to use a context. This is the case if a
+/// configuration file exists, or if any of `--config`, `--context` and `--server` is given.
 pub(super) fn is_context_expected(globals: &Globals, environment: &Environment) -> bool {
     let Globals { config, context, server, .. } = globals;
     config.is_some() || context.is_some() || !server.is_empty() || config_exists(globals, environment)
@@ -177,19 +178,19 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
     Ok(context.resolve_paths(&path))
 }
 
-/// Returns the path of the configuration file for this command. If that is root's copy of the admin
-/// context written by `muster.service`, the copy is refreshed first.
+/// Returns the path of the client configuration file for this command. If the file is a copy of the
+/// one that `muster.service` generates, updates the copy first.
 ///
 /// # Errors
-/// Fails if no path can be determined or the copy cannot be refreshed.
+/// Fails if no path can be determined or the copy cannot be updated.
 pub(super) fn file(globals: &Globals, environment: &Environment) -> Result<PathBuf, Failure> {
     let path = path_of(globals.config.as_deref(), environment).ok_or_else(no_home)?;
     service_at(&path, environment).map(ServiceContext::refresh).transpose()?;
     Ok(path)
 }
 
-/// Returns the user's own configuration file, to which new contexts are added. This is never root's
-/// copy of the `muster.service` admin context, because that copy is lost on reboot.
+/// Returns the path of the user's own configuration file, to which new contexts are added. Unlike
+/// [`file()`], never falls back to the configuration that `muster.service` generates.
 ///
 /// # Errors
 /// Fails if no path can be determined.

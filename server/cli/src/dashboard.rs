@@ -56,14 +56,13 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// Creates a factory that gets its sessions from `open`. Each session is used for a few calls.
+    /// Creates a session factory that calls `open` for each new admin API session.
     pub fn from_session_factory(open: impl Fn() -> Result<Session, Failure> + 'static) -> Self {
         Self { open: Box::new(open), learn: Box::new(|_| {}) }
     }
 
-    /// Creates a session factory for the current context. The context is re-read for each session,
-    /// because certificates are renewed and servers change while the dashboard is open. Server
-    /// addresses that the fleet reports are saved to the context.
+    /// Creates a session factory for the current client context. Each new session reloads the
+    /// context, so it uses renewed certificates and new server addresses.
     fn from_context(globals: &Globals, environment: &Environment) -> Self {
         let (globals, environment) = (globals.clone(), environment.clone());
         let (own, theirs) = (globals.clone(), environment.clone());
@@ -104,8 +103,8 @@ pub(super) async fn run(
     if args.web { serve(args.port, fleet, console).await } else { terminal::run(fleet, console.has_colour()).await }
 }
 
-/// Binds `port` on both the IPv4 and IPv6 loopback addresses. A browser may connect to either, so
-/// if one were left free, another local user could listen on it and capture the sign-in link.
+/// Binds `port` on both the IPv4 and IPv6 loopback addresses. Binding both prevents another local
+/// user from listening on one of them and intercepting the dashboard's sign-in link.
 async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
     let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
     match TcpListener::bind((Ipv6Addr::LOCALHOST, first.local_addr()?.port())).await {

@@ -1,13 +1,13 @@
 //! `muster doctor`: reports problems on this host and in its fleet, why they matter, and how to fix
 //! them.
 //!
-//! [`Diagnosis`] collects the findings. [`host`] derives them from measurements of this host, and
-//! `fleet` does the same for servers, machines and clusters; neither performs I/O. `probe` queries
-//! the servers. Fleet problems that need attention come from [`crate::verdict`], and this module
-//! adds the checks that only this command performs.
+//! - `probe` queries the servers.
+//! - [`host`] checks measurements of this host, without I/O.
+//! - `fleet` checks servers, machines and clusters, without I/O. It builds on [`crate::verdict`].
+//! - [`Diagnosis`] collects the findings.
 //!
-//! The command deliberately fixes nothing. It also does not check the enrolled machines' operating
-//! systems, because their agents run their own preflight checks.
+//! The command fixes nothing. It leaves the operating system checks of enrolled machines to their
+//! agents.
 
 pub(crate) mod args;
 mod clusters;
@@ -84,7 +84,7 @@ pub(crate) struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// Derives the findings from the measurements.
+    /// Builds a diagnosis from an inspection of this host and the responses of the servers.
     pub(crate) fn from_measurements(inspection: &HostInspection, measured: &Measurements) -> Self {
         let mut diagnosis = Self { this_host: HostRole::of(inspection, &measured.host), ..Self::default() };
         host::diagnose_host(inspection, &measured.host, &mut diagnosis);
@@ -96,7 +96,7 @@ impl Diagnosis {
         diagnosis
     }
 
-    /// Records that the area `about` was checked, and its findings.
+    /// Marks the check named `about` as completed, and adds `findings` to the diagnosis.
     fn record_checked(&mut self, about: &'static str, findings: impl IntoIterator<Item = Finding>) {
         if !self.completed_checks.contains(&about) {
             self.completed_checks.push(about);
@@ -116,9 +116,9 @@ impl Diagnosis {
         self.skipped_checks.push(SkippedCheck { about, why: why.into() });
     }
 
-    /// Records that the fleet could not be queried because there is no usable context. On a
-    /// server's host, a missing context is reported as a skipped check rather than a problem: the
-    /// server may not have started yet, or the context may belong to another user.
+    /// Records that the servers could not be queried because there is no usable client context.
+    /// This counts as a problem, unless this is a server's host and the user has not configured a
+    /// context.
     fn without_fleet(&mut self, NoContext { failure, is_expected }: &NoContext) {
         match self.this_host {
             HostRole::NewServer if !is_expected => {

@@ -29,7 +29,7 @@ pub enum Exit {
     Conflict,
     /// There is no leader, no quorum, or no reachable server.
     Unreachable,
-    /// The server is sealed.
+    /// The server is sealed: it cannot decrypt its stored secrets.
     Sealed,
     /// The command timed out.
     TimedOut,
@@ -127,8 +127,8 @@ impl Failure {
         )
     }
 
-    /// Converts a status that tonic generated for a broken or failed connection. A TLS 1.3 server
-    /// rejects a client certificate only after the handshake, so that rejection also surfaces here.
+    /// Converts a gRPC status that was caused by a connection or TLS error. Returns `None` for any
+    /// other status.
     fn from_transport_error(status: &Status) -> Option<Self> {
         let source = status.source()?;
         if let Some(failure) = Self::from_tls_error(source) {
@@ -202,12 +202,11 @@ fn exit_of(status: &Status) -> Exit {
     }
 }
 
-/// The text with which rustls reports an alert from the peer.
+/// The prefix of the rustls error message for a TLS alert received from the peer.
 const ALERT: &str = "received fatal alert: ";
 
-/// Returns the TLS alert that ended a connection, if any. It searches the error's text, because h2
-/// discards the typed error once a connection is established. A test with a real handshake detects
-/// changes to the wording in rustls.
+/// Returns the TLS alert that ended a connection, if any. The alert is parsed from the error
+/// message, because h2 discards the typed rustls error.
 fn alert_of(error: &(dyn StdError + 'static)) -> Option<String> {
     causes(error).find_map(|cause| cause.to_string().split_once(ALERT).map(|(_, alert)| plain(alert)))
 }

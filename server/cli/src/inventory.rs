@@ -16,8 +16,8 @@ use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
 
 pub use formats::decode;
 
-/// Suffixes of control-plane role and group names in other tools, after removing non-alphanumeric
-/// characters.
+/// Suffixes that identify a role or group name in a third-party inventory as control-plane.
+/// Non-alphanumeric characters in the name are ignored.
 const CONTROL_PLANE: [&str; 4] = ["controlplane", "controlplanes", "master", "masters"];
 
 /// The machines listed in an inventory file.
@@ -36,7 +36,7 @@ struct Row {
     /// The name of the machine's pool. If empty, the pool is chosen based on `roles`, and defaults
     /// to the cluster's only worker pool.
     pool: String,
-    /// The machine's roles or groups in another tool.
+    /// The roles or groups that a third-party inventory, such as Ansible's, assigns to the machine.
     roles: Vec<String>,
     node: NamedNode,
 }
@@ -78,9 +78,9 @@ impl Row {
     }
 }
 
-/// Chooses a pool for a machine from its `roles` in another tool. Prefers a pool named after one of
-/// the roles. Otherwise, uses the cluster's only control-plane pool or only worker pool, whichever
-/// the roles indicate.
+/// Chooses a pool for a machine based on its `roles` in a third-party inventory. Prefers a pool
+/// named after one of the roles. Otherwise, chooses the cluster's control-plane or worker pool,
+/// provided that there is only one of that type.
 fn pool_for<'a>(spec: &'a ClusterSpec, roles: &[String]) -> Option<&'a Pool> {
     // `type=cp` is a Tinkerbell label.
     let roles = roles.iter().flat_map(|roles| roles.split([',', '|'])).map(|role| role.trim_start_matches("type="));
@@ -94,13 +94,15 @@ fn pool_for<'a>(spec: &'a ClusterSpec, roles: &[String]) -> Option<&'a Pool> {
     named.find(|pool| !is_control || pool.role == role).or(only)
 }
 
-/// Adds the inventory's machines to the node lists of the pools in `spec`. An existing entry with
-/// the same name is replaced. An entry for the same machine under another name is replaced only if
-/// `rename` is set.
+/// Adds the inventory's machines to the node lists of the pools in `spec`. Replaces any existing
+/// node with the same name. If `rename` is set, also replaces any node that has the same hardware
+/// identifiers but a different name.
 ///
 /// # Errors
-/// Returns a message naming the row if its pool is unknown or conflicts with the existing entry, or
-/// if it would rename a machine without `rename`.
+/// Returns a message that names the offending row if:
+/// - its pool is unknown,
+/// - its node is already listed in another pool, or
+/// - it would rename a node and `rename` is not set.
 pub fn add_named_nodes(spec: &mut ClusterSpec, inventory: Inventory, rename: bool) -> Result<(), String> {
     let rows = inventory.rows;
     let new: BTreeSet<&NodeName> = rows.iter().map(|row| &row.node.name).collect();

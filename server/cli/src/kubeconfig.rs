@@ -1,5 +1,5 @@
-//! `muster kubeconfig`: builds a kubeconfig whose `exec` plugin runs this binary to obtain
-//! certificates (`credential`), and merges it into the user's kubeconfig (`file`).
+//! `muster kubeconfig`: generates a kubeconfig and merges it into the user's existing one. The
+//! generated kubeconfig runs `muster` as an `exec` credential plugin to obtain client certificates.
 
 pub(crate) mod args;
 mod credential;

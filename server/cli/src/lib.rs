@@ -82,8 +82,8 @@ pub type StoppedBackup = (Archive, Vec<std::path::PathBuf>);
 /// exits with that failure's code.
 pub type Task<T = ()> = Pin<Box<dyn Future<Output = anyhow::Result<T>>>>;
 
-/// Implementations of the commands that are not API clients. `main` supplies them, so that this
-/// crate does not depend on the server's crates.
+/// Implementations of the commands that do not just call the admin API, such as `muster serve`.
+/// `main` supplies them, so that this crate does not depend on the server's crates.
 #[derive(Debug, Clone, Copy)]
 pub struct Runners {
     /// Runs a server until it is shut down.
@@ -182,9 +182,8 @@ fn block_on<T>(threads: &mut Builder, task: Task<T>) -> Result<T, Failure> {
     }
 }
 
-/// Runs a client command on this thread, and drives its connections on a worker thread. The
-/// connections then keep answering keep-alive pings while a prompt or a full pipe blocks this
-/// thread; otherwise the server would close them.
+/// Runs a client command on this thread, and drives its connections on a worker thread. This keeps
+/// the connections alive while the command is blocked, for example at a prompt.
 fn block_on_client(
     limit: Option<Duration>,
     task: impl Future<Output = Result<Exit, Failure>>,

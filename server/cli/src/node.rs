@@ -85,7 +85,7 @@ impl NodeAction {
         session.call(call).await
     }
 
-    /// Returns the next-step hint to use if the server provides none.
+    /// Returns a suggested command to run after this action, for use when the server suggests none.
     pub(crate) fn next(self, node: &Node) -> String {
         let id = &node.id;
         match self {
@@ -100,8 +100,8 @@ impl NodeAction {
     }
 }
 
-/// Returns the hint printed after a node is removed. It includes the node's cluster, pool and name,
-/// because the fleet discards them and the user needs them to undo the removal.
+/// Returns the hint printed after a node is removed. The hint includes the node's cluster, pool and
+/// name, which the user needs to undo the removal.
 fn removal_hint(node: &Node) -> String {
     let asks = "muster get nodes, where its machine will request approval again";
     if node.name.is_empty() {
@@ -234,7 +234,7 @@ async fn apply_action(
     Ok(Exit::Done)
 }
 
-/// Resolves the arguments to distinct nodes. All nodes are resolved before any is changed.
+/// Looks up the nodes that the command-line arguments select, without duplicates.
 pub(crate) async fn select_nodes(
     action: NodeAction,
     args: &NodeArgs,

@@ -105,8 +105,8 @@ async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) ->
     Ok(())
 }
 
-/// Creates a single-use server token. It is generated locally, and the servers receive only the
-/// hash of its public key.
+/// Creates a single-use token with which a new Muster server can join. The token is generated
+/// locally, and only the hash of its public key is sent to the servers.
 async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     reject_name_format(console)?;
     // Fetch the endpoint first, so that no unusable token is created.

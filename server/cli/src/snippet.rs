@@ -30,7 +30,7 @@ pub(super) fn validate_args(args: &SnippetArgs) -> Result<(), Failure> {
     }
 }
 
-/// The enrolment settings that a snippet passes to machines.
+/// The enrolment settings that `muster snippet` embeds in the configuration that it prints.
 struct SnippetInputs<'a> {
     endpoint: &'a EnrolmentEndpoint,
     token: Option<&'a MusterToken>,
@@ -49,10 +49,10 @@ impl SnippetInputs<'_> {
         all
     }
 
-    /// Renders the snippet of the given `kind`, without a trailing newline.
+    /// Renders the configuration snippet of the given `kind`, without a trailing newline.
     ///
     /// # Errors
-    /// Fails if the snippet needs boot files and the servers have none.
+    /// Fails if the snippet downloads the agent but the Muster servers do not serve it.
     fn text(&self, kind: SnippetKind) -> Result<String, Failure> {
         if kind != SnippetKind::KernelArgs
             && kind != SnippetKind::Credentials
@@ -123,7 +123,7 @@ pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Con
     Ok(Exit::Done)
 }
 
-/// A snippet, as printed in JSON and YAML.
+/// The JSON and YAML output of `muster snippet`.
 #[derive(Serialize)]
 struct Snippet<'a> {
     name: &'a str,

@@ -1,9 +1,8 @@
-//! Implements `--timeout`, a limit for the whole command.
+//! Implements `--timeout`, a time limit for the whole command.
 //!
-//! It is enforced in 3 stages, each slightly later than the last. First, calls to servers end at
-//! the limit and can report which server did not respond. Then the command's future is dropped,
-//! which runs its cleanup. Finally, the process exits even if its thread is blocked, for example on
-//! a prompt.
+//! The limit is enforced in three stages. First, pending RPCs time out, so that the command can
+//! report which server did not respond. Shortly afterwards, the command's future is dropped, which
+//! runs its cleanup. Finally, the process exits even if it is blocked, for example on a prompt.
 
 use std::io::{Write as _, stderr, stdin};
 use std::time::Duration;
@@ -12,9 +11,9 @@ use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
 
 use crate::exit::{Exit, Failure};
 
-/// Grace period for a command to report its own, more specific error.
+/// Extra time after `--timeout` expires in which a command can report a more specific error.
 const REPORT_GRACE: Duration = Duration::from_millis(250);
-/// Grace period for a dropped command to clean up.
+/// Time that a command has to clean up after `--timeout` cancels it.
 const CLEANUP_GRACE: Duration = Duration::from_secs(2);
 
 /// Returns the failure for a command that exceeded `limit`.

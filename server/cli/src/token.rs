@@ -77,8 +77,8 @@ async fn create(
     Ok(())
 }
 
-/// Generates a token and registers its public part. `request` sets the token's scope; this function
-/// fills in the IDs and the key hash.
+/// Generates an enrolment token and registers it with the Muster servers, without sending its
+/// secret. This function fills in the IDs and key hash of `request`.
 ///
 /// # Errors
 /// Fails if the server rejects the request or no server is reachable.

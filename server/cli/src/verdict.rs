@@ -1,8 +1,8 @@
-//! Evaluates a fleet's health and lists the problems that need attention. Both dashboards, `status`
-//! and `doctor` use [`Verdict::evaluate`], so they always agree.
+//! Evaluates a fleet's health and lists the problems that need attention. The dashboards, `muster
+//! status` and `muster doctor` all use [`Verdict::evaluate`], so they always agree.
 //!
-//! This module deliberately has no I/O, clock or colours. Checks that only `doctor` can perform
-//! (its own host, ports and certificates) stay in that module.
+//! This module performs no I/O and does not read the clock. Checks of the local host, ports and
+//! certificates are in the `doctor` module.
 
 mod advice;
 mod clusters;
@@ -68,14 +68,14 @@ pub(crate) enum Kind {
     NoLeader,
     /// A server does not respond to the leader.
     ServerDown,
-    /// The fleet's data was rolled back to an earlier state.
+    /// The Muster servers' data was rolled back to an earlier state.
     DataRolledBack,
     /// Muster has paused a cluster because Muster's own records or clock may be wrong.
     SafetyPause,
     /// A condition of a cluster is False or Unknown.
     ClusterUnhealthy,
-    /// A control plane's static Pod is stopped or not ready, and no cluster condition reflects that
-    /// yet.
+    /// A static Pod on a control plane node is stopped or not ready, and no cluster condition
+    /// reflects that yet.
     ControlPlaneDown,
     /// A cluster's manifests could not be applied.
     ManifestsFailed,
@@ -97,8 +97,8 @@ pub(crate) enum Kind {
     NotReady,
     /// A machine has joined, but no network plugin runs on it.
     NoNetworkPlugin,
-    /// A machine is quarantined, by a user or because two keys claimed its identity. It receives no
-    /// instructions until it is unlocked.
+    /// A machine is quarantined until it is unlocked. Either a user locked it, or its identity was
+    /// used with two different keys.
     Locked,
     /// A machine's join has failed.
     Failed,
@@ -112,9 +112,9 @@ pub(crate) enum Kind {
     MaintenanceWaiting,
     /// A cluster has had no etcd snapshot for hours.
     SnapshotOld,
-    /// A cluster's PKI keys differed from Muster's stored copies when its latest etcd snapshot was
-    /// taken. An export of that snapshot contains the outdated copies, so it is not enough for a
-    /// restore.
+    /// A cluster's PKI keys differed from Muster's copies at the time of its latest etcd snapshot.
+    /// An export of that snapshot includes the outdated keys, so it is not enough to restore the
+    /// cluster.
     StalePki,
     /// A machine or server is waiting for approval.
     Approval,
@@ -168,8 +168,8 @@ impl Problem {
         Self { kind, severity: Severity::Broken, condition: None, subject, what, reason, next, nodes: Vec::new() }
     }
 
-    /// Returns the problem's heading for a list. A problem of severity `Notice` is marked as such,
-    /// because the health summary leaves it out of the problem count.
+    /// Returns the problem's heading for a list, with "(no action needed yet)" appended if its
+    /// severity is `Notice`.
     pub(crate) fn heading(&self) -> String {
         let mark = if self.severity == Severity::Notice { " (no action needed yet)" } else { "" };
         format!("{}{mark}", self.what)
@@ -179,9 +179,9 @@ impl Problem {
 /// The state of a machine, as shown on the dashboards.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MachineState {
-    /// The machine is waiting for a decision, or has a problem while its agent is connected.
+    /// The machine is pending approval, or has a problem other than being disconnected.
     NeedsAttention,
-    /// The agent is disconnected, whether or not that needs attention yet.
+    /// The machine's agent is disconnected, even if only briefly.
     Disconnection,
     /// The machine is progressing towards Ready without intervention.
     Joining,
@@ -195,8 +195,8 @@ pub(crate) enum MachineState {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Verdict {
-    /// The one-line health summary: the machine and server counts if healthy, otherwise the number
-    /// of problems and the first one.
+    /// A one-line health summary. For a healthy fleet, it counts the machines and servers.
+    /// Otherwise, it counts the problems and describes the most severe one.
     pub(crate) sentence: String,
     /// The problems, most severe first.
     pub(crate) problems: Vec<Problem>,

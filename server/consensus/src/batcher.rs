@@ -1,8 +1,8 @@
-//! Group commit on top of Raft: the limits of one log entry.
+//! Size limits for batching commands into one Raft log entry (group commit).
 //!
-//! Every entry has a fixed cost in messages, records and wake-ups, so commands share entries. While
-//! one entry is in flight, the next commands are collected. With many callers they are collected a
-//! little longer (see [`super::proposer`]); a single command is sent at once.
+//! Each entry has a fixed overhead, so commands that arrive while an entry is being committed share
+//! the next entry. Under load, [`super::proposer`] also waits briefly for more commands. A single
+//! command is sent at once.
 
 use muster_storage::record::PAYLOAD_BYTES_MAX;
 
@@ -12,12 +12,11 @@ use super::codec;
 /// takes about a millisecond.
 pub const ENTRY_COMMANDS_MAX: usize = 256;
 
-/// Maximum number of proposals in one log entry. Their headers and commands must all fit in one
-/// storage record.
+/// Maximum number of proposals (batches of commands from one server) in one Raft log entry.
 pub const ENTRY_PROPOSALS_MAX: usize = 64;
 
-/// Size in bytes beyond which no more commands are added to an entry. An entry costs one fsync and
-/// one message to each peer; at 256 KiB neither delays a heartbeat.
+/// Target size of a Raft log entry in bytes; no commands are added beyond it. An entry of this size
+/// can be written and replicated without delaying a heartbeat.
 pub const ENTRY_BYTES_TARGET: usize = 256 * 1024;
 
 /// Maximum size of a command in bytes. An entry with only that command still fits in one storage

@@ -15,15 +15,15 @@ use super::machine::Machine;
 use super::options::Options;
 use super::types::{LogId, Peer, ServerId, SnapshotMeta, StoredMembership, Vote, single_voter};
 
-/// Term and index at which the initial snapshot of a bootstrapped group ends. No real entry has
-/// this position: the log begins after it.
+/// The term and index of the snapshot from which a restored Raft group starts. The log begins after
+/// this position.
 const TERM: u64 = 1;
 const INDEX: u64 = 1;
 
 impl<M: Machine> Consensus<M> {
-    /// Fills an empty data directory so that [`Consensus::open`] finds a single-server group with
-    /// the state `machine`, as if its log had been purged after a snapshot. Everything is durable
-    /// on return. After an error the directory is unusable.
+    /// Initializes an empty data directory with a snapshot of `machine`, so that
+    /// [`Consensus::open`] starts a single-server Raft group with that state. The data is durable
+    /// on return. After an error, the directory is unusable.
     ///
     /// # Errors
     /// Returns [`OpenError::Settings`] if the directory already contains a log, or any storage

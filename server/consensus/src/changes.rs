@@ -1,8 +1,7 @@
-//! Change notifications for watchers. A watcher receives every relevant change in order, or a
-//! signal that it missed some and must read the state again.
+//! Notifies watchers of changes to the replicated state.
 //!
-//! Other changes do not wake a watcher: a server applies hundreds of commands a second, and has a
-//! dozen tasks that wait for rare changes.
+//! Each watcher has a filter and is woken only by matching changes, which it receives in order. A
+//! watcher that has missed changes is told to read the state again.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,9 +19,10 @@ pub const WATCHER_ENTRIES_MAX: usize = 1024;
 pub enum Update<M: Machine> {
     /// The changes made by one log entry.
     Changed {
-        /// The entry's index. Any state read after this update includes the entry.
+        /// The index of the log entry that made the changes. Any state read after this update
+        /// includes them.
         index: u64,
-        /// The entry's timestamp.
+        /// The timestamp of the log entry that made the changes.
         stamp: Stamp,
         /// The changes, in order. At least one matches the watcher's filter.
         changes: Arc<[M::Change]>,

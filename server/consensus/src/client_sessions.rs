@@ -1,6 +1,8 @@
-//! Client sessions (Raft dissertation, section 6.3): the applied proposals of each server and their
-//! replies. A proposal that is sent again gets the stored replies and is not applied twice. Part of
-//! the replicated state and of snapshots; at most [`WINDOW`] proposals per member.
+//! Deduplicates proposals using client sessions (Raft dissertation, section 6.3).
+//!
+//! Each server's session stores the replies to at most [`WINDOW`] of its proposals. A proposal that
+//! is sent again gets the stored replies instead of being applied twice. Sessions are part of the
+//! replicated state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +21,7 @@ pub(super) struct ClientSessions<M: Machine> {
 /// The Raft client session of one server, used to deduplicate its proposals.
 #[derive(Clone)]
 pub(super) struct Session<R> {
-    /// The server's start count (generation) at the time of its latest proposal.
+    /// How many times the server had started when it sent its latest proposal.
     pub(super) generation: u64,
     /// The lowest sequence number for which the server still awaits a reply. Stored replies to
     /// earlier proposals have been discarded.

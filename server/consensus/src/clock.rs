@@ -1,8 +1,8 @@
-//! Fleet time: the timestamps of log entries. It follows the clocks of a quorum of voters, so a
-//! single wrong clock has no effect.
+//! Fleet time, the clock that timestamps Raft log entries. It follows the clocks of a quorum of
+//! voters, so a single wrong clock has no effect.
 //!
-//! Reading order: this file (the local wall clock), [`estimate`] (pure: estimates fleet time from
-//! clocks that may be wrong), [`keeper`] (queries the other servers and provides timestamps).
+//! This module defines the local wall clock. [`estimate`] computes fleet time from clock readings,
+//! and [`keeper`] collects those readings from the other servers.
 
 mod estimate;
 pub(crate) mod keeper;

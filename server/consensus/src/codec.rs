@@ -38,7 +38,7 @@ pub use batch::{Rendered, batch, pack, parse_batch};
 pub use proposal::{parse_proposal, render_proposal};
 pub(super) use snapshot::{parse_state, render_state};
 
-/// The format version of all records except log entries. See the module documentation.
+/// The version of the encoding that this module uses for everything except Raft log entries.
 pub const FORMAT: u8 = 2;
 
 const BLANK: u8 = 0;
@@ -118,8 +118,8 @@ pub fn check_versions<'a>(entries: impl IntoIterator<Item = &'a Vec<u8>>) -> Res
     newest.filter(|needed| *needed > version::newest()).map_or(Ok(()), |needed| Err(Error::Newer { needed }))
 }
 
-/// Returns the size of the output of [`render_entry`]. For memberships, which are small, the size
-/// is an estimate.
+/// Returns the size in bytes of `entry` when encoded by [`render_entry`]. The size of a membership
+/// entry is an estimate.
 #[must_use]
 pub fn entry_bytes<M: Machine>(entry: &Entry<M>) -> usize {
     ENTRY_HEAD_BYTES

@@ -63,8 +63,8 @@ impl LeaderContact {
         *self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reports the leader as lost, unless a message has arrived after `since`. Returns whether it
-    /// is lost.
+    /// Marks the Raft leader as lost if no message from it has arrived after `since`. Returns
+    /// `true` in that case.
     fn mark_lost_if_silent(&self, since: Instant) -> bool {
         let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let is_silent = *last <= since;

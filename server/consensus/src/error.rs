@@ -83,7 +83,7 @@ pub enum ReadError {
     TimedOut,
 }
 
-/// An error from forwarding a proposal, returned by the presumed leader.
+/// An error that a server returns when a proposal is forwarded to it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ForwardError {
     /// This server is not the leader; nothing was proposed.

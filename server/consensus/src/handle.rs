@@ -33,8 +33,8 @@ use super::tasks::{self, Disk, Running, STOP_WAIT_MAX};
 use super::transport::Transport;
 use super::types::{Peer, Peers, Raft, ServerId};
 
-/// Calls [`Consensus::open`] for the fleet's state. This compiles openraft's generic code once
-/// here, instead of in every calling crate.
+/// Calls [`Consensus::open`] with Muster's own state machine. This non-generic wrapper avoids
+/// compiling openraft's generic code in every calling crate.
 ///
 /// # Errors
 /// Returns an [`OpenError`] if the storage, the stored data or the settings are unusable.
@@ -179,9 +179,9 @@ impl<M: Machine> Consensus<M> {
         self.inner.leadership.clone()
     }
 
-    /// Reads this server's state, which may lag behind the leader's. Use
-    /// [`Consensus::linearizable_read`] for any decision about secrets. Keep `look` short: it
-    /// blocks the applying of entries.
+    /// Calls `look` with this server's state, which may lag behind the leader's. Use
+    /// [`Consensus::linearizable_read`] instead to decide whether to release a secret. No log
+    /// entries are applied while `look` runs, so keep it short.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         self.inner.shared.read_machine(look)
     }
@@ -217,9 +217,8 @@ impl<M: Machine> Consensus<M> {
         self.inner.shared.watch(concerns)
     }
 
-    /// Watches the state hashes that servers compare to detect divergence, oldest first. Each hash
-    /// covers a fixed-size range of recent log entries. Servers with the same log must have the
-    /// same hashes.
+    /// Subscribes to this server's recent state hashes, oldest first. Each hash covers a range of
+    /// log entries. Servers compare these hashes to detect that their states have diverged.
     #[must_use]
     pub fn checkpoints(&self) -> watch::Receiver<Arc<[Checkpoint]>> {
         self.inner.shared.checkpoints()
@@ -269,8 +268,8 @@ impl<M: Machine> Consensus<M> {
         self.inner.run.position(self.inner.shared.read().last_applied.map_or(0, |last| last.index))
     }
 
-    /// Checks whether the entry at `seen`, which a server had applied earlier, is missing from the
-    /// log, as after a rollback of the data directory.
+    /// Returns whether the log has lost the previously applied entry at position `seen`, for
+    /// example because the data directory was rolled back.
     ///
     /// # Errors
     /// Returns a [`ReadError`] if this server is behind `seen` and cannot catch up before `within`

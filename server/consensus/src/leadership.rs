@@ -1,9 +1,9 @@
-//! Tracks whether this server is the leader *and* may act as such: its state contains everything
-//! committed before its term, and a quorum has responded to it recently.
+//! Tracks whether this server may act as the Raft leader. It may once it has applied everything
+//! committed before its term, and for as long as a quorum keeps responding to it.
 //!
-//! Contact with the quorum is measured from the arrival times of responses, because openraft's
-//! metrics stop updating when the disk hangs. The result can be slightly stale, so a command that
-//! must not be applied after the term has ended has to be restricted (fenced) to that term.
+//! Response times are tracked independently of openraft's metrics, which stop updating when the
+//! disk hangs. The leadership status can be slightly stale, so use `Consensus::propose_fenced` for
+//! commands that must not be applied in a later term.
 
 use std::time::Duration;
 

@@ -9,8 +9,8 @@ use super::types::Entry;
 /// Maximum total encoded size of the cached log entries, in bytes. Their parsed form uses about
 /// twice as much memory on top of that. Evicted entries are read from disk.
 pub(super) const CACHE_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The cache shrinks to this many bytes as entries are applied. That is enough for a follower
-/// that lags slightly.
+/// The size in bytes to which the log cache shrinks as entries are applied. The remaining entries
+/// serve followers that lag slightly.
 const APPLIED_BYTES_MAX: usize = 128 * 1024;
 /// The number of applied entries that stay cached when the cache shrinks, whatever their size.
 const APPLIED_ENTRIES_MIN: u64 = 16;

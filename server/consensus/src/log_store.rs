@@ -104,7 +104,8 @@ impl<M: Machine> LogStore<M> {
         Ok(())
     }
 
-    /// Returns the id of the entry before `index`, which is either present or the last purged one.
+    /// Returns the id of the log entry before `index`. If that entry has been purged, returns the
+    /// id of the last purged entry.
     async fn log_id_before(&self, index: u64) -> Result<Option<LogId>, muster_storage::Error> {
         let Some(before) = index.checked_sub(1) else { return Ok(None) };
         if self.purged.is_some_and(|purged| purged.index >= before) {
@@ -246,9 +247,8 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
         Ok(())
     }
 
-    /// Purges entries once a durable snapshot covers them. openraft should already call this only
-    /// after the snapshot is saved. The wait is a safeguard: a power loss after a premature purge
-    /// would leave the server unable to start.
+    /// Waits until a durable snapshot covers `log_id`, then deletes the log entries up to it.
+    /// Without the wait, a power loss could leave the server unable to start.
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         if self.purged >= Some(log_id) {
             return Ok(());

@@ -17,10 +17,11 @@ pub struct Applied<R, C> {
     pub changes: Vec<C>,
 }
 
-/// A deterministic state machine: the same commands in the same order produce the same bytes.
+/// A deterministic state machine: the same commands in the same order produce the same state, byte
+/// for byte.
 ///
-/// This is a trait because the consensus tests use a small state machine of their own, and because
-/// `muster-state` must not depend on this crate.
+/// This is a trait so that tests can substitute a small state machine, and so that `muster-state`
+/// does not depend on this crate.
 pub trait Machine: Clone + Default + Send + Sync + 'static {
     /// A command and its arguments. Its JSON encoding must stay stable for years: see
     /// [`super::codec`].
@@ -42,7 +43,7 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
     }
 
     /// Returns whether `command` may be delayed by tens of milliseconds under load, to be batched
-    /// with others. This affects only when it is written.
+    /// with other commands.
     fn can_wait(command: &Self::Command) -> bool {
         let _ = command;
         false
@@ -57,8 +58,8 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
         Ok(())
     }
 
-    /// Returns the latest timestamp that the state has seen, initially zero. It is part of the
-    /// state, so it outlives the log entry that carried it.
+    /// Returns the latest log entry timestamp that this state has seen, or zero if there is none.
+    /// The value must be stored in the state, so that it survives log compaction.
     fn latest(&self) -> Stamp;
 
     /// Adds the records named in `changes` to the hash that servers compare to detect diverged

@@ -22,7 +22,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Delay before retrying a membership change when the leader is temporarily unable to accept it.
 const CHANGE_RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// Timeout for the next leader to win its election.
+/// Timeout for the target of a leadership transfer to win its election.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The shorter leadership transfer timeout that applies when this server is stopping.
@@ -31,10 +31,11 @@ const SHUTDOWN_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A voter that has not responded for longer than this is not chosen as the next leader.
 const TRANSFER_SILENCE_MAX_MS: u64 = 500;
 
-/// Maximum lag, in entries, of a server that takes over leadership. It can catch up in one message.
+/// Maximum number of log entries by which the target of a leadership transfer may lag behind the
+/// leader.
 const TRANSFER_LAG_MAX: u64 = 64;
 
-/// Timeout for the next leader to respond and catch up before the transfer begins.
+/// Timeout for the target of a leadership transfer to respond and catch up with the log.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An error from a membership change or leadership transfer.
@@ -46,7 +47,7 @@ pub enum MembershipError {
         /// The current leader, if known.
         leader: Option<ServerId>,
     },
-    /// An earlier change is not committed yet; nothing was changed. Try again soon.
+    /// An earlier membership change is not committed yet; nothing was changed. Try again soon.
     #[error("another membership change is in progress")]
     Busy,
     /// The change would leave the group without voters.
@@ -58,7 +59,8 @@ pub enum MembershipError {
     /// The target of a leadership transfer is not a voter, or is too far behind.
     #[error("server {0} cannot become leader: it is not an up-to-date voter")]
     CannotLead(ServerId),
-    /// The change may or may not have been applied. Check the status, then retry.
+    /// The membership change or leadership transfer timed out, and may or may not have taken
+    /// effect. Check the Raft status before retrying.
     #[error("timed out: the membership change may or may not have been applied")]
     TimedOut,
     /// This server is stopping.

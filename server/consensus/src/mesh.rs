@@ -57,8 +57,7 @@ struct Routes<M: Machine> {
     cut: BTreeSet<(ServerId, ServerId)>,
     /// Servers that never receive the responses to their forwarded proposals.
     deaf: BTreeSet<ServerId>,
-    /// Fault injection: the servers whose next `ReadIndex` response is one too high, and so refers
-    /// to a log entry that does not exist.
+    /// Fault injection: the servers whose next read index is one too high.
     misled: BTreeSet<ServerId>,
 }
 
@@ -94,8 +93,8 @@ impl<M: Machine> Mesh<M> {
         self.routes().deaf.insert(id);
     }
 
-    /// Makes the server's next read index one too high, as if a new leader had reported its first
-    /// entry and then failed before replicating it.
+    /// Makes the next read index of server `id` one too high, so that it refers to a log entry that
+    /// does not exist. This simulates a leader that fails before it replicates its first entry.
     pub fn inflate_next_read_index(&self, id: ServerId) {
         self.routes().misled.insert(id);
     }
@@ -203,7 +202,8 @@ impl<M: Machine> Transport<M> for MeshEnd<M> {
 /// A test Raft group in which each server has its own data directory.
 pub struct Group {
     pub mesh: Mesh,
-    /// The in-memory logs, by server. A test can make their disks hang.
+    /// The in-memory Raft log storage of each server. Tests can block its syncs to simulate a hung
+    /// disk.
     disks: BTreeMap<ServerId, Memory>,
     homes: BTreeMap<ServerId, TempDir>,
     servers: BTreeMap<ServerId, Consensus<TestMachine>>,
@@ -219,8 +219,8 @@ pub fn peer(id: ServerId) -> Peer {
     Peer { address: format!("server-{id}:9446") }
 }
 
-/// Keeps the data directories if the test panicked. The servers are then still running; deleting
-/// their directories would make them abort the process and hide the test's failure message.
+/// Keeps the servers' data directories if the test panicked. Deleting the directory of a running
+/// server would abort the process and hide the panic message.
 impl Drop for Group {
     fn drop(&mut self) {
         if std::thread::panicking() {
@@ -327,8 +327,8 @@ impl Group {
         .await
     }
 
-    /// Retries `ask` on the current leader until it succeeds. Leaders can change, and only one
-    /// membership change runs at a time.
+    /// Calls `ask` on the current leader to change the membership. Retries after a timeout or a
+    /// leader change, and while another membership change is in progress.
     pub async fn ask_leader(&self, ask: impl AsyncFn(&Consensus<TestMachine>) -> Result<(), MembershipError>) {
         loop {
             match ask(&self.leader().await).await {

@@ -19,9 +19,8 @@ use super::transport::{
 };
 use super::types::{Peer, ServerId, Snapshot, TypeConfig, Vote};
 
-/// The number of payload bytes for which the timeout of an `AppendEntries` request is extended by
-/// one heartbeat interval. With the default timings, this supports network speeds down to about 10
-/// Mbit/s.
+/// The timeout of an `AppendEntries` request grows by one heartbeat interval per this many payload
+/// bytes. With the default timings, this allows for networks as slow as about 10 Mbit/s.
 const BYTES_PER_HEARTBEAT: usize = 128 * 1024;
 
 type RpcError<M> = RPCError<TypeConfig<M>>;
@@ -57,8 +56,9 @@ pub struct PeerClient<M: Machine> {
 }
 
 impl<M: Machine> PeerClient<M> {
-    /// Awaits `request` for up to `timeout`, and updates the peer's liveness. `is_ack` returns
-    /// whether a response shows that the peer follows this server.
+    /// Awaits `request` for up to `timeout`, and records the result in the peer liveness tracker.
+    /// `is_ack` returns whether a response means that the peer accepts this server as leader or
+    /// grants it a vote.
     async fn send<R>(
         &self,
         timeout: Duration,
@@ -96,8 +96,9 @@ impl<M: Machine> PeerClient<M> {
     }
 }
 
-/// Converts a transport error to openraft's RPC error. Timeouts become `Network` errors, which
-/// openraft first retries immediately; after `Unreachable` it backs off.
+/// Converts a transport error to openraft's RPC error. A timeout becomes `Network`, which openraft
+/// retries immediately at first. Any other error becomes `Unreachable`, which makes openraft back
+/// off.
 fn rpc_error<M: Machine>(error: TransportError) -> RpcError<M> {
     match error {
         TransportError::TimedOut => NetworkError::new(&error).into(),

@@ -1,4 +1,4 @@
-//! Options for opening consensus, and the openraft configuration derived from them.
+//! Options for starting a Raft server, and the openraft configuration derived from them.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ impl Options {
 /// process dies, the election starts soon after the lease expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
-    /// The heartbeat interval. It is also the timeout of a small `AppendEntries`.
+    /// The heartbeat interval. It is also the base timeout of an `AppendEntries` request.
     pub heartbeat: Duration,
     /// The lower bound of the random election timeout.
     pub election_min: Duration,
@@ -78,8 +78,8 @@ pub struct Timings {
 }
 
 impl Default for Timings {
-    /// Returns timings for servers at one site. A stall of 0.5 s (a busy disk, a paused machine)
-    /// causes no election.
+    /// Returns timings for servers in one data center. With these timings, a leader can stall for
+    /// 0.5 s without causing an election.
     fn default() -> Self {
         Self {
             heartbeat: Duration::from_millis(100),
@@ -90,8 +90,8 @@ impl Default for Timings {
 }
 
 impl Timings {
-    /// Returns the shortest silence after which a follower starts an election. A leader without a
-    /// response from a quorum for this long may have been replaced.
+    /// Returns the minimum time that a follower waits without hearing from the leader before it
+    /// starts an election.
     pub(super) fn lost_after(self) -> Duration {
         self.election_max + self.election_min
     }

@@ -25,10 +25,11 @@ use super::transport::{
 };
 use super::types::{Raft, ServerId, Snapshot, Vote};
 
-/// Serves Raft requests from other servers. Cheap to clone; it does not keep consensus running.
+/// A handle that serves Raft requests from other servers. It is cheap to clone and does not keep
+/// Raft running.
 ///
-/// `from` is the sender as authenticated by the transport. Messages from servers that are not known
-/// members are rejected unread. Raft's own messages are accepted only from voters.
+/// In each method, `from` is the sender as authenticated by the transport. Only voters may send
+/// Raft protocol messages, such as `AppendEntries`. Any member may send the other requests.
 #[derive(Clone)]
 pub struct PeerHandle<M: Machine> {
     raft: Raft<M>,
@@ -44,7 +45,7 @@ pub struct PeerHandle<M: Machine> {
 pub struct Sender {
     /// The sender's server id.
     pub id: ServerId,
-    /// Whether the sender's certificate is a voter's certificate.
+    /// Whether the sender's TLS certificate identifies it as a Raft voter.
     pub votes: bool,
 }
 
@@ -63,8 +64,7 @@ pub enum PeerError {
         /// The sender's server id.
         from: ServerId,
     },
-    /// The Raft vote in the message names a server other than the sender as the leader or
-    /// candidate.
+    /// The message names a server other than its sender as the leader or candidate.
     #[error("server {from} sent a message with another server's vote")]
     NotItsOwn {
         /// The sender's server id.
@@ -101,12 +101,11 @@ impl<M: Machine> PeerHandle<M> {
         Self { raft, shared, arrived, snapshot_receiver: Arc::default(), leader_contact, time }
     }
 
-    /// Handles entries or a heartbeat from a leader. A server with an empty log does not know the
-    /// members yet, so it accepts entries from any server with a voter's certificate.
+    /// Handles a leader's `AppendEntries` request, which carries log entries or is a heartbeat.
     ///
     /// # Errors
-    /// Returns a [`PeerError`] if the sender is not a voter, the message carries another server's
-    /// vote, or the entries have a gap.
+    /// Returns a [`PeerError`] if the sender is not a voter, the request names another server as
+    /// leader, or the entry indices have a gap.
     pub async fn append_entries(&self, from: Sender, rpc: AppendRequest<M>) -> Result<AppendResponse, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         refuse_gaps(&rpc)?;
@@ -122,26 +121,27 @@ impl<M: Machine> PeerHandle<M> {
         })
     }
 
-    /// Records that a connection from server `from` closed, as happens when a process dies. If that
-    /// server is the leader and sends nothing more, this server starts an election earlier.
+    /// Records that a connection from server `from` closed. If `from` is the leader, it may have
+    /// crashed, so this server shortens its election timeout.
     pub fn disconnected(&self, from: ServerId) {
         if self.raft.metrics().borrow_watched().current_leader == Some(from) {
             self.leader_contact.record_disconnect();
         }
     }
 
-    /// Handles a candidate's vote request. A server with an empty log grants no votes.
+    /// Handles a candidate's vote request.
     ///
     /// # Errors
-    /// Returns a [`PeerError`] if the sender is not a voter, the vote is not its own, or this
-    /// server's log is empty.
+    /// Returns a [`PeerError`] if the sender is not a voter, the request names another server as
+    /// candidate, or this server's log is empty.
     pub async fn vote(&self, from: Sender, rpc: VoteRequest) -> Result<VoteResponse, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         self.admit_candidate(from.id)?;
         self.raft.vote(rpc.into()).await.map(Into::into).map_err(|_| PeerError::Stopped)
     }
 
-    /// Returns whether this server would grant the vote, without changing its term or vote.
+    /// Handles a pre-vote request: reports whether this server would vote for the candidate. This
+    /// server's term and vote do not change.
     ///
     /// # Errors
     /// Returns the same errors as [`PeerHandle::vote`].
@@ -167,7 +167,8 @@ impl<M: Machine> PeerHandle<M> {
     /// chunk restarts the transfer.
     ///
     /// # Errors
-    /// Returns a [`PeerError`] if the sender is not a voter or the vote is not its own.
+    /// Returns a [`PeerError`] if the sender is not a voter or the chunk names another server as
+    /// leader.
     pub async fn install_snapshot(&self, from: Sender, chunk: SnapshotChunk) -> Result<AppendResponse, PeerError> {
         self.admit_voter(from, chunk.vote)?;
         let own = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|_| PeerError::Stopped)?;
@@ -208,8 +209,8 @@ impl<M: Machine> PeerHandle<M> {
         })
     }
 
-    /// Handles Raft's `ReadIndex`: confirms leadership with a quorum, and returns the index that a
-    /// state must reach to contain everything acknowledged so far.
+    /// Handles a `ReadIndex` request: confirms leadership with a quorum, and returns the log index
+    /// that a linearizable read must wait for.
     ///
     /// # Errors
     /// Returns [`PeerError::NotAMember`] if the sender is not a member.
@@ -218,11 +219,12 @@ impl<M: Machine> PeerHandle<M> {
         Ok(read_index(&self.raft).await)
     }
 
-    /// Handles a leadership transfer: ends the sender's lease, and starts an election if this
-    /// server is the target. Has no effect unless this server follows the sender.
+    /// Handles a leadership transfer request from the current leader. This server stops honoring
+    /// the leader's lease, and starts an election if it is the chosen successor.
     ///
     /// # Errors
-    /// Returns a [`PeerError`] if the sender is not a voter or the vote is not its own.
+    /// Returns a [`PeerError`] if the sender is not a voter or the request names another server as
+    /// the current leader.
     pub async fn transfer_leader(&self, from: Sender, rpc: TransferLeaderRequest) -> Result<(), PeerError> {
         self.admit_voter(from, rpc.vote)?;
         let rpc = openraft::raft::TransferLeaderRequest::new(rpc.vote, rpc.to, rpc.last_log_id);
@@ -230,7 +232,7 @@ impl<M: Machine> PeerHandle<M> {
         self.raft.handle_transfer_leader(rpc).await.map(drop).map_err(|_| PeerError::Stopped)
     }
 
-    /// Returns this server's uncorrected clock, in milliseconds since the Unix epoch.
+    /// Returns this server's local wall-clock time, in milliseconds since the Unix epoch.
     ///
     /// # Errors
     /// Returns [`PeerError::NotAMember`] if the sender is not a member.
@@ -239,19 +241,19 @@ impl<M: Machine> PeerHandle<M> {
         Ok(self.time.raw_clock_ms())
     }
 
-    /// Returns this server's last log index and vote, which it reports to its peers at startup so
-    /// that they can detect lost data. At startup both values equal what is on disk.
+    /// Returns this server's last log index and current Raft vote. A starting server reports them
+    /// to its peers, which check whether it has lost data.
     ///
     /// # Errors
-    /// Returns [`ReadError::Unavailable`] if consensus has stopped.
+    /// Returns [`ReadError::Unavailable`] if Raft has stopped.
     pub async fn last_index_and_vote(&self) -> Result<(Option<u64>, Vote), ReadError> {
         // This call returns once the core runs, and the metrics are available from then on.
         let vote = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|_| ReadError::Unavailable)?;
         Ok((self.raft.metrics().borrow_watched().last_log_index, vote))
     }
 
-    /// Returns this server's last applied index if `voter` is the group's only voter, and `None`
-    /// otherwise. A sole voter must have stored every entry up to that index on its own disk.
+    /// Returns this server's last applied index if `voter` is the only voter in the Raft group, and
+    /// `None` otherwise.
     #[must_use]
     pub fn committed_alone_by(&self, voter: ServerId) -> Option<u64> {
         let metrics = self.raft.metrics();
@@ -275,7 +277,7 @@ impl<M: Machine> PeerHandle<M> {
         group.membership_config.membership().voter_ids().any(|voter| voter != group.id)
     }
 
-    /// Checks that the sender is a voter and that `vote` is its own.
+    /// Checks that the sender is a voter and that `vote` names the sender as leader or candidate.
     fn admit_voter(&self, from: Sender, vote: Vote) -> Result<(), PeerError> {
         if vote.leader_id.voted_for != from.id {
             return Err(PeerError::NotItsOwn { from: from.id });
@@ -314,8 +316,8 @@ impl<M: Machine> PeerHandle<M> {
     }
 }
 
-/// Rejects entries with gaps. openraft does not check this, and a gap in the log would end the
-/// process.
+/// Rejects an `AppendEntries` request whose entry indices are not consecutive. openraft does not
+/// check this, and a gap in the log would terminate the process.
 fn refuse_gaps<M: Machine>(rpc: &AppendRequest<M>) -> Result<(), PeerError> {
     let first = rpc.prev_log_id.map_or(0, |previous| previous.index + 1);
     let misplaced = (first..).zip(&rpc.entries).find(|(expected, entry)| entry.log_id.index != *expected);

@@ -1,9 +1,7 @@
-//! Tracks when each peer last responded to this server as its follower. openraft's metrics are not
-//! enough: they show the peers' progress but not whether they are alive, and they stop updating
-//! when the disk hangs.
+//! Tracks when each peer last responded to this server's Raft requests. openraft's metrics do not
+//! show whether a peer is alive, and they stop updating when the disk hangs.
 //!
-//! Also logs once when a peer becomes unreachable and once when it recovers, where openraft would
-//! log several times a second.
+//! Also logs when a peer becomes unreachable and when it recovers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -14,13 +12,13 @@ use tokio::time::Instant;
 
 use super::types::{Membership, ServerId};
 
-/// A peer that has not responded for this long is logged as unreachable. A restart takes less time.
+/// How long a peer must be unresponsive before it is logged as unreachable. This is longer than a
+/// normal server restart.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(5);
-/// The interval at which the unreachable-peer warning is repeated, with the current reason.
+/// How often the warning about an unreachable peer is logged again.
 const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// The time of each peer's last response. Cheap to clone. On a leader it is updated several times a
-/// second.
+/// Tracks when each Raft peer last responded. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(super) struct PeerLiveness {
     id: ServerId,
@@ -101,8 +99,8 @@ impl PeerLiveness {
         self.peers().get(&of)?.heard.as_ref().map(Instant::elapsed)
     }
 
-    /// Returns the time since a quorum last responded; in a joint configuration, the longer time of
-    /// the two voter sets. Returns `None` if no quorum has responded since this server started.
+    /// Returns the time since a quorum last responded, or `None` if none has since this server
+    /// started. A joint configuration needs a quorum of both the old and the new voters.
     pub(super) fn quorum_silence(&self, members: &Membership) -> Option<Duration> {
         let silence = |voters: &BTreeSet<ServerId>| {
             let mut silences: Vec<_> = voters.iter().filter_map(|voter| self.silence(*voter)).collect();

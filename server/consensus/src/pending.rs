@@ -1,9 +1,7 @@
-//! Tracks a command from its caller to its reply: it is queued, packed into a proposal, and
-//! completed.
+//! Tracks each command from submission until its caller gets a reply.
 //!
-//! Replies come from the log: when an entry is applied, the callers of this server's proposals in
-//! it receive their replies. So a caller that has its reply can also read its own write, on
-//! whichever server it called.
+//! A server replies to a caller only after it has applied the command locally. The caller can
+//! therefore read its own write on that server.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -23,9 +21,9 @@ use super::proposal::{Outcome, Proposal, ProposalId, WINDOW};
 use super::types::ServerId;
 
 impl<M: Machine> Consensus<M> {
-    /// Proposes one command and waits up to `within` for its reply. Works on any server of the
-    /// group. The command is applied once, and its effects are readable here when the reply
-    /// arrives.
+    /// Proposes one command and waits up to `within` for its reply. Can be called on any server of
+    /// the Raft group. On success, the command has been applied exactly once, and its effects are
+    /// readable on this server.
     ///
     /// # Errors
     /// Returns a [`ProposeError`] if the command is rejected or times out. See
@@ -69,9 +67,9 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Returns whether this server knows of a leader. If this server is the leader itself, a quorum
-    /// must also have responded in the last `within`, because openraft keeps a partitioned leader
-    /// in the leader state.
+    /// Returns whether this server knows of a leader. It counts itself as the leader only if a
+    /// quorum has responded within the duration `within`, because openraft does not make a
+    /// partitioned leader step down.
     fn has_leader(&self, within: Duration) -> bool {
         let status = self.status();
         let has_quorum = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
@@ -89,7 +87,7 @@ pub(super) struct CommandQueue<M: Machine> {
 }
 
 impl<M: Machine> CommandQueue<M> {
-    /// Creates the queue and the proposer's receiver.
+    /// Creates a command queue, and the receiver from which the proposer task reads it.
     pub(super) fn new() -> (Self, mpsc::Receiver<QueuedCommand<M>>) {
         let units = batcher::QUEUE_BYTES_MAX / batcher::QUEUE_UNIT_BYTES;
         let (sender, receiver) = mpsc::channel(units);
@@ -128,7 +126,8 @@ pub(super) struct QueuedCommand<M: Machine> {
 pub(super) struct Caller<M: Machine> {
     pub(super) reply: oneshot::Sender<Result<M::Reply, ProposeError>>,
     cancellation: Arc<Cancellation>,
-    /// The command's share of [`batcher::QUEUE_BYTES_MAX`], held until it completes.
+    /// The queue capacity reserved for the caller's command. It is released when the command
+    /// completes.
     _room: OwnedSemaphorePermit,
 }
 
@@ -192,9 +191,8 @@ struct Pending<M: Machine> {
     delivery: Delivery,
 }
 
-/// Whether a proposal may have reached another server. Once it may have, its commands must not
-/// change: with different commands under the same sequence number, replies could go to the wrong
-/// callers.
+/// Whether a proposal may have reached another server. If so, its cancelled commands must not be
+/// removed, because replies could then go to the wrong callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Delivery {
     /// No other server has received the proposal.
@@ -324,8 +322,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Records that the proposal was not appended to this server's log. If no other server has it
-    /// either, its callers may cancel it again.
+    /// Records that a proposal was not appended to this server's log. If it was never sent to
+    /// another server, its commands become cancellable again.
     pub(super) fn mark_not_appended(&self, sequence: u64) {
         let mut proposals = self.proposals();
         if let Some(owed) = proposals.owed.get_mut(&sequence).filter(|owed| owed.delivery == Delivery::NotSent) {
@@ -368,8 +366,8 @@ impl<M: Machine> PendingProposals<M> {
         id.server == self.server && id.generation == self.generation
     }
 
-    /// Delivers a proposal's outcome to its callers. Call it only once its writes are visible to
-    /// readers.
+    /// Delivers a proposal's outcome to its callers. Call this only after the proposal's writes are
+    /// visible to readers.
     pub(super) fn complete(&self, sequence: u64, outcome: &Outcome<M>) {
         let owed = self.proposals().owed.remove(&sequence);
         if let Some(owed) = owed {
@@ -377,8 +375,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Completes pending proposals with the replies stored in a snapshot from the leader. This
-    /// server never applies the entries that the snapshot covers, so it gets no replies from them.
+    /// Completes pending proposals with the replies stored in `sessions`, which come from a Raft
+    /// snapshot sent by the leader.
     pub(super) fn complete_from(&self, sessions: &ClientSessions<M>) {
         let Some(session) = sessions.servers.get(&self.server).filter(|session| session.generation == self.generation)
         else {

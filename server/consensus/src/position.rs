@@ -1,14 +1,15 @@
-//! Log positions that are given to clients and presented again later, to detect a log that was
-//! rolled back.
+//! Raft log positions for detecting a rollback. A client receives a position and later sends it
+//! back, so that the server can check whether it has lost that entry.
 //!
-//! Term and index are not enough: a sole voter that is started on an old copy of its data reuses
-//! the same terms and indices.
+//! A position also identifies the server process that issued it. Term and index are not enough,
+//! because a sole voter reuses both if it is started on an old copy of its data.
 
 use serde::{Deserialize, Serialize};
 
 use crate::types::ServerId;
 
-/// The position of an applied log entry, tied to one process run of one server.
+/// The index of an applied Raft log entry, together with the identity of the server process that
+/// applied it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPosition {
     server: ServerId,
@@ -21,11 +22,11 @@ pub struct LogPosition {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Run {
     server: ServerId,
-    /// Identifies the run by its wall-clock start time. A counter would not work, because it would
-    /// be rolled back together with the data directory.
+    /// The wall-clock start time of this process, used as its id. A stored counter could repeat if
+    /// the data directory were restored from an old copy.
     id: u64,
-    /// The last log index at startup if this server was the only voter, and `None` otherwise. Only
-    /// a sole voter is certain to have had every applied entry on its own disk.
+    /// The last log index at startup, or `None` if this server was not the only voter. Used to
+    /// detect that applied entries were lost.
     sole_log_end: Option<u64>,
 }
 
@@ -38,8 +39,8 @@ impl Run {
         LogPosition { server: self.server, run: self.id, index }
     }
 
-    /// Returns whether the entry at `seen`, which this server applied before a restart, was missing
-    /// from its log at startup. Always false unless this server was the only voter.
+    /// Returns whether a previous process of this server applied the log entry at `seen`, but the
+    /// entry was missing at startup. Always returns false if this server was not the only voter.
     pub(super) fn started_without(&self, seen: LogPosition) -> bool {
         seen.server == self.server && seen.run != self.id && self.sole_log_end.is_some_and(|end| seen.index > end)
     }

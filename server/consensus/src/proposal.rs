@@ -1,7 +1,7 @@
-//! Proposals, the unit of client sessions (Raft dissertation, section 6.3): commands that one
-//! server accepted and proposes together under one sequence number.
+//! Proposals: groups of commands that one server submits to Raft under one sequence number.
 //!
-//! A proposal is applied at most once, however often it is sent.
+//! A proposal is applied at most once, however often it is sent. This uses client sessions, as in
+//! section 6.3 of the Raft dissertation.
 
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use super::error::ProposeError;
 use super::machine::Machine;
 use super::types::ServerId;
 
-/// Maximum number of pending proposals per server. It bounds the replies that the state stores for
-/// each server.
+/// Maximum number of pending proposals per server. It also limits how many replies the replicated
+/// state keeps for deduplicating retries.
 pub const WINDOW: u64 = 64;
 
 /// A globally unique id of a proposal.
@@ -34,7 +34,7 @@ pub struct Proposal<M: Machine> {
     /// The proposal's id.
     pub id: ProposalId,
     pub(super) commands: Arc<[M::Command]>,
-    /// The comma-separated JSON of `commands`, as it appears in an entry. Only `codec` creates it.
+    /// The JSON encodings of `commands`, joined by commas, as stored in a Raft log entry.
     pub(super) json: Arc<str>,
 }
 
@@ -82,12 +82,12 @@ pub struct ProposalHeader {
 
 /// The outcome of a proposal when its entry was applied; the same on every server.
 pub(super) enum Outcome<M: Machine> {
-    /// The proposal was applied, by this entry or an earlier one.
+    /// The proposal has been applied. Holds one reply per command.
     Done(Arc<[M::Reply]>),
     /// The proposal was restricted to a Raft term that has ended; nothing was applied.
     Fenced,
-    /// Nothing was applied: the proposal was abandoned, or its server is not a member or has
-    /// restarted.
+    /// The proposal was not applied because it is stale. For example, the server that proposed it
+    /// has since restarted or left the Raft group.
     Dead,
 }
 

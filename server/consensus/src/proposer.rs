@@ -86,7 +86,8 @@ pub(super) struct Proposer<M: Machine> {
     /// queue.
     pub(super) urgent: Arc<Notify>,
     pub(super) arrived: mpsc::Receiver<ForwardedProposal<M>>,
-    /// Cancelled when this server stops. Queued commands are still completed if there is a leader.
+    /// Signals that this server is shutting down. The proposer still completes its queued commands
+    /// if there is a leader.
     pub(super) closing: CancellationToken,
 }
 
@@ -252,8 +253,9 @@ impl<M: Machine> ProposerState<M> {
         }
     }
 
-    /// Dequeues as many commands as fit in one proposal, all with the same term restriction
-    /// (fence). Rejects commands that are restricted to a term other than `term`.
+    /// Dequeues as many commands as fit in one proposal. Fails any command that is restricted to a
+    /// Raft term other than `term`. Restricted and unrestricted commands are never returned
+    /// together.
     fn take_batch(&mut self, term: Option<u64>, size: &mut EntrySize) -> Option<(Option<u64>, Vec<QueuedCommand<M>>)> {
         let mut taken: Option<(Option<u64>, Vec<QueuedCommand<M>>)> = None;
         while let Some(waiting) = self.next_waiting() {

@@ -86,9 +86,9 @@ impl<M: Machine> StoppedServer<M> {
         self.shared.read().membership.nodes().map(|(id, peer)| (*id, peer.clone())).collect()
     }
 
-    /// Makes this server the only member of its group, and appends `commands` right after. Both
-    /// entries are written atomically and are durable on return. The server becomes the leader as
-    /// soon as it next starts.
+    /// Makes this server the only member of its Raft group. Appends two log entries atomically and
+    /// durably: the new membership, then `commands`. The server becomes the leader when it next
+    /// starts.
     ///
     /// # Errors
     /// Returns an error if a command cannot be serialized or a write to disk fails.
@@ -118,7 +118,8 @@ impl<M: Machine> StoppedServer<M> {
         done.await.map_err(|_| muster_storage::Error::Closed.into())
     }
 
-    /// Returns the next timestamp from the local clock, since no other server can be queried.
+    /// Returns a timestamp for a new log entry: the local time, or the last applied timestamp if
+    /// that is later.
     fn next_stamp(&self) -> Stamp {
         Stamp { now_ms: self.read(M::latest).now_ms.max(self.clock.now_ms()) }
     }

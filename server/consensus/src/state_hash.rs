@@ -1,11 +1,13 @@
-//! Hashes that servers compare to detect diverged states, one for each window of the log. Servers
-//! with the same log must have the same hashes.
+//! State hashes, which servers compare to detect divergence. Servers with the same log must compute
+//! the same hashes, even if they run different Muster versions.
 //!
-//! A window is hashed when it ends. The hash covers the replies to its commands, the records they
-//! changed, and one further part of the state; see [`Machine::hash_changed`] and
-//! [`Machine::hash_part`]. Windows are counted in entries, so they are the same on every server. A
-//! server that starts from a snapshot in the middle of a window has no hash for that window. Hashes
-//! are never stored. Different revisions of Muster compute the same hashes.
+//! The Raft log is divided into windows with a fixed number of entries, and each window gets one
+//! hash. The hash covers the replies to the window's commands and the records that they changed
+//! ([`Machine::hash_changed`]). It also covers one part of the state, whether changed or not
+//! ([`Machine::hash_part`]).
+//!
+//! Hashes are kept only in memory. A server that starts from a snapshot in the middle of a window
+//! has no hash for that window.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,7 +16,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::machine::Machine;
 
-/// The number of log entries per hash window. Servers compare their states after each window.
+/// The number of log entries covered by each state hash. Servers compare these hashes to detect
+/// divergence.
 pub(super) const WINDOW_ENTRIES: u64 = 256;
 
 /// The number of recent state hashes to keep, so that this server's state can still be compared
@@ -44,7 +47,8 @@ pub(super) struct StateHashes<M: Machine> {
 #[derive(Clone)]
 struct Window<M: Machine> {
     replies: Sha256,
-    /// The changed records. A set, so that a record changed by many commands is hashed once.
+    /// The records changed by the current range of log entries. Each record is hashed once, however
+    /// often it changed.
     changed: BTreeSet<M::Change>,
 }
 
@@ -82,8 +86,8 @@ impl<M: Machine> StateHashes<M> {
         window.replies.update([0]);
     }
 
-    /// Adds an applied entry and its changes to the state hash that is being computed. Returns
-    /// whether that completed the hash.
+    /// Adds an applied log entry and its changes to the current state hash. Returns true if the
+    /// entry is the last one that this hash covers.
     pub(super) fn applied(&mut self, index: u64, term: u64, machine: &M, changes: &[M::Change]) -> bool {
         if let Some(window) = &mut self.open {
             window.replies.update(index.to_be_bytes());

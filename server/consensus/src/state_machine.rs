@@ -249,13 +249,15 @@ pub struct StateMachine<M: Machine> {
 }
 
 impl<M: Machine> StateMachine<M> {
-    /// Loads the newest intact snapshot, or starts empty if the log was never purged. Publishes the
-    /// index of the latest durable snapshot on `saved`. Entries are applied only once
-    /// `log_progress` shows that they are on disk.
+    /// Opens the state machine from the newest intact snapshot. Without a snapshot, the state
+    /// starts empty.
+    ///
+    /// `saved` receives the log index of each durable snapshot. `log_progress` reports which
+    /// entries are on disk; only those are applied.
     ///
     /// # Errors
-    /// Returns an [`OpenError`] if the log begins after the newest intact snapshot, or if this
-    /// binary cannot read that snapshot.
+    /// Returns an [`OpenError`] if entries after the newest intact snapshot have been purged from
+    /// the log, or if this binary cannot read that snapshot.
     pub(super) fn open(
         snapshots: Snapshots,
         purged: Option<LogId>,

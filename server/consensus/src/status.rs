@@ -1,4 +1,4 @@
-//! The Raft status of a server, used for metrics, health checks and the fleet page.
+//! The Raft status of a server, used for metrics, health checks and status reporting.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -84,16 +84,13 @@ pub struct Member {
     pub voter: bool,
     /// The member's replication lag in entries. Known only on the leader.
     pub lag_entries: Option<u64>,
-    /// Milliseconds since the member last responded; 0 for the leader itself. Known only on the
-    /// leader, which contacts each member several times a second. On the leader, `None` means that
-    /// the member has not responded yet.
+    /// Milliseconds since the member last responded to the leader; 0 for the leader itself. `None`
+    /// if the member has not responded yet or this server is not the leader.
     pub last_contact_age_ms: Option<u64>,
-    /// The offset of the member's clock in milliseconds from the time that a quorum of voters
-    /// agrees on; positive if ahead. The leader knows this for all members, other servers only for
-    /// voters.
+    /// How far the member's clock is ahead of the time agreed by a quorum of voters, in
+    /// milliseconds. Negative if it is behind. Only the leader measures the clocks of learners.
     pub clock_offset_ms: Option<i64>,
-    /// The error from the latest attempt to reach the member, if it failed. The leader contacts all
-    /// members, other servers only voters.
+    /// The error from this server's latest attempt to reach the member, if that attempt failed.
     pub health_problem: Option<String>,
 }
 
@@ -158,7 +155,7 @@ fn role<M: Machine>(metrics: &RaftMetrics<TypeConfig<M>>) -> Role {
     }
 }
 
-/// Returns the members according to this server's log, without the fields that only a leader has.
+/// Returns the members according to this server's log, without liveness or clock information.
 pub(super) fn group<M: Machine>(metrics: &RaftMetrics<TypeConfig<M>>) -> BTreeMap<ServerId, Member> {
     members(metrics, &PeerLiveness::new(metrics.id), |_| None)
 }

@@ -1,6 +1,5 @@
-//! Supervises openraft: ends the process if openraft's core task fails, triggers a snapshot when
-//! the log has grown large, and purges the log entries that are included in both retained
-//! snapshots.
+//! Supervises openraft. Terminates the process if openraft fails, triggers a snapshot when the log
+//! has grown large, and purges old log entries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,8 +14,8 @@ use openraft::errors::Fatal;
 use super::machine::Machine;
 use super::types::{LogId, Raft, TypeConfig};
 
-/// After this many appended bytes a snapshot is triggered, whatever the number of entries. Entries
-/// can be large, and all are read at every start.
+/// The number of bytes appended to the Raft log that triggers a snapshot, regardless of the number
+/// of entries. It limits how much of the log must be read at startup.
 const BYTES_BETWEEN_SNAPSHOTS: u64 = 64 * 1024 * 1024;
 
 /// How often openraft's metrics are polled. Subscribing to them instead would wake the supervisor
@@ -86,8 +85,8 @@ impl<M: Machine> Supervisor<M> {
         Ok(())
     }
 
-    /// Purges the log up to the older of the two kept snapshots. If the newer one turns out to be
-    /// damaged, the older one and the log can replace it.
+    /// Purges the Raft log up to the second-newest snapshot. Later entries are kept so that the
+    /// state can be rebuilt if the newest snapshot is damaged.
     async fn purge(&self) -> Result<(), Fatal<TypeConfig<M>>> {
         let snapshots = self.snapshots.clone();
         match process::blocking(move || snapshots.fallback()).await {

@@ -43,8 +43,8 @@ pub(super) struct Parts {
     disk: Disk,
     /// Signals the proposer to stop.
     closing: CancellationToken,
-    /// Set before openraft is shut down, so that the supervisor does not treat its exit as a fatal
-    /// error.
+    /// Set before openraft is shut down, so that the supervisor task does not treat openraft's exit
+    /// as a fatal error.
     stopping: Arc<AtomicBool>,
 }
 
@@ -75,8 +75,7 @@ impl Parts {
     }
 }
 
-/// The running background tasks and storage. Dropping this without a shutdown stops them abruptly,
-/// so that openraft's tasks are not leaked.
+/// Owns the running Raft background tasks and storage, and stops them when dropped.
 pub(super) struct Running<M: Machine> {
     parts: Mutex<Option<Parts>>,
     raft: Raft<M>,

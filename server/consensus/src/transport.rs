@@ -39,7 +39,8 @@ pub enum AppendResponse {
     Success,
     /// The entries do not continue the follower's log, or the chunk is out of order.
     Conflict,
-    /// The follower has seen this higher vote, so the sender is no longer the leader.
+    /// The follower has seen a newer Raft vote (term and server id), so the sender is no longer the
+    /// leader.
     HigherVote(Vote),
 }
 
@@ -118,13 +119,14 @@ impl<M: Machine> From<VoteResponse> for raft::VoteResponse<TypeConfig<M>> {
     }
 }
 
-/// A leader's notice to all voters that it is transferring leadership. It ends the leader's lease,
-/// so that they may vote for the successor at once.
+/// A leader's notice to all voters that it is transferring leadership. The voters may then elect a
+/// successor without waiting for the leader's lease to expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferLeaderRequest {
     /// The Raft vote (term and server id) of the leader that is stepping down.
     pub vote: Vote,
-    /// The next leader. It starts an election once it has synced the entry `last_log_id`.
+    /// The server that should become the leader. It starts an election once it has the log entry
+    /// `last_log_id` on disk.
     pub to: ServerId,
     /// The id of the last entry in the leader's log.
     pub last_log_id: Option<LogId>,
@@ -208,8 +210,7 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
         within: Duration,
     ) -> Result<Result<Forwarded, ForwardError>, TransportError>;
 
-    /// Requests a read index from the leader, which first confirms its leadership with a quorum.
-    /// The index covers everything acknowledged so far.
+    /// Requests a read index from the leader: the log index that a linearizable read must wait for.
     async fn read_index(
         &self,
         to: ServerId,

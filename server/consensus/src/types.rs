@@ -98,8 +98,8 @@ pub struct Batch<M: Machine> {
 
 /// The commands of one proposal.
 pub struct Part<M: Machine> {
-    /// The proposal's id and required term. `None` if the log entry stores its commands without
-    /// proposal headers.
+    /// The proposal's id and the Raft term to which it is restricted, if any. `None` if the log
+    /// entry has no proposal headers.
     pub header: Option<ProposalHeader>,
     /// The commands, in the order in which they are applied.
     pub commands: Arc<[M::Command]>,

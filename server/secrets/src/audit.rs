@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 pub use muster_state::record::AuditRecord;
 
-/// The maximum line length in bytes. This leaves ample room: a record's text fields and a
-/// signature's certificates each take about 2 KiB.
+/// The maximum length in bytes of a line in an audit log export. Valid lines are only a few KiB
+/// long.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 
 /// The final line of an audit log export: the sequence number and hash of the last record, signed
@@ -59,8 +59,9 @@ impl SignedHead {
         serde_json::to_string(self).unwrap_or_default()
     }
 
-    /// Verifies the signature and returns the signer's ID. At signing time, the signer must have
-    /// been a voter of the fleet whose root CA matches `pin`.
+    /// Verifies the signature and returns the ID of the server that signed. That server must have
+    /// held a voter's certificate at signing time, issued under the root CA with the public key
+    /// hash `pin`.
     fn check(&self, pin: Pin) -> Result<String, VerifyError> {
         let verifier = ServerVerifier::new(Anchor::Pin(pin)).expecting_fleet(&self.fleet);
         let chain = self.chain.iter().map(|der| der.0.clone()).collect();

@@ -1,4 +1,4 @@
-//! Decides when the certificates of a control plane are renewed (see
+//! Decides when the certificates of a control-plane node are renewed (see
 //! docs/clusters/certificates.md). Callers pass the current time, because the state's time advances
 //! only when commands are applied.
 
@@ -30,8 +30,8 @@ impl Node {
         self.certificates(kind).min_by_key(|certificate| certificate.ends_ms)
     }
 
-    /// Returns when the first certificate of the given kind is due for renewal, in Unix
-    /// milliseconds.
+    /// Returns the earliest time at which any of the node's certificates of this kind is due for
+    /// renewal, in Unix milliseconds.
     pub fn certificates_due_ms(&self, kind: CertificateKind) -> Option<u64> {
         self.certificates(kind).map(CertificateValidity::due_ms).min()
     }
@@ -48,17 +48,15 @@ impl State {
         self.clusters.get(&node.placement()?.cluster)?.renewals.get(&node.id)
     }
 
-    /// Checks whether a control plane's certificates need to be renewed.
+    /// Checks whether a control-plane node's certificates need to be renewed.
     pub fn needs_renewal(&self, node: &Node, now_ms: u64) -> bool {
         node.has_joined() && (self.renewal(node).is_some() || node.has_due_certificates(self.wall_ms(now_ms)))
     }
 
-    /// Checks whether a control plane's certificate renewal is blocked because its cluster is
-    /// paused.
+    /// Checks whether a cluster pause blocks the renewal of this node's certificates.
     ///
-    /// A pause does not block a renewal that a user requested, or the renewal of certificates that
-    /// have expired. Expired certificates are not exempt while the cluster is paused for a clock
-    /// mismatch, because they may only appear expired.
+    /// A renewal that a user requested is never blocked. Expired certificates are also renewed
+    /// despite a pause, unless the cluster is paused for a clock mismatch.
     pub fn is_renewal_paused(&self, node: &Node, now_ms: u64) -> bool {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
         let is_down = self.has_expired(node, now_ms) && !cluster.is_paused_for(PauseReason::ClockMismatch);
@@ -70,10 +68,10 @@ impl State {
         node.first_to_expire(CertificateKind::Renewable).is_some_and(|first| first.ends_ms <= self.wall_ms(now_ms))
     }
 
-    /// Returns what currently blocks a control plane's certificate renewal, if anything.
+    /// Returns what currently blocks a control-plane node's certificate renewal, if anything.
     ///
-    /// A control plane with expired certificates is already down, so it does not wait for other
-    /// control planes to recover. Otherwise they could wait for each other forever.
+    /// A node with expired certificates does not wait for other nodes to recover, because they
+    /// could wait for each other forever.
     pub fn renewal_blocker(&self, node: &Node, now_ms: u64) -> Option<Blocker> {
         let has_run_out = self.has_expired(node, now_ms);
         let is_urgent = has_run_out || self.renewal(node).is_some_and(|renewal| now_ms < renewal.forced_until_ms);
@@ -93,8 +91,8 @@ impl State {
         Some(cluster.renewals.entry(id.clone()).or_default())
     }
 
-    /// Records the result of a certificate renewal job. Expects that the agent has already reported
-    /// the expiry dates of the new certificates.
+    /// Records the result of a certificate renewal job. The agent must already have reported the
+    /// expiry dates of the new certificates.
     pub(crate) fn record_renewal_result(&mut self, job: &Job) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get(&job.node) else { return };

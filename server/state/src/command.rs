@@ -24,8 +24,8 @@ pub struct Request {
 }
 
 impl Request {
-    /// Rejects a caller or ID that is too long, or that could make the keys of two requests
-    /// collide.
+    /// Checks that the caller and request ID are within the length limit and form an unambiguous
+    /// idempotency key.
     pub(crate) fn check(&self) -> Result<(), Refusal> {
         let is_fit = |text: &str| text.len() <= limits::REQUEST_TEXT_MAX && !text.contains(char::is_control);
         if is_fit(&self.caller) && is_fit(&self.id) && !self.id.is_empty() {

@@ -47,8 +47,8 @@ pub struct CsrClaim {
     pub usages: BTreeSet<String>,
     /// The content of the PKCS#10 request. `None` if it is malformed or its signature is invalid.
     pub content: Option<CsrContent>,
-    /// Whether the cluster already has a Ready Node with the requested name. Set only for a CSR
-    /// from a `kubeadm join` command that is bound to a node name.
+    /// Whether the cluster already has a Ready Node with the name that the CSR requests. Checked
+    /// only if the CSR's token belongs to a join command for a specific node name.
     pub node_is_ready: bool,
 }
 
@@ -80,8 +80,8 @@ pub enum CsrDecision {
     Wait(Message),
     /// Muster is not responsible for the CSR.
     Ignore,
-    /// The CSR is valid, but its approval is delayed until no one else can have used its bootstrap
-    /// token. The message describes what the approval is waiting for.
+    /// The CSR is valid, but its approval is delayed to detect a second use of its bootstrap token.
+    /// The message says what Muster is waiting for.
     Hold(Message),
 }
 

@@ -18,18 +18,17 @@ const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
-/// How long after a version change Muster assumes that a manual Kubernetes upgrade is still in
-/// progress. During that time, drift correction does not restart a control plane if the control
-/// planes run different versions.
+/// How long a manual Kubernetes upgrade is assumed to last after a node reports a new version.
+/// During that time, drift correction restarts no static Pods while the API servers run different
+/// versions.
 const MANUAL_UPGRADE_IDLE_MS: u64 = 10 * MINUTE_MS;
-/// How long drift correction waits after a change on any machine before it restarts a control
-/// plane. It also waits for running joins, because kubeadm fails if the API is unavailable.
+/// How long all nodes of a cluster must go without a version change before drift correction
+/// restarts the static Pods of a control-plane node.
 const QUIET_MS: u64 = 20_000;
 
 impl State {
-    /// Returns the cluster settings that the leader must enforce through the Kubernetes API, or
-    /// `None` if no drift check is due. The settings of an imported cluster never ask for role
-    /// bindings or add-ons to be removed.
+    /// Returns the cluster settings that the leader must check for drift through the Kubernetes
+    /// API, or `None` if no check is due.
     pub fn settings_due(&self, cluster: &Cluster, now_ms: u64) -> Option<ClusterSettings> {
         let times = cluster.drift.settings;
         let is_old = now_ms.saturating_sub(times.checked_ms.max(cluster.created_ms)) >= DAY_MS;
@@ -89,7 +88,7 @@ impl State {
             .then_some(settings)
     }
 
-    /// Checks whether this control plane's static Pods may be restarted now.
+    /// Checks whether this control-plane node's static Pods may be restarted now.
     fn may_restart(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let version = |node: &Node| node.preflight.as_ref().map(|report| report.api_server_version.clone());
         let ago_ms = |node: &Node| now_ms.saturating_sub(node.drift.settings.changed_ms);
@@ -103,7 +102,8 @@ impl State {
             && self.blocker(node, JobKind::ReconcileControlPlane, false).is_none()
     }
 
-    /// Schedules drift checks if a joined machine's new preflight report shows a change.
+    /// Schedules drift checks if a joined node's new preflight report shows a change, such as a new
+    /// Kubernetes version.
     pub(crate) fn note_report(&mut self, id: &NodeId, new: &Preflight) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get_mut(id).filter(|node| node.has_joined()) else { return };
@@ -139,8 +139,9 @@ impl State {
         }
     }
 
-    /// Records that the labels and taints of these Nodes were checked. Returns the earliest time at
-    /// which one of them was last known to be correct.
+    /// Records that the labels and taints of these Nodes were checked for drift at `at_ms`. Returns
+    /// the time of the oldest previous check, using the creation time for a node that was never
+    /// checked.
     pub(crate) fn note_labels_checked(&mut self, cluster: &ClusterId, names: &[NodeName], at_ms: u64) -> Option<u64> {
         let note = |name: &NodeName| {
             let node = self.nodes.get_mut(self.index.by_name(cluster, name)?)?;

@@ -74,15 +74,15 @@ pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     if declared.is_empty() { node.facts.addresses.clone() } else { declared }
 }
 
-/// Checks whether `node` has one of the etcd addresses of the last holder of `lock`, and that
-/// holder was removed or its machine was reset.
+/// Checks whether `node` has an etcd address that is recorded in `lock`. Returns `false` unless the
+/// lock's last holder was removed or reset.
 pub fn reuses_abandoned_address(cluster: &Cluster, lock: &ClusterLock, node: &Node) -> bool {
     lock.abandoned && addresses(cluster, node).iter().any(|address| lock.addresses.contains(address))
 }
 
-/// Returns the etcd learner left by a failed join of the node that holds the `etcd-join` lock, if
-/// that node has since been reset or removed. The learner must have that node's address and must
-/// never have started.
+/// Returns the unstarted etcd learner that a failed join left behind, if any. The learner must have
+/// an address of the node that holds the `etcd-join` lock, and that node must have been reset or
+/// removed.
 pub fn left_behind<'a>(cluster: &'a Cluster, lock: &ClusterLock) -> Option<&'a WatchedMember> {
     let is_over = lock.holder.is_some() && lock.etcd_check_requested && lock.abandoned;
     let view = cluster.etcd.as_ref().filter(|_| is_over)?;
@@ -90,9 +90,8 @@ pub fn left_behind<'a>(cluster: &'a Cluster, lock: &ClusterLock) -> Option<&'a W
 }
 
 impl State {
-    /// Returns the stale member that must be removed before this node can join etcd: one at the
-    /// machine's address whose data is no longer on the machine. A learner that never started does
-    /// not count, because kubeadm reuses it.
+    /// Returns the stale etcd member that has this node's address and must be removed before the
+    /// node can join etcd. Unstarted learners are ignored, because kubeadm reuses them.
     pub fn former_member<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
         let cluster = self.clusters.get(&node.placement()?.cluster)?;
         let addresses = addresses(cluster, node);
@@ -107,8 +106,8 @@ impl State {
         self.former_member(node).or_else(|| members.iter().find(|watched| watched.member.name == place.name.as_str()))
     }
 
-    /// Returns why the node cannot join etcd now, apart from another node holding the `etcd-join`
-    /// lock. Returns `None` if there is no such reason.
+    /// Returns why the node cannot join etcd now, or `None` if nothing blocks it. Does not check
+    /// whether the `etcd-join` lock is free.
     pub fn etcd_join_blocker(&self, cluster: &ClusterId, node: &Node) -> Option<Message> {
         if let Some(job) = self.exclusive_job(cluster) {
             let holder = self.nodes.get(&job.node).map(Node::label).unwrap_or_default();
@@ -145,8 +144,8 @@ impl State {
     }
 
     /// Keeps the `etcd-join` lock held until a new etcd member list shows no learner. Call this if
-    /// the join of `holder` ended before its etcd member became a voter. `abandoned` means that the
-    /// holder's machine was reset or its node was removed.
+    /// the join of `holder` ended before its etcd member became a voter. `abandoned` means that
+    /// `holder` was reset or removed.
     pub(crate) fn want_etcd_evidence(&mut self, cluster: &ClusterId, holder: &NodeId, abandoned: bool) {
         let last_event = self.last_event;
         let Some(record) = self.clusters.get_mut(cluster) else { return };

@@ -1,5 +1,5 @@
-//! Scheduling and retention of etcd snapshots: when one is due, which control plane takes it, which
-//! servers store it, and for how long. See docs/clusters/etcd-snapshots.md.
+//! Scheduling and retention of etcd snapshots: when one is due, which control-plane node takes it,
+//! which servers store it, and for how long. See docs/clusters/etcd-snapshots.md.
 
 pub(crate) mod commands;
 pub(crate) mod messages;
@@ -54,9 +54,9 @@ impl State {
         cluster.snapshots.kept.iter().rfind(|snapshot| self.holders(snapshot).next().is_some())
     }
 
-    /// Returns the time since which the cluster has had no new etcd snapshot, in Unix milliseconds.
-    /// Returns `None` if none is expected: snapshots are disabled, etcd is external, or Muster has
-    /// joined no control plane.
+    /// Returns the time of the cluster's newest etcd snapshot or, if it has none, of its first
+    /// control-plane join, in Unix milliseconds. Returns `None` if there is neither, if snapshots
+    /// are disabled, or if etcd is external.
     pub fn snapshot_pending_since(&self, cluster: &Cluster) -> Option<u64> {
         if cluster.spec.etcd_snapshots == Some(false) || cluster.spec.has_external_etcd() {
             return None;
@@ -67,8 +67,8 @@ impl State {
         newest.map(|snapshot| snapshot.taken_ms).or(joined_ms)
     }
 
-    /// Returns the job of the pending snapshot, if its agent is connected and the job has not timed
-    /// out.
+    /// Returns the job that is taking an etcd snapshot of the cluster. Returns `None` if that job
+    /// has timed out or its node is disconnected.
     pub fn snapshot_in_progress<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<&'a Job> {
         cluster.snapshots.pending.as_ref()?;
         self.tasks(&cluster.id).map(|(job, _)| job).find(|job| {
@@ -88,11 +88,11 @@ impl State {
             && self.snapshot_in_progress(cluster, now_ms).is_none()
     }
 
-    /// Chooses the control plane that takes the next etcd snapshot. The choice rotates, also after
-    /// a failure, so that one node with bad data does not spoil every snapshot.
+    /// Chooses the control-plane node that takes the next etcd snapshot. The choice rotates, also
+    /// after a failure, so that one node with bad data does not spoil every snapshot.
     ///
     /// # Errors
-    /// Returns a message if etcd is external or no connected control plane can take snapshots.
+    /// Returns a message if etcd is external or no connected control-plane node can take snapshots.
     pub fn snapshot_taker<'a>(&'a self, cluster: &'a Cluster) -> Result<&'a Node, &'static str> {
         if cluster.spec.has_external_etcd() {
             return Err("its etcd is external and must be backed up separately");

@@ -10,8 +10,8 @@ use crate::{
     record::{Identity, Node},
 };
 
-/// The number of parts into which the state is split for hashing. Servers compare one part per
-/// window (a fixed range of log entries), so this many windows cover the whole state.
+/// The number of parts into which the state is split for hashing. Servers compare one part at a
+/// time, in rotation.
 pub(crate) const PARTS: u64 = 64;
 
 impl State {
@@ -53,12 +53,10 @@ impl State {
     }
 }
 
-/// Returns the fields of a node that the state machine computes, for hashing after each change. The
-/// other fields are large and only copied from commands, so they are hashed less often, by
-/// [`State::hash_part`].
+/// Returns the node fields that are hashed after every change. Large fields that are copied
+/// unchanged from commands are left to [`State::hash_part`].
 ///
-/// Every field is named so that a new one is not forgotten. A new field may be hashed only once its
-/// state version is active.
+/// A new field may be hashed only once its state version is active.
 #[rustfmt::skip]
 fn computed_fields(node: &Node) -> impl Serialize {
     let Node {

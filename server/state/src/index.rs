@@ -22,7 +22,7 @@ pub(crate) struct Index {
     /// Nodes and pending machines by their device key.
     device_keys: BTreeMap<Digest, BTreeSet<NodeId>>,
     names: BTreeMap<(ClusterId, NodeName), NodeId>,
-    /// The control planes of each cluster.
+    /// The control-plane nodes of each cluster.
     control_planes: BTreeMap<ClusterId, BTreeSet<NodeId>>,
     /// Approved nodes by hardware identifier.
     marks: BTreeMap<HardwareId, BTreeSet<NodeId>>,
@@ -102,13 +102,12 @@ impl ToMessage for HardwareId {
     }
 }
 
-/// Describes how the hardware in `now` differs from that in `before`, if they are certainly
-/// different machines.
+/// Describes how the hardware in `now` differs from that in `before`. Returns `None` unless they
+/// are certainly different machines.
 ///
-/// They are different machines if both have a UUID or serial number and they share no identifier.
-/// They are also different if both the UUID and the serial number differ, even if a MAC address
-/// matches: a network card may have been moved, and the BMCs of a whole series may report the same
-/// MAC address.
+/// Two machines are different if each has a UUID or serial number and they share no identifier.
+/// They are also different if both the UUID and the serial number differ. A shared MAC address is
+/// then ignored, because network cards can be moved.
 pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<Message> {
     if before == now {
         return None;
@@ -127,8 +126,8 @@ fn network(from: &str) -> String {
     from.parse().map_or_else(|_| from.to_owned(), |address| limits::network(address).to_string())
 }
 
-/// Returns the keys by which a node is indexed. A node restored from a backup has none: a machine
-/// that presents one of its old keys is treated as new.
+/// Returns the identity keys under which a node is indexed. A node restored from a backup has none,
+/// so that its old keys are treated as unknown.
 fn keys(node: &Node) -> impl Iterator<Item = Digest> {
     let identity = &node.identity;
     let is_proven = node.has_verified_key();
@@ -220,7 +219,7 @@ impl Index {
         self.names.get(&(cluster.clone(), name.clone()))
     }
 
-    /// Returns the cluster's control planes, ordered by ID.
+    /// Returns the cluster's control-plane nodes, ordered by ID.
     pub(crate) fn control_planes(&self, cluster: &ClusterId) -> impl Iterator<Item = &NodeId> {
         self.control_planes.get(cluster).into_iter().flatten()
     }

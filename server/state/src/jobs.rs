@@ -33,8 +33,8 @@ impl State {
         !joins_first && node.locked.is_none() && node.is_unblocked(job) && self.may_run(node, job.kind)
     }
 
-    /// Returns the tasks (jobs planned by the leader) of a cluster's control planes, each with its
-    /// job record.
+    /// Returns the tasks (jobs planned by the leader) of a cluster's control-plane nodes, each with
+    /// its job record.
     pub fn tasks<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = (&'a Job, &'a Task)> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
         control_planes.flat_map(|node| &node.jobs).filter_map(|job| Some((job, job.task()?)))
@@ -79,13 +79,10 @@ impl State {
         Some(Relabel { nodes, from: from.clone(), to: Labelling::of(pool) })
     }
 
-    /// Returns the next update of Node labels and taints. `unfinished` is an interrupted update
-    /// that may have reached only some of its Nodes.
+    /// Returns the next update of Node labels and taints.
     ///
-    /// If the pool's labels and taints have not changed since, `unfinished` is returned again.
-    /// Otherwise the returned update replaces the values that `unfinished` was setting with the
-    /// pool's current ones. [`State::relabel_due`] later removes the values from before
-    /// `unfinished`, which the node records still contain.
+    /// An interrupted update (`unfinished`) is retried first, using the pool's current labels and
+    /// taints. Otherwise the result is that of [`State::relabel_due`].
     pub fn relabel_next(&self, cluster: &Cluster, unfinished: Option<&Relabel>) -> Option<Relabel> {
         if cluster.may_be_outdated() {
             return None;

@@ -7,8 +7,7 @@ pub use muster_cluster::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 pub use muster_cluster::facts::FACTS_MAX;
 
 /// The maximum size of the state in a snapshot, in bytes. Above a quarter of this size, unknown
-/// machines cannot enrol. Above half, all commands that add records are rejected. The other half is
-/// reserved for data that is limited only by count.
+/// machines cannot enrol. Above half, all commands that add records are rejected.
 pub const STATE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// How often the state's size is measured again while commands are being rejected because it is too
 /// large. Measuring 250 MB takes about 0.3 s.
@@ -23,21 +22,20 @@ pub const PENDING_PER_ADDRESS_MAX: usize = 512;
 /// token may replace it: 2 minutes. This is longer than an agent needs to switch to another server,
 /// with a backoff of at most 30 seconds.
 pub const NODE_DISCONNECTED_MS: u64 = 2 * 60 * 1000;
-/// How long a node must be disconnected before a machine with the same device key is admitted in
-/// its place, if a server saw the agent's connection close. This outlasts the restart of a killed
-/// agent, which takes 5 seconds.
+/// How long Muster waits after an agent's connection closes before it re-admits a machine with the
+/// same device key (a key in a TPM or firmware) as that node. This allows for an agent restart,
+/// which takes 5 seconds.
 pub const RETURN_AFTER_MS: u64 = 10_000;
-/// How long a node must be disconnected before a machine with the same device key is admitted in
-/// its place, if no server saw the agent's connection close. The delay is long because the agent
-/// may only be switching servers.
+/// How long Muster waits before it re-admits a machine with a disconnected node's device key (a key
+/// in a TPM or firmware), if the cause of the disconnection is unknown. This gives the node's agent
+/// time to switch servers.
 pub const RETURN_UNSEEN_AFTER_MS: u64 = 60_000;
 /// The maximum number of device keys that are blocklisted because they were seen on two machines.
 /// Only a key that belonged to an approved node is listed, so unapproved clients cannot fill the
 /// list.
 pub const COPIED_DEVICE_KEYS_KEPT: usize = 10_000;
-/// How long a re-enrolled worker may wait for its old Node object to become NotReady before the
-/// name conflict counts as a join failure: 15 minutes. The old Node stays Ready until about 1
-/// minute after the control plane is up.
+/// How long a re-enrolled worker waits for its old Node object to become NotReady: 15 minutes.
+/// After that, the name conflict counts as a join failure.
 pub const OLD_NODE_TIMEOUT_MS: u64 = 15 * 60 * 1000;
 /// The delay between join attempts while a worker waits for its old Node to become NotReady.
 pub const OLD_NODE_RETRY_DELAY_MS: u64 = 15_000;
@@ -85,8 +83,7 @@ pub const ENROLMENT_TOKEN_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
 /// node.
 pub const TOKEN_USES_MAX: u32 = 100_000;
 /// The maximum number of bootstrap tokens, including deleted ones that have not been
-/// garbage-collected yet. This allows two per node of the largest fleet: one in use and one being
-/// deleted.
+/// garbage-collected yet. This is two per node at the largest supported fleet size.
 pub const BOOTSTRAP_TOKENS_MAX: usize = 200_000;
 /// The maximum number of events about the misuse of one token. Further misuses are only counted, so
 /// that an attacker cannot push other events out of the event history.
@@ -116,17 +113,16 @@ pub const RELABELLED_MAX: usize = 16;
 /// The maximum number of Nodes that the leader drains in one pass. The same limit applies to
 /// uncordoning.
 pub const ROUND_NODES_MAX: usize = 50;
-/// The maximum number of Kubernetes versions that one upgrade passes through. A diskless machine
-/// installs only the final version, and until then its kubelet may be at most 3 minor versions
-/// behind the API server.
+/// The maximum number of Kubernetes versions that one upgrade passes through. Diskless machines
+/// skip the intermediate versions, and a kubelet may be at most 3 minor versions behind the API
+/// server.
 pub const RELEASES_MAX: usize = 3;
 /// The maximum number of nodes that one cluster status condition names as its cause.
 pub const CONDITION_NODES_MAX: usize = 16;
 /// The maximum number of bootstrap tokens that one state machine command may update.
 pub const COMMAND_TOKENS_MAX: usize = 500;
-/// The maximum number of events per minute about CSRs that were not made with a node's token.
-/// Kubelets and unapproved clients can submit CSRs without limit, and must not displace all other
-/// events.
+/// The maximum number of events per minute about CSRs, so that a flood of CSRs cannot displace
+/// other events. CSRs submitted with a managed node's bootstrap token are exempt.
 pub const CSR_EVENTS_MAX: u32 = 60;
 /// The maximum size of a PKCS#10 request, in bytes. One for an RSA-4096 key is 1.7 KiB.
 pub const CSR_MAX: usize = 8 * 1024;
@@ -162,8 +158,8 @@ pub const ATTEMPTS_MAX: u32 = 5;
 /// crashed before writing the previous one.
 pub const KUBELET_CERTIFICATES_MAX: usize = 3;
 
-/// The number of log windows (fixed ranges of log entries) whose state hashes are kept, so that a
-/// lagging voter can still compare its hashes with those of the quorum.
+/// The number of recent state hash comparisons that are kept, so that a lagging voter can still
+/// check its hashes against those of the quorum.
 pub const COMPARISONS_KEPT: usize = 8;
 
 /// The maximum number of secrets re-encrypted in one command, so that it does not delay other
@@ -173,8 +169,8 @@ pub const RESEALED_MAX: usize = 32;
 /// The maximum number of Node observations in one command, about 300 bytes each.
 pub const OBSERVED_MAX: usize = 500;
 
-/// The maximum number of names, groups, usages and similar strings in one CSR. A kubelet with 10
-/// addresses uses a third of this.
+/// The maximum total number of names, groups, usages and similar strings in one CSR. The CSR of a
+/// kubelet with 10 addresses has about 20.
 pub const CSR_TEXTS_MAX: usize = 64;
 
 /// The maximum number of members of one etcd cluster. Real clusters have at most 9.
@@ -190,9 +186,9 @@ pub const ETCD_ADDRESSES_MAX: usize = 64;
 /// The number of CSRs that are remembered per bootstrap token, and the number of serving
 /// certificate CSRs that are remembered per node.
 pub const REQUESTS_KEPT: usize = 4;
-/// The delay between a machine's report that its kubelet is starting and the deletion of its
-/// bootstrap token, in milliseconds. Applies only in strict CSR approval mode. A kubelet needs the
-/// token for 1 or 2 seconds to submit its CSR, and a moment longer to start watching the CSR.
+/// How long a bootstrap token is kept after its machine reports that the kubelet is starting, in
+/// milliseconds. This gives the kubelet time to submit its CSR. Applies only with strict CSR
+/// approval.
 pub const CSR_GRACE_PERIOD_MS: u64 = 3_000;
 /// How long a bootstrap token may still work after its Secret is deleted, in milliseconds. API
 /// servers cache a token for 10 seconds (kube-apiserver,
@@ -200,8 +196,8 @@ pub const CSR_GRACE_PERIOD_MS: u64 = 3_000;
 /// for the watch that delivers the deletion.
 pub const TOKEN_CACHE_TTL_MS: u64 = 13_000;
 
-/// The age at which `kubeadm-certs` is uploaded again while control planes are waiting or joining,
-/// in milliseconds. The Secret expires after 2 hours.
+/// The age at which `kubeadm-certs` is uploaded again while control-plane nodes are waiting or
+/// joining, in milliseconds. The Secret expires after 2 hours.
 pub const CERTIFICATES_FRESH_MS: u64 = 90 * 60 * 1000;
 
 /// The maximum size of a sealed kubeconfig with one server and one user, in bytes. With a CA bundle

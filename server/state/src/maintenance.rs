@@ -45,8 +45,7 @@ pub const MAINTENANCE_JOB_KINDS: [JobKind; 5] = [
     JobKind::Reboot,
 ];
 
-/// The duration after which a drain counts as slow and causes an event. If the machine is its
-/// pool's canary (the first to be upgraded), another machine may become the canary instead.
+/// The duration after which a drain counts as slow, in milliseconds. A slow drain causes an event.
 pub(crate) const SLOW_MS: u64 = 30_000;
 /// The interval at which the leader polls a Node that has just begun a maintenance step, such as
 /// draining.
@@ -58,12 +57,12 @@ const SNAPSHOT_FAILURES_MAX: u32 = 3;
 
 /// The planner's view of a cluster, and the resulting plan.
 pub struct MaintenancePlan<'a> {
-    /// The cluster's nodes sorted by name, in the same order as in the view.
+    /// The cluster's nodes sorted by name, in the same order as `view.machines`.
     pub nodes: Vec<&'a Node>,
     /// The planner's input.
     pub view: View,
-    /// The planner's output. It asks the leader to drain Nodes or to inspect the cluster only if
-    /// that is due now.
+    /// The planner's output. Requests to drain Nodes or inspect the cluster are included only if
+    /// they are due now.
     pub plan: Plan,
 }
 
@@ -99,8 +98,8 @@ impl Node {
         self.maintenance.turn.as_ref().is_some_and(has_work) || self.maintenance_job().is_some()
     }
 
-    /// Returns why a control plane still counts as down although its maintenance job has finished,
-    /// or `None` if it is back.
+    /// Returns why a control-plane node still counts as down although its maintenance job has
+    /// finished, or `None` if it is back.
     pub(crate) fn why_not_back(&self) -> Option<Message> {
         let turn = self.maintenance.turn.as_ref().filter(|turn| turn.is_at_work())?;
         Some(msg::maintenance_unfinished(&turn.purpose))
@@ -114,9 +113,8 @@ impl Node {
         MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::jobs::control_plane_lock::why_unable(self, *kind))
     }
 
-    /// Checks whether the node runs `version` or later. The preflight report shows only what is
-    /// installed, which may be newer than what runs, so the version in the Node object is checked
-    /// too.
+    /// Checks whether the node runs Kubernetes `version` or later. Both the installed version and
+    /// the running version are checked.
     pub fn runs_at_least(&self, version: Option<VersionNumbers>) -> bool {
         let Some(report) = &self.preflight else { return false };
         let is_on_disk = VersionNumbers::of(&report.kubelet_version).is_some_and(|own| Some(own) >= version);
@@ -132,7 +130,8 @@ impl Node {
     }
 
     /// Checks whether the node is upgraded by rebooting into a new image, which applies to diskless
-    /// workers. A diskless control plane would lose its etcd member, so it is upgraded in place.
+    /// workers. A diskless control-plane node would lose its etcd member, so it is upgraded in
+    /// place.
     pub fn upgrades_by_reboot(&self) -> bool {
         self.facts.ephemeral_state && !self.is_control_plane()
     }
@@ -220,8 +219,8 @@ impl State {
         Some(MaintenancePlan { nodes, view, plan })
     }
 
-    /// Checks whether a node was removed during its maintenance, and a new node with the same name
-    /// can now complete that maintenance.
+    /// Checks whether a new node has the name of a node that was removed during maintenance. The
+    /// new node must then finish that maintenance.
     pub fn has_orphaned_turn(&self, cluster: &Cluster) -> bool {
         cluster.maintenance.left_turns.keys().any(|name| self.node_named(&cluster.id, name).is_some())
     }

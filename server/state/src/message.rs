@@ -34,9 +34,8 @@ use crate::{
 /// The maximum number of items in a [`Message::list`]. Further items are only counted.
 const LIST_MAX: usize = 64;
 
-/// The maximum length of a reason that a user gives with `--reason`, in bytes. It is short enough
-/// that rendering a message does not truncate the reason, which would keep support bundles from
-/// finding and redacting it.
+/// The maximum length of a reason that a user gives with `--reason`, in bytes. A reason must fit in
+/// a message without truncation, so that support bundles can find and redact it.
 const USER_REASON_MAX: usize = limits::TEXT_MAX / 2;
 
 /// The code of a [`Message::list`], the only code with a variable number of arguments.

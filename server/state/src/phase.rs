@@ -31,19 +31,20 @@ pub enum Phase {
     Approved,
     /// The node's preflight report is being evaluated, or blocks the join.
     Preflight,
-    /// The node's cluster has no control plane yet.
+    /// The node's cluster has no control-plane node yet.
     WaitingForInit,
-    /// The node is the first control plane and is running `kubeadm init`.
+    /// The node is the first control-plane node and is running `kubeadm init`.
     Initialising,
     /// The node is waiting for its bootstrap token to be created in the cluster, or for another
     /// precondition of joining.
     WaitingForToken,
-    /// The control plane is writing certificates and manifests, and starting its kubelet.
+    /// The control-plane node is writing certificates and manifests, and starting its kubelet.
     Preparing,
-    /// The control plane node is waiting for the `etcd-join` lock, which lets only one node join
+    /// The control-plane node is waiting for the `etcd-join` lock, which lets only one node join
     /// etcd at a time.
     WaitingForEtcdLock,
-    /// The control plane is running kubeadm's `etcd-join` phase, until its etcd member is a voter.
+    /// The control-plane node is running kubeadm's `etcd-join` phase, until its etcd member is a
+    /// voter.
     JoiningEtcd,
     /// The node is running `kubeadm join`, or the phases of it that remain after the etcd join.
     Joining,

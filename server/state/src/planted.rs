@@ -46,8 +46,7 @@ pub enum Bug {
     UnknownTakenForNothing,
     /// Injected bug: a proposal that was already applied is applied again.
     ProposalRepeated,
-    /// Injected bug: a restarted server numbers its proposals from 1 again, as if it were its first
-    /// start.
+    /// Injected bug: a restarted server reuses the proposal IDs of its first run.
     GenerationForgotten,
     /// Injected bug: a proposal that is restricted to one Raft term is applied in another.
     FenceIgnored,

@@ -51,7 +51,7 @@ pub enum Reason {
     StepDone,
     /// A join step failed.
     StepFailed,
-    /// An agent task or a user-requested job failed.
+    /// A background task or a user-requested job failed.
     JobFailed,
     /// A user requested a job.
     JobSubmitted,
@@ -79,7 +79,7 @@ pub enum Reason {
     ClusterCreated,
     /// A cluster's configuration file was applied.
     ClusterConfigured,
-    /// A cluster's spec was updated to the version that its control planes run.
+    /// A cluster's spec was updated to the version that its control-plane nodes run.
     VersionChangeDetected,
     /// A setting that Muster manages had drifted and was corrected.
     DriftCorrected,
@@ -103,7 +103,7 @@ pub enum Reason {
     MaintenanceFailed,
     /// A machine's maintenance finished, or a requested drain completed.
     MaintenanceEnded,
-    /// The first control plane is up.
+    /// The first control-plane node is up.
     ClusterInitialised,
     /// A cluster was deleted.
     ClusterDeleted,

@@ -223,8 +223,7 @@ pub enum Refusal {
         server: u64,
         /// The number of times that the data directory was opened, according to the server.
         given: u64,
-        /// The highest start count (the number of times that the data directory was opened) that
-        /// the fleet has recorded for the server.
+        /// The highest number of data directory opens that the server has previously reported.
         current: u64,
     },
     /// The data keys or their versions have changed since the command was built.

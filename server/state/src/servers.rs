@@ -44,8 +44,7 @@ impl State {
     }
 
     /// Returns the servers that must receive the new data key in a rotation: all voters that have
-    /// the current key. A server that is being promoted receives all key versions later, once it is
-    /// ready.
+    /// the current key.
     pub fn epoch_holders(&self) -> BTreeSet<u64> {
         let Some(copies) = self.fleet.as_ref().and_then(|fleet| fleet.epochs.get(&fleet.epoch)) else {
             return BTreeSet::new();
@@ -76,8 +75,8 @@ impl State {
             || self.bootstrap_tokens.contains_key(id)
     }
 
-    /// Returns a server ID that has never been assigned. An ID for which a copy of the data key is
-    /// stored counts as assigned, which covers the first server before it registers.
+    /// Returns a server ID that has never been assigned. The first server's ID counts as assigned
+    /// even before that server registers.
     pub(crate) fn unused_server_id(&self) -> u64 {
         let founders = self.fleet.iter().flat_map(|fleet| fleet.epochs.values()).flat_map(|copies| copies.keys());
         founders.copied().fold(self.last_server, u64::max).saturating_add(1)

@@ -25,8 +25,8 @@ pub(crate) struct StateSize {
     since: u64,
 }
 
-/// How a command affects the size of the state. Commands that grow the state more are rejected at a
-/// lower state size.
+/// How a command affects the size of the state. This determines the state size above which the
+/// command is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     /// The command adds a record for an unknown machine that enrols without a token. Such commands

@@ -48,7 +48,7 @@ pub enum Change {
     Fleet,
     /// A token was deleted from the state, and no longer appears in token lists.
     TokenGone(TokenId),
-    /// Something else that the controller reconciles changed, such as a token or a lock.
+    /// Another record changed, such as a token or a lock, so the controller must reconcile.
     Other,
 }
 
@@ -97,7 +97,8 @@ pub struct State {
     /// on two machines.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) copied_device_keys: BTreeSet<Digest>,
-    /// The latest certificate expiry of any removed node, in Unix milliseconds.
+    /// The latest expiry among the certificates of all removed nodes, in Unix milliseconds. Used to
+    /// detect a rollback of the state.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) left_certified_until_ms: u64,
     /// The evidence, presented by machines, that the servers' data was rolled back to an earlier
@@ -269,8 +270,8 @@ impl State {
         self.nodes.values().filter(move |node| node.placement().is_some_and(|place| place.cluster == *cluster))
     }
 
-    /// Returns the control planes of a cluster that have joined, have a verified key and are not
-    /// locked.
+    /// Returns the control-plane nodes of a cluster that have joined, have a verified key and are
+    /// not locked.
     pub fn joined_control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
         control_planes.filter(|node| node.locked.is_none() && node.has_verified_key() && node.has_joined())

@@ -107,9 +107,9 @@ impl State {
     }
 }
 
-/// A test-only override of the newest state version that this binary supports, to simulate the
-/// binary before or after an upgrade. While the override is set, renewing an enrolment token
-/// requires the version after [`NEWEST`].
+/// A test-only override of the newest state version that this binary supports, to simulate a server
+/// upgrade. To give tests a version-gated command, the override also makes enrolment token renewal
+/// require the version after [`NEWEST`].
 #[cfg(all(feature = "testing", debug_assertions))]
 mod played {
     use std::sync::LazyLock;

@@ -34,7 +34,7 @@ impl Batch {
     }
 }
 
-/// The key-value store under the durability layer. A single thread owns and calls it.
+/// The key-value store that holds the Raft log. A single thread owns and calls it.
 ///
 /// Every error is fatal: the caller aborts the process and never retries.
 pub trait Backend: Send + 'static {

@@ -85,8 +85,8 @@ impl DataDirectory {
         self.path.join("WITNESS")
     }
 
-    /// Durably increments the start counter and returns it. The result is at least `at_least` and
-    /// higher than that of any earlier start.
+    /// Durably increments and returns the counter of server starts. The result is never less than
+    /// `at_least`.
     ///
     /// # Errors
     /// Returns [`Error::Damaged`] if the stored counter is malformed, or [`Error::Io`].

@@ -31,7 +31,7 @@ mod writer;
 
 use writer::Writer;
 
-/// The capacity of the queue. Further senders wait for a free slot.
+/// The capacity of the storage thread's operation queue. Senders wait while the queue is full.
 const QUEUE_OPERATIONS_MAX: usize = 256;
 
 /// A callback that runs on the storage thread once an operation is durable. It must be short and
@@ -73,8 +73,8 @@ enum Operation {
     Read(Range<u64>, usize, oneshot::Sender<Records>),
 }
 
-/// The latest Raft commit position that has not been added to a write batch yet. Locked only to set
-/// or take it.
+/// The latest Raft commit position that has not been written yet. The mutex is held only to set or
+/// take the value.
 #[derive(Clone, Default)]
 struct Committed(Arc<Mutex<Option<Vec<u8>>>>);
 
@@ -127,8 +127,8 @@ impl Store {
         Self::run(disk, id, Some(high_water_mark))
     }
 
-    /// Starts the storage thread on a backend initialised with [`prepare`], without a high-water
-    /// mark file.
+    /// Starts the storage thread on a backend initialised with [`prepare`]. Unlike [`Store::open`],
+    /// does not check whether the log has lost acknowledged writes.
     ///
     /// # Errors
     /// See [`Store::open`]. Also returns errors from the backend.

@@ -30,8 +30,9 @@ pub struct HighWaterMark {
 }
 
 impl HighWaterMark {
-    /// Opens the file at `path` and compares it with `number`, the log's last batch. A missing or
-    /// corrupt file is recreated, and corruption is logged as an error.
+    /// Opens the high-water mark file at `path`, and checks that the log has not lost writes.
+    /// `number` is the sequence number of the log's last write batch. A missing or corrupt file is
+    /// recreated, and corruption is logged as an error.
     ///
     /// # Errors
     /// Returns [`Error::Damaged`] if the log is behind the high-water mark, or [`Error::Io`].

@@ -41,7 +41,8 @@ pub(super) struct Log {
     /// The total payload size of all records, in bytes.
     payload_bytes: usize,
     purged: Option<PurgePoint>,
-    /// The digest of the last purged record, or zero if that record was never stored here.
+    /// The digest of the last purged record, where the log's hash chain starts. Zero if this server
+    /// never stored that record.
     anchor: Digest,
 }
 
@@ -128,9 +129,8 @@ impl Log {
         self.put_extent(batch)
     }
 
-    /// Removes all records up to and including `point`. If the point is past the end, a snapshot
-    /// was installed and the log continues after it. A point before the current purge point changes
-    /// nothing.
+    /// Removes all records up to and including `point`. `point` may be past the end of the log, as
+    /// after a snapshot is installed. Does nothing if the log is already purged that far.
     pub(super) fn purge(&mut self, batch: &mut Batch, point: PurgePoint) -> Result<(), Error> {
         if self.purged.as_ref().is_some_and(|purged| purged.index >= point.index) {
             return Ok(());

@@ -45,8 +45,8 @@ const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 /// The number of bytes preallocated at a time.
 const PREALLOCATE_BYTES: u64 = 1024 * 1024;
 
-/// If an old segment has at most this many live bytes, they are copied to the newest segment so
-/// that the old one can be removed.
+/// The maximum amount of live data, in bytes, that is copied out of an old segment so that the
+/// segment can be deleted.
 const COPIED_BYTES_MAX: usize = 256 * 1024;
 
 const SUFFIX: &str = ".segment";
@@ -54,7 +54,7 @@ const SUFFIX: &str = ".segment";
 /// A [`Backend`] that stores batches in append-only segment files.
 pub struct Segments {
     directory: PathBuf,
-    /// The directory handle that holds the lock. `None` after closing.
+    /// The open log directory, which this process has locked. `None` after closing.
     owner: Option<File>,
     /// The open segments, oldest first. Never empty.
     segments: VecDeque<Segment>,
@@ -213,8 +213,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Starts a new segment. Copies into it the live values of the oldest segments that have little
-    /// live data, so that those segments can be removed.
+    /// Starts a new segment. Also compacts the oldest segments if they have little live data, by
+    /// copying that data into the new segment.
     fn roll_segment(&mut self) -> Result<(), Error> {
         self.truncate_tail()?;
         let next = self.newest().number + 1;
@@ -245,8 +245,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Durably truncates the newest segment after its last frame. Leftovers of a torn write must be
-    /// removed before writing, or they could later be parsed as a valid frame.
+    /// Durably truncates the newest segment after its last complete frame. This removes the remains
+    /// of a torn write, which could otherwise later be parsed as valid data.
     fn truncate_tail(&mut self) -> Result<(), Error> {
         let newest = self.newest();
         newest.file.set_len(newest.end).map_err(Error::io("truncate", &newest.path))?;
@@ -256,9 +256,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes the oldest segments while they have no live data. Removing in this order ensures
-    /// that a tombstone outlives the value that it deleted, which would otherwise reappear after a
-    /// restart.
+    /// Deletes segments that have no live data, oldest first, and stops at the first one that has
+    /// some. This order ensures that a deleted key cannot reappear after a restart.
     fn remove_old(&mut self) -> Result<(), Error> {
         while self.segments.len() > 1 && self.segments[0].live_bytes == 0 {
             let path = &self.segments[0].path;
@@ -284,8 +283,8 @@ impl Segments {
 }
 
 impl Segment {
-    /// Preallocates space if the frame does not fit. A failure is ignored: the write itself reports
-    /// a full disk.
+    /// Extends the segment file if it is shorter than `end` bytes. Errors are ignored, because the
+    /// following write reports a full disk.
     fn preallocate(&mut self, end: u64) {
         if end <= self.allocated_bytes {
             return;

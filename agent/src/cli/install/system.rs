@@ -12,8 +12,8 @@ use crate::host::Volume;
 /// Flatcar, only the second is writable.
 const BIN_DIRS: [&str; 2] = ["/usr/local/bin", "/opt/bin"];
 
-/// Distributions on which a service cannot be added by writing files, by `ID` in os-release(5),
-/// each with its error message.
+/// Linux distributions that `install` does not support. Each entry is an os-release(5) `ID` and an
+/// error message.
 const UNSUPPORTED_DISTRIBUTIONS: [(&str, &str); 3] = [
     ("nixos", "NixOS defines services in its configuration: declare one there that runs `muster-agent run` as root"),
     (
@@ -33,8 +33,8 @@ const OTHER_INITS: [&str; 5] = ["/sbin/openrc", "/sbin/openrc-run", "/etc/runit"
 /// The maximum number of symlinks followed in one path, as in Linux.
 const LINKS_MAX: usize = 40;
 
-/// Returns `e_machine` of a 64-bit ELF binary. Returns `None` for a 32-bit one, because a 64-bit
-/// kernel may run a 32-bit userland.
+/// Returns the architecture (`e_machine`) of the ELF binary `program`, or `None` if it is not a
+/// 64-bit ELF binary.
 fn elf_machine(program: &Path) -> Option<[u8; 2]> {
     let mut head = [0; 20];
     fs::File::open(program).ok()?.read_exact(&mut head).ok()?;
@@ -51,9 +51,9 @@ pub(super) struct System<'a> {
 }
 
 impl System<'_> {
-    /// Resolves a path of the target system to a path for this process. Symlinks are resolved
-    /// relative to the target's root, even if they dangle: on CoreOS, `/usr/local` and `/opt` point
-    /// into `/var`.
+    /// Converts a path inside the installation target to a path that this process can open. Follows
+    /// symlinks relative to the target's root, including dangling ones such as `/usr/local` in a
+    /// CoreOS image.
     pub(super) fn resolve(&self, path: &str) -> PathBuf {
         let (mut found, mut rest, mut links) = (PathBuf::new(), PathBuf::from(path), 0);
         loop {
@@ -122,8 +122,8 @@ impl System<'_> {
         Ok(())
     }
 
-    /// Checks whether the system boots without systemd. Returns `false` for a directory with no
-    /// sign of any init system, because the rest of the image may be added later.
+    /// Checks whether the installation target lacks systemd. Returns `false` for an image that has
+    /// no init system yet, because the image may be incomplete.
     fn lacks_systemd(&self, has_release: bool) -> bool {
         if self.has("/run/systemd/system") || self.resolve("/sbin/init").ends_with("systemd") {
             return false;
@@ -136,8 +136,8 @@ impl System<'_> {
         !has_program && (has_other || self.root == Path::new("/") || (has_release && !has_units))
     }
 
-    /// Returns the directory for the binary: `named`, or else the first default directory that is
-    /// neither read-only nor `noexec`.
+    /// Chooses the directory in which to install the agent binary. Uses `named` if given, and
+    /// otherwise tries [`BIN_DIRS`] in order. Rejects read-only and `noexec` directories.
     pub(super) fn bin_dir<'a>(&self, named: Option<&'a str>) -> Result<&'a str, String> {
         let mut problems = Vec::new();
         for directory in named.map_or_else(|| BIN_DIRS.to_vec(), |named| vec![named]) {

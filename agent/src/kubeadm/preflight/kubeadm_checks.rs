@@ -1,8 +1,9 @@
-//! Runs kubeadm's own preflight checks before any secret is sent to the machine.
+//! Runs kubeadm's own preflight checks before any secret is sent to the machine. No images are
+//! pulled.
 //!
-//! Both workers and control-plane nodes use `kubeadm init phase preflight`. The preflight phase of
-//! `kubeadm join` needs a token, and detects neither etcd data nor a runtime without CRI. No images
-//! are pulled.
+//! The agent runs `kubeadm init phase preflight`, even on workers. The preflight phase of `kubeadm
+//! join` needs a token, and it misses leftover etcd data and a container runtime whose CRI is
+//! disabled.
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use crate::host::{Call, Exit, Host};
 use crate::kubeadm::{Cause, Scrubber, diagnose};
 use crate::preflight::{Finding, Preflight, Requirements};
 
-/// The timeout for the checks. They take about 0.2 s, or a few seconds if the runtime hangs.
+/// The timeout for kubeadm's preflight checks, which normally take less than a second.
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// The preflight checks that `kubeadm join` skips on a worker.
@@ -27,7 +28,8 @@ const FORWARDING_CHECKS: [&str; 4] = [
     "FileContent--proc-sys-net-bridge-bridge-nf-call-ip6tables",
 ];
 
-/// Remediation hints by check name prefix.
+/// Remediation hints for kubeadm's preflight checks. Each entry is a prefix of a check's name, and
+/// its hint.
 const ADVICE: [(&str, &str); 11] = [
     ("FileContent--proc-sys-net-bridge", "run `modprobe br_netfilter`, and list it in /etc/modules-load.d"),
     ("FileContent--proc-sys", "set it with `sysctl -w`, and in a file in /etc/sysctl.d"),
@@ -87,7 +89,8 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
     findings
 }
 
-/// Checks whether `report` already has an agent finding that covers kubeadm's `check`.
+/// Checks whether the agent's own checks have already added to `report` the problem that kubeadm's
+/// preflight check `check` detects.
 fn is_already_reported(check: &str, report: &Preflight) -> bool {
     let holds = |own: &str| report.finding(own).is_some_and(|finding| finding.fatal);
     match check.split('-').next() {
@@ -102,8 +105,8 @@ fn is_already_reported(check: &str, report: &Preflight) -> bool {
     }
 }
 
-/// Parses a line such as `[ERROR Name]: text` into a finding. Warnings are kept only if they
-/// predict a later failure.
+/// Parses a line of kubeadm's preflight output, such as `[ERROR Name]: text`, into a finding.
+/// Returns `None` for a warning that is unlikely to cause a failure later.
 fn finding(line: &str, requirements: &Requirements) -> Option<Finding> {
     let (head, text) = line.trim_start().strip_prefix('[')?.split_once("]: ")?;
     let (level, check) = head.split_once(' ')?;
@@ -125,7 +128,8 @@ fn finding(line: &str, requirements: &Requirements) -> Option<Finding> {
     Some(Finding { check: check.to_owned(), message, fatal })
 }
 
-/// Renders a minimal kubeadm configuration for the checks, as JSON (which is valid YAML).
+/// Renders a minimal kubeadm configuration for running kubeadm's preflight checks. The output is
+/// JSON, which is valid YAML.
 fn configuration(requirements: &Requirements, report: &Preflight, minor: u32) -> String {
     let mut ignored: Vec<&str> = requirements.ignored.iter().map(String::as_str).collect();
     for (is_spared, checks) in [

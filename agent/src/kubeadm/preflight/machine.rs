@@ -52,7 +52,7 @@ const KUBELET_DIR: &str = "/var/lib/kubelet";
 /// The maximum number of file names listed in one finding.
 const NAMES_MAX: usize = 5;
 
-/// The inputs and accumulated findings of one run of the checks.
+/// The inputs and findings of one run of the agent's preflight checks.
 pub(super) struct Checks<'a> {
     pub(super) host: &'a dyn Host,
     pub(super) requirements: &'a Requirements,
@@ -81,7 +81,8 @@ impl Checks<'_> {
         self.findings.push(Finding { check: check.to_owned(), message, fatal });
     }
 
-    /// Records a warning from a heuristic check, unless `ignorePreflightErrors` lists it.
+    /// Records a preflight warning with the problem `seen` and the hint `fix`, unless
+    /// `ignorePreflightErrors` lists `check`.
     pub(super) fn warn(&mut self, check: &str, seen: &str, fix: &str) {
         if !self.requirements.ignored.iter().any(|name| name.eq_ignore_ascii_case(check)) {
             self.find(check, false, seen, fix);
@@ -110,7 +111,8 @@ impl Checks<'_> {
         self.paths_in(&format!("{path}.d")).into_iter().filter(|file| file.ends_with(".conf")).collect()
     }
 
-    /// Concatenates the settings of all files in a directory, highest precedence first.
+    /// Concatenates the configuration files in `directory`, without comments. The files are read in
+    /// reverse name order, so overriding settings come first.
     pub(super) fn files_in(&self, directory: &str) -> String {
         self.paths_in(directory).iter().rev().map(|file| self.settings_in(file)).collect()
     }

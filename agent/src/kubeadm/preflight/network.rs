@@ -40,8 +40,8 @@ impl Checks<'_> {
         self.proxies();
     }
 
-    /// Returns the IPv4 routes, excluding default routes and the two `/1` routes with which VPNs
-    /// override them.
+    /// Returns the machine's IPv4 routes, except default routes. The `/1` routes that VPNs use as a
+    /// default route are omitted too.
     fn routes(&self) -> Vec<Route> {
         let route = |line: &str| {
             let fields: Vec<&str> = line.split_whitespace().collect();

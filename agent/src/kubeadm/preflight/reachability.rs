@@ -10,8 +10,8 @@ use tokio::task::JoinSet;
 use super::machine::Checks;
 use super::network::split;
 
-/// The timeout for each name lookup and connection. It allows one retransmission, which occurs
-/// after 1 s.
+/// The timeout for each DNS lookup and TCP connection attempt. It is long enough for one lost
+/// packet to be retransmitted.
 const LIMIT: Duration = Duration::from_secs(2);
 /// Substrings of the glibc and musl errors for a name that definitely does not exist.
 const UNKNOWN_NAME: [&str; 3] = ["not known", "does not resolve", "No address associated"];
@@ -101,9 +101,9 @@ impl Checks<'_> {
         }
     }
 
-    /// Warns if other nodes may be unable to reach this node at the address of its default route.
-    /// This is the case if the address is the shared VirtualBox or QEMU NAT address, or if the
-    /// machine reaches the cluster's endpoint from a different address.
+    /// Warns if the node's default IP address may be unreachable from other nodes. The warning
+    /// applies to the guest address of a VirtualBox or QEMU NAT adapter. It also applies if the
+    /// machine uses another source address to reach `endpoint`.
     fn node_address(&mut self, endpoint: Option<&SocketAddr>) {
         let has_flag = self.kubelet_flags().iter().any(|(_, name, _)| name == "node-ip");
         if self.requirements.kubelet_flags.contains_key("node-ip")

@@ -5,7 +5,7 @@ use crate::host::Host;
 use crate::kubeadm::logs;
 use crate::preflight::{Finding, Preflight, Requirements};
 
-/// The name, binary and socket of each supported container runtime, in kubeadm's order.
+/// The name, binary and socket of each supported container runtime, in the order in which kubeadm detects them.
 const RUNTIMES: [(&str, &str, &str); 3] = [
     ("containerd", "containerd", "/run/containerd/containerd.sock"),
     ("cri-o", "crio", "/run/crio/crio.sock"),
@@ -14,8 +14,8 @@ const RUNTIMES: [(&str, &str, &str); 3] = [
 
 const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 
-/// Returns the well-known runtime sockets that accept connections, preferring one that serves the
-/// CRI. Docker's containerd has CRI disabled and may run alongside the Kubernetes runtime.
+/// Returns the well-known container runtime sockets that accept connections. If the first one does
+/// not serve the CRI, as with Docker's containerd, it is moved to the end.
 pub(crate) async fn listening_sockets(host: &dyn Host) -> Vec<&'static str> {
     let mut found = Vec::new();
     for (_, _, socket) in RUNTIMES {
@@ -29,8 +29,9 @@ pub(crate) async fn listening_sockets(host: &dyn Host) -> Vec<&'static str> {
     found
 }
 
-/// Records the container runtime in `report`: the one named in the cluster file, or else the first
-/// that responds. Returns a finding if it does not serve the CRI.
+/// Detects the container runtime and records it in `report`. Uses the socket from the cluster's
+/// configuration if one is set, and otherwise the first socket that responds. Returns a finding if
+/// the runtime does not serve the CRI.
 pub(super) async fn inspect(host: &dyn Host, requirements: &Requirements, report: &mut Preflight) -> Option<Finding> {
     let socket = match requirements.cri_socket.as_str() {
         "" => *listening_sockets(host).await.first()?,

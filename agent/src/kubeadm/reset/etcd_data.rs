@@ -1,9 +1,8 @@
 //! Removes or backs up etcd's data during a reset, in a crash-safe order.
 //!
-//! `kubeadm reset` deletes the etcd credentials, without which the agent cannot verify that
-//! removing the data is safe. The data directory is therefore renamed atomically before that
-//! command runs. After a crash, the agent's next run finds no local etcd member and completes the
-//! reset.
+//! The agent needs the etcd credentials to verify that removing the data is safe, but `kubeadm
+//! reset` deletes them. The agent therefore moves the data aside before it runs that command. After
+//! a crash, the agent finds no etcd data and can finish the reset without credentials.
 
 use std::io;
 
@@ -11,7 +10,7 @@ use super::guard::ResetProof;
 use crate::host::{EntryKind, Host};
 use crate::kubeadm::membership::{LocalMember, MANIFEST};
 
-/// The directory for etcd data that a reset has moved aside, and for `audit.log`.
+/// The directory that holds backups of etcd's data from resets, and the audit log of forced resets.
 pub(super) const BACKUP_DIR: &str = "/var/lib/muster-etcd-backup";
 /// The name prefix that a reset gives to etcd's `member` directory when moving it aside. The time
 /// in Unix milliseconds follows the prefix.

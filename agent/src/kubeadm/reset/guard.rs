@@ -15,8 +15,8 @@ use crate::kubeadm::Kubeadm;
 use crate::kubeadm::membership::{LocalMember, MembershipError};
 use crate::phase::Mode;
 
-/// How long to retry the safety check. etcd rejects membership changes for 5 s after a member has
-/// connected, and during an election.
+/// How long to keep retrying the check that a reset is safe. Retries are needed because etcd
+/// rejects membership changes during an election, and for 5 s after a member connects.
 const PROOF_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -64,8 +64,8 @@ pub(super) enum Unproven {
 }
 
 impl Unproven {
-    /// Returns the remediation hint. The hint never suggests `--force` if a forced reset would cost
-    /// etcd its quorum.
+    /// Returns a hint on how to make the reset possible. It never suggests `--force` if forcing the
+    /// reset would make etcd lose quorum.
     pub(super) const fn advice(&self) -> &'static str {
         match self {
             Self::KubeadmRunning => "Retry when it has exited",
@@ -85,9 +85,10 @@ impl Unproven {
 }
 
 impl Kubeadm {
-    /// Removes this machine's etcd member, if any, and returns proof that a reset is safe. A forced
-    /// [`JobKind::Reset`] job, whose argument is the name of the user who forced it, gets a proof
-    /// even if the removal fails, unless kubeadm is running.
+    /// Removes this machine's etcd member, if any, and returns proof that a reset is safe.
+    ///
+    /// If a user forced the [`JobKind::Reset`] job, a proof is returned even if the member cannot
+    /// be removed. No proof is returned while kubeadm is running.
     pub(super) async fn prove_reset_safe(&self, job: &Job, reporter: &JobReporter) -> Result<ResetProof, Unproven> {
         if cfg!(feature = "planted-bug-no-reset-guard") {
             return Ok(ResetProof(SafetyReason::NotAMember));
@@ -129,9 +130,8 @@ impl Kubeadm {
 
     /// Removes this machine's member from etcd and verifies that it is gone.
     ///
-    /// A learner is removed too, because it may still become a voter if kubeadm requested its
-    /// promotion before exiting. etcd itself rejects a removal that would lose quorum
-    /// (`--strict-reconfig-check`).
+    /// Even a learner is removed, because a pending promotion could still make it a voter. etcd
+    /// rejects any removal that would break its quorum (`--strict-reconfig-check`).
     async fn leave_etcd(&self, local: &LocalMember, reporter: &JobReporter) -> Result<(), Unproven> {
         let listing = self.list_through_peer(local).await?;
         if let Some(member) = listing.own {

@@ -1,6 +1,6 @@
-//! Fetches the target version of kubeadm, kubelet and kubectl, from user-provided files or else
-//! from the machine's package repositories. The binaries stay in the staging directory until a job
-//! installs them.
+//! Fetches the target version of kubeadm, kubelet and kubectl. They come from user-provided files
+//! if there are any, and otherwise from the machine's package repositories. They are kept in a
+//! staging directory until a job installs them.
 
 use muster_cluster::maintenance::upgrade::NamedFile;
 
@@ -77,15 +77,15 @@ impl Upgrade<'_> {
         self.is_target(&self.version(program, program.name).await)
     }
 
-    /// Returns the command that runs the target version of `program`: the installed binary, or the
-    /// one staged by [`Self::stage_binaries`].
+    /// Returns the command that runs the target version of `program`. This is either the installed
+    /// binary or the one that [`Self::stage_binaries`] downloaded.
     pub(super) async fn target_binary(&self, program: Program) -> &'static str {
         if self.is_installed(program).await { program.name } else { program.staged }
     }
 
-    /// Puts the target version of each of `programs` in the staging directory, unless that version
-    /// is already installed. Returns the staged programs. kubectl is optional: it is skipped if it
-    /// is not installed, or has no file or package.
+    /// Downloads the target version of each of `programs` to the staging directory, and returns the
+    /// programs that need to be installed. Skips programs that already have that version. Also
+    /// skips kubectl if the machine does not have it or no download is available.
     pub(super) async fn stage_binaries(&self, programs: &[Program]) -> Result<Vec<Program>, JobResult> {
         let (mut wanted, mut to_download) = (Vec::new(), Vec::new());
         for program in programs.iter().copied() {

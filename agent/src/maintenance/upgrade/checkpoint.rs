@@ -18,8 +18,8 @@ use crate::report::JobResult;
 /// The staging directory for one target version's binaries, packages and checkpoints. It is deleted
 /// once the kubelet is upgraded.
 pub(super) const STAGE: &str = "/var/lib/muster-upgrade";
-/// The backup of the old manifests, kept until the new Pods are healthy. It is stored in a
-/// directory that `kubeadm reset` empties, so a reset deletes the backup too.
+/// The file that backs up the old static Pod manifests during an upgrade, until the new Pods are
+/// healthy. `kubeadm reset` deletes this file.
 pub(super) const OLD_MANIFESTS: &str = "/etc/kubernetes/pki/muster-before-exchange.json";
 /// The backup of the files that `kubeadm upgrade` overwrites. It exists only while that command
 /// runs.
@@ -29,8 +29,8 @@ pub(super) const TMP: &str = "/etc/kubernetes/tmp";
 /// The file with the kubelet flags that kubeadm generates.
 pub(super) const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 
-/// The backup of the kubelet's configuration and flags, taken before the first `kubeadm upgrade` to
-/// this version.
+/// The file that backs up the kubelet's configuration and flags from before the upgrade, for
+/// rollback.
 const OLD_SETTINGS: &str = "/var/lib/muster-upgrade/old/settings.json";
 /// The file that stores the container runtime's socket path since Kubernetes 1.34. kubeadm creates
 /// it during the upgrade to that version.
@@ -38,8 +38,8 @@ const INSTANCE: &str = "/var/lib/kubelet/instance-config.yaml";
 
 /// The kubelet files that `kubeadm upgrade` creates or overwrites in place.
 const OVERWRITTEN: [&str; 4] = [KUBELET_CONFIG, KUBELET_FLAGS, INSTANCE, "/etc/kubernetes/kubelet.conf"];
-/// The name of the checkpoint file that lists the directories that existed in [`TMP`] before the
-/// upgrade job, so that cleanup does not delete them.
+/// The name of the checkpoint file that lists the contents of [`TMP`] from before the upgrade job.
+/// The job's cleanup keeps the listed directories.
 const DIRECTORIES: &str = "directories";
 
 /// File contents by path. They may contain secrets.
@@ -68,14 +68,15 @@ pub(super) fn save_kubelet_files(host: &dyn Host) -> io::Result<()> {
     save(host, KUBELET_FILES, OVERWRITTEN.map(str::to_owned).into_iter().chain(PODS.map(|pod| pod.manifest())))
 }
 
-/// Commits the files written by `kubeadm upgrade`: flushes them and deletes the backup.
+/// Flushes the kubelet files that `kubeadm upgrade` wrote, and deletes the backup of their previous
+/// content.
 pub(super) fn commit_kubelet_files(host: &dyn Host) -> io::Result<()> {
     host.sync_dirs(&["/etc/kubernetes", "/var/lib/kubelet"])?;
     host.remove(KUBELET_FILES)
 }
 
-/// Restores the kubelet's files after a failed `kubeadm upgrade`. A manifest is restored only if it
-/// is missing or empty, because an upgraded component may not support a downgrade.
+/// Restores the kubelet's files after a failed `kubeadm upgrade`. Static Pod manifests are restored
+/// only if they are missing or empty, because an upgraded component may not support a downgrade.
 pub(super) fn restore_kubelet_files(host: &dyn Host) -> io::Result<()> {
     if !host.exists(KUBELET_FILES) {
         return Ok(());
@@ -108,8 +109,9 @@ pub(super) fn restore_old_settings(host: &dyn Host) -> io::Result<()> {
 impl Upgrade<'_> {
     /// Saves the Node's CRI socket annotation, or restores it if it is missing.
     ///
-    /// kubeadm 1.34 deletes the annotation before writing the file that replaces it. If kubeadm is
-    /// interrupted between those steps, later runs fail until the annotation is restored.
+    /// kubeadm 1.34 moves the socket path from this annotation to a file, and deletes the
+    /// annotation first. If kubeadm is interrupted in between, it fails on every later run until
+    /// the annotation is restored.
     pub(super) async fn preserve_cri_socket_annotation(&self) -> Result<(), JobResult> {
         if self.host.exists(INSTANCE) {
             return Ok(());

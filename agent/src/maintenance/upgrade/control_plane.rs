@@ -1,8 +1,7 @@
 //! The `upgrade-control-plane` and `upgrade-etcd` jobs.
 //!
-//! The agent replaces all static Pod manifests at once. `kubeadm upgrade` runs afterwards and
-//! remains authoritative: it skips manifests that match what it would write, and replaces the
-//! others.
+//! The agent first replaces all static Pod manifests at once, and then runs `kubeadm upgrade`.
+//! kubeadm replaces a manifest again only if it differs from the one that kubeadm would generate.
 
 use muster_cluster::certificates::RenewalSettings;
 use muster_cluster::drift::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
@@ -31,16 +30,16 @@ const BINDINGS: [(&str, &str); 3] = [
     ("clusterrolebindings", APPROVES_RENEWALS),
     ("namespaces/kube-public/rolebindings", OPENS_CLUSTER_INFO),
 ];
-/// A copy of etcd's new manifest. It is reinstalled after a rollback if the old etcd version cannot
-/// read the data.
+/// A copy of the upgraded etcd manifest. If the old etcd version fails to start after a rollback,
+/// the agent reinstalls this manifest.
 const NEW_ETCD: &str = "/var/lib/muster-upgrade/etcd.yaml";
-/// The name of the checkpoint file that lists the [`BINDINGS`] that did not exist before the
-/// upgrade. The agent deletes them again after kubeadm recreates them.
+/// The name of the checkpoint file that lists which of the RBAC [`BINDINGS`] were absent before the
+/// upgrade. `kubeadm upgrade` recreates these bindings, so the agent deletes them afterwards.
 const ABSENT: &str = "absent";
 
 impl Upgrade<'_> {
-    /// Upgrades etcd to another patch release by changing the image tag in its manifest. Flags do
-    /// not change within a minor version.
+    /// Upgrades etcd to a newer patch release by changing only the image tag in its static Pod
+    /// manifest.
     pub(super) async fn upgrade_etcd(&self) -> Result<Observations, JobResult> {
         self.complete_or_roll_back().await?;
         let (Some(now), Some(next)) = (render::current_image(self.host, ETCD), self.image_of_etcd_step()) else {
@@ -114,10 +113,10 @@ impl Upgrade<'_> {
         checks
     }
 
-    /// Runs kubeadm's cluster health and version skew checks before anything is changed.
+    /// Runs kubeadm's cluster health and version skew checks before the upgrade changes anything.
     ///
-    /// Retries the `CreateJob` check. Its timeout is 15 s, and a controller manager that lost its
-    /// lease during an etcd restart needs longer to reacquire it.
+    /// Retries if kubeadm's `CreateJob` check fails. That check can time out after an etcd restart,
+    /// while the controller manager reacquires its leader lease.
     async fn check_cluster(&self, excluded: &[Addon]) -> Result<(), JobResult> {
         let started_at = Instant::now();
         loop {
@@ -150,8 +149,8 @@ impl Upgrade<'_> {
             .map_err(|outcome| map_failure_message(outcome, |why| format!("kubeadm refuses the upgrade: {why}")))
     }
 
-    /// Replaces the manifests and restarts their Pods together, rolling back if they do not become
-    /// healthy.
+    /// Installs the static Pod `manifests` and restarts their Pods together. Rolls back if the Pods
+    /// do not become healthy.
     async fn replace_manifests(&self, manifests: &[Manifest]) -> Result<(), JobResult> {
         let pods: Vec<Pod> = manifests.iter().map(|(pod, _)| *pod).collect();
         if pods.is_empty() {
@@ -175,11 +174,12 @@ impl Upgrade<'_> {
         self.restart(&pods, async { manifests.iter().try_for_each(write) }).await
     }
 
-    /// Completes a pending manifest replacement, possibly from an earlier run: waits for the Pods
-    /// to become healthy, or restores the old manifests.
+    /// Waits for the static Pods to become healthy after their manifests were replaced, and
+    /// restores the old manifests if they do not. Does nothing if no replacement is in progress.
     ///
-    /// etcd may already have migrated its data, so it is rolled back only if the new version does
-    /// not work. If the old version fails too, etcd's new manifest is reinstalled.
+    /// etcd is rolled back only if its new version does not respond, because that version may
+    /// already have migrated the data. If the old version fails too, the new etcd manifest is
+    /// reinstalled.
     async fn complete_or_roll_back(&self) -> Result<(), JobResult> {
         if !self.host.exists(OLD_MANIFESTS) {
             return Ok(());
@@ -215,8 +215,8 @@ impl Upgrade<'_> {
         }))
     }
 
-    /// Returns the reason why this control plane is unhealthy, if any. Checks directly, because the
-    /// Pods' Ready condition lags by 10 to 20 s.
+    /// Returns the reason why this node's control plane is unhealthy, if any. Probes the components
+    /// themselves, because their Pods' Ready condition lags by 10 to 20 s.
     async fn unhealthy_reason(&self) -> Option<String> {
         for pod in PODS.into_iter().filter(|pod| self.host.exists(&pod.manifest())) {
             if pod.process(self.host).is_none_or(|process| process.started_ms + SETTLED_MS > self.host.unix_ms()) {
@@ -261,9 +261,9 @@ impl Upgrade<'_> {
         }
     }
 
-    /// Runs `kubeadm upgrade` to update the cluster configuration, RBAC, the kubelet configuration
-    /// and, on the last control-plane node, all add-ons except `excluded`. If `with_etcd` is set,
-    /// kubeadm also upgrades etcd.
+    /// Runs `kubeadm upgrade` to update the cluster configuration, RBAC and the kubelet
+    /// configuration. On the last control-plane node to be upgraded, kubeadm also upgrades the
+    /// add-ons that are not in `excluded`. If `with_etcd` is set, kubeadm also upgrades etcd.
     async fn finish_with_kubeadm(&self, with_etcd: bool, excluded: &[Addon]) -> Result<(), JobResult> {
         let mut words = if self.target.first { vec!["apply", &self.target.version, "--yes"] } else { vec!["node"] };
         let phases = self.phases(words[0]).await;

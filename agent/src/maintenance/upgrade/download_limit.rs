@@ -1,6 +1,8 @@
-//! Enforces size limits on downloads. A digest can be verified only at the end, so a faulty file
-//! server could otherwise fill every machine's disk, including etcd's. The file size is polled
-//! because wget and cp have no size limit, and curl before 8.4 trusts the announced size.
+//! Limits the size of downloads, so that a faulty file server cannot fill a machine's disk.
+//!
+//! The agent polls the size of the file as it is written, because the download tools cannot enforce
+//! a limit. wget and cp have no such option, and curl before 8.4 checks only the size that the file
+//! server announces.
 
 use std::time::Duration;
 
@@ -16,11 +18,10 @@ const MIB: u64 = 1024 * 1024;
 pub(super) const PROGRAM_BYTES_MAX: u64 = 512 * MIB;
 /// The maximum size of an image archive. All images of a release total less than 1 GiB.
 pub(super) const ARCHIVE_BYTES_MAX: u64 = 4096 * MIB;
-/// The cap on the free disk space that downloads must preserve: twice etcd's default quota. A
-/// download must leave 10% of the disk free (the kubelet's default eviction threshold), up to this
-/// cap.
+/// A download must leave 10% of the disk or this many bytes free, whichever is less. The value is
+/// twice etcd's default storage quota.
 const KEEP_FREE_BYTES_MAX: u64 = 4096 * MIB;
-/// The interval between size checks. A fast network delivers tens of MiB in this time.
+/// How often the size of a file is checked while it is being downloaded.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs `download`, which writes the file `path`, and cancels it if the file exceeds `bytes_max` or

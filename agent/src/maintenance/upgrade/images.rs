@@ -1,5 +1,5 @@
-//! Fetches the target version's images, from user-provided archives or else through the container
-//! runtime and its mirrors.
+//! Fetches the container images of the target Kubernetes version. They are imported from
+//! user-provided archives or pulled by the container runtime.
 
 use muster_cluster::drift::Addon;
 use serde_json::Value;
@@ -15,13 +15,13 @@ use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::ETCD;
 use crate::report::JobResult;
 
-/// Name substrings of the images that a worker needs.
+/// Substrings of image names that identify the images that a worker needs.
 const WORKER_IMAGES: [&str; 2] = ["/pause:", "/kube-proxy"];
 
 impl Upgrade<'_> {
-    /// Returns the add-ons that the cluster does not use, and that kubeadm must therefore not
-    /// install. A worker may not query add-ons through the API, so it checks its Pod log
-    /// directories instead.
+    /// Returns the kubeadm add-ons that the cluster does not use, so that the upgrade does not
+    /// install them. A control-plane node asks the API server. A worker lacks permission for that,
+    /// so it looks for the add-ons' Pods in `/var/log/pods`.
     pub(super) async fn unused_addons(&self) -> Result<Vec<Addon>, JobResult> {
         let found = if self.target.control_plane {
             let mut found = Vec::new();
@@ -59,8 +59,8 @@ impl Upgrade<'_> {
         (!tag.is_empty()).then(|| format!("{}:{tag}", render::name_and_tag(&present).0))
     }
 
-    /// Ensures that the runtime has `images`. Every job checks again, because the kubelet deletes
-    /// unused images under disk pressure.
+    /// Ensures that the container runtime has `images`. An image fetched by an earlier job may be
+    /// gone, because the kubelet deletes unused images under disk pressure.
     pub(super) async fn ensure_images(&self, images: &[String]) -> Result<(), JobResult> {
         let pulls = self.kubeadm.image_pulls().await;
         pulls.begin(|image| images.iter().any(|needed| needed == image), self.reporter).await;

@@ -17,18 +17,17 @@ use crate::report::{JobResult, NodeObservation, Observations};
 
 /// A copy of the previous kubelet binary, for rollback.
 const OLD_KUBELET: &str = "/var/lib/muster-upgrade/old/kubelet";
-/// The name of the checkpoint file that lists the static Pods to terminate while the kubelet is
-/// stopped. It is written just before the kubelet binary is replaced, so a rollback is attempted
-/// only if it exists.
+/// The name of the checkpoint file that lists the static Pods to restart together with the kubelet.
+/// Its existence also shows that the replacement of the kubelet binary has begun.
 const PODS_TERMINATED: &str = "pods";
 /// The environment files from which kubeadm's systemd unit reads kubelet flags.
 const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
-/// A removed kubelet flag that kubeadm itself deletes from its flags file.
+/// An obsolete kubelet flag that `kubeadm upgrade` automatically removes from `kubeadm-flags.env`.
 const REMOVED_BY_KUBEADM: &str = "--pod-infra-container-image";
 /// The first minor version whose kubelet refuses cgroup v1 by default.
 const REFUSES_CGROUP_V1: u32 = 35;
-/// How long to wait for the Node to report the target version if the new kubelet binary is already
-/// installed.
+/// How long to wait for the Node to report the target version when the new kubelet binary was
+/// already installed. After this time, the agent restarts the kubelet.
 const REPORT_LIMIT: Duration = Duration::from_secs(20);
 
 /// Returns the flag names in an environment file.
@@ -136,9 +135,9 @@ impl Upgrade<'_> {
         self.kubeadm_upgrade(&["node"], &skipped).await
     }
 
-    /// Returns the static Pods that the new kubelet would restart. A kubelet identifies a static
-    /// Pod by a hash that changes with each minor version, so it would start duplicates next to the
-    /// running ones.
+    /// Returns the static Pods that must be restarted together with the kubelet: all of them for a
+    /// minor upgrade, and none for a patch upgrade. A kubelet of another minor version computes
+    /// different Pod hashes, so it would start duplicates of the running Pods.
     async fn pods_to_restart(&self) -> Result<Vec<Pod>, JobResult> {
         let pods: Vec<Pod> = PODS.into_iter().filter(|pod| self.host.exists(&pod.manifest())).collect();
         if pods.is_empty() {

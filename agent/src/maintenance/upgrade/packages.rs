@@ -126,7 +126,8 @@ impl Upgrade<'_> {
         self.run("env", &[&NONINTERACTIVE_ENV, &command[..], flags, &packages].concat()).await
     }
 
-    /// Downloads the packages and their dependencies, and unpacks them into the staging directory.
+    /// Downloads the packages of `programs` and their dependencies, and unpacks them into the
+    /// upgrade's staging directory.
     pub(super) async fn download_packages(&self, programs: &[Program]) -> Result<(), JobResult> {
         let Some(first) = programs.first() else { return Ok(()) };
         let manager = self.manager(*first).await?;
@@ -190,8 +191,8 @@ impl Upgrade<'_> {
         })
     }
 
-    /// Installs the packages, unless the upgrade uses standalone files. Restores apt holds
-    /// afterwards, even if an earlier run was interrupted.
+    /// Installs the packages of `programs`, then restores any `apt-mark hold` that the installation
+    /// removed. Does nothing if the user provided the binaries as files.
     pub(super) async fn install_packages(&self, programs: &[Program]) -> Result<(), JobResult> {
         if self.uses_files() {
             return Ok(());

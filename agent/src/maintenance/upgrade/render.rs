@@ -1,8 +1,7 @@
-//! Renders the target version's static Pod manifests with the new kubeadm, into a directory that
-//! the kubelet does not read.
+//! Renders the static Pod manifests of the target Kubernetes version, without installing them.
 //!
-//! `kubeadm init phase` and `kubeadm upgrade` generate manifests with the same code and inputs: the
-//! cluster's `kubeadm-config`, the node's name, its API server address and the patches.
+//! The agent runs `kubeadm init phase` with the new kubeadm. Given the same configuration and
+//! patches, that command generates the same manifests as `kubeadm upgrade`.
 
 use std::net::SocketAddr;
 
@@ -31,7 +30,8 @@ pub(super) fn parse(yaml: &str) -> Value {
     serde_saphyr::from_str(yaml).unwrap_or_default()
 }
 
-/// Returns the image of the Pod's main container, ignoring any added by patches.
+/// Returns the image of the Pod's main container, ignoring sidecar containers that kubeadm patches
+/// added.
 fn image(manifest: &str, pod: Pod) -> Option<String> {
     let manifest = parse(manifest);
     let own = manifest["spec"]["containers"].as_array()?.iter().find(|container| container["name"] == pod.name)?;
@@ -54,11 +54,11 @@ pub(super) fn version(image: Option<String>) -> Option<VersionNumbers> {
     VersionNumbers::of(name_and_tag(&image?).1)
 }
 
-/// Returns the sorted data locations in a manifest: etcd's data directories, or an API server's
-/// etcd endpoints.
+/// Returns the etcd data directories and etcd endpoints that a static Pod manifest refers to,
+/// sorted.
 ///
-/// An upgrade must not change them. After a manual etcd restore, only the manifest records the
-/// right directory, and etcd would start an empty cluster in any other.
+/// An upgrade must not change these locations. For example, etcd would start an empty cluster if
+/// its data directory changed.
 fn data_locations(manifest: &str) -> Vec<String> {
     let spec = &parse(manifest)["spec"];
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
@@ -115,9 +115,9 @@ impl Upgrade<'_> {
         self.host.write_atomic(CONFIG, 0o600, text.as_bytes()).map_err(write_failure(CONFIG))
     }
 
-    /// Returns the target version's manifests that differ from the current ones, API server first,
-    /// or `None` if kubeadm cannot render them. Fails if they would change the location of etcd's
-    /// data.
+    /// Renders the static Pod manifests of the target version, and returns those that differ from
+    /// the installed ones. The API server's manifest comes first. Returns `None` if kubeadm cannot
+    /// render them, and fails if they would change the location of etcd's data.
     pub(super) async fn render(&self, cluster: &Value) -> Result<Option<Vec<Manifest>>, JobResult> {
         let manifests = match self.dry_run(cluster).await {
             Err(JobResult::Failed(failure)) => {

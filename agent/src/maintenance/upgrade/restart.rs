@@ -15,15 +15,16 @@ use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
 use crate::report::JobResult;
 
-/// A marker file that exists while the kubelet is stopped, and lists the PIDs to terminate. A
-/// reboot clears it. If the agent exits and leaves this file, its systemd unit starts the kubelet.
+/// A file that lists the PIDs of the static Pods to terminate. It exists while the agent has the
+/// kubelet stopped. If the agent exits during that time, the agent's systemd unit sees this file
+/// and starts the kubelet.
 const STOPPED: &str = "/run/muster/kubelet-stopped";
 /// The interval between checks on a terminating process.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The kubelet's grace period between SIGTERM and SIGKILL for a static Pod.
 const GRACE: Duration = Duration::from_secs(30);
-/// How long an API server may finish in-flight requests after closing its listener. It exits sooner
-/// if it has no watches.
+/// How long to let a terminating API server finish in-flight requests after it has closed its
+/// listener.
 const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the controller manager and the scheduler may take to release their leases.
 const LEASE_RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -75,9 +76,8 @@ async fn end(host: &dyn Host, pod: Pod) -> Result<(), String> {
     Ok(())
 }
 
-/// Completes an interrupted restart of static Pods if the kubelet is still stopped. If the kubelet
-/// is running, the interruption may be hours old, so terminating the Pods is left to the next
-/// upgrade job.
+/// Completes an interrupted restart of static Pods if the kubelet is still stopped. Otherwise does
+/// nothing, so that Pods are not terminated unexpectedly long after the interruption.
 pub(super) async fn take_over(host: &dyn Host) -> Result<(), String> {
     let is_stopped = host.exists(STOPPED) && systemctl(host, &["is-active", "kubelet"]).await.is_err();
     if is_stopped { finish(host).await } else { Ok(()) }

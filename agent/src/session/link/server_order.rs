@@ -26,20 +26,19 @@ pub(super) struct ServerOrder {
     /// The index of the server that answered last.
     last_successful: usize,
     dialled: usize,
-    /// A random offset that selects the first fallback server.
+    /// A random number that selects which server to try next when the last successful server fails.
     fallback_offset: usize,
 }
 
 impl ServerOrder {
-    /// Creates an order from 2 random numbers, which select the first server and the first
-    /// fallback.
+    /// Creates a random server order. `first` selects the server to try first, and
+    /// `fallback_offset` selects the server to try if that one fails. Both must be random numbers.
     pub(super) fn new(first: u8, fallback_offset: u8) -> Self {
         Self { last_successful: first.into(), dialled: 0, fallback_offset: fallback_offset.into() }
     }
 
-    /// Records that the last dialled server responded. `fallback_offset` must be a new random
-    /// number. Otherwise, agents that failed over to the same server would all pick the same server
-    /// at the next failover too.
+    /// Records that the last dialled server responded, so that it is tried first next time.
+    /// `fallback_offset` is a new random number that selects the server to try if this one fails.
     pub(super) fn record_success(&mut self, fallback_offset: u8) {
         (self.last_successful, self.fallback_offset) = (self.dialled, fallback_offset.into());
     }

@@ -1,4 +1,5 @@
-//! A client's trust anchor: the fleet root, given as a certificate or as a pin.
+//! A client's trust anchor: the fleet's root CA, given as a certificate or as the hash of its
+//! public key.
 
 use rustls_pki_types::{CertificateDer, UnixTime};
 
@@ -12,8 +13,8 @@ use crate::x509;
 pub enum Anchor {
     /// The SHA-256 of the fleet root's key. The root certificate is taken from the server's chain.
     Pin(Pin),
-    /// The fleet root certificate. Only its key is compared, because the certificate may have been
-    /// reissued since.
+    /// The fleet's root CA certificate. Servers may present a reissued copy, so only the public key
+    /// is compared.
     Root(CertificateDer<'static>),
 }
 
@@ -64,9 +65,7 @@ fn pinned<'a>(expected: Pin, presented: &'a [CertificateDer<'a>]) -> Result<&'a 
     }
 }
 
-/// Returns whether the certificate is its own issuer and is signed by its own key. Only a
-/// self-signature proves that the holder of the pinned key chose the certificate's dates and
-/// constraints.
+/// Returns whether the certificate is its own issuer and is signed by its own key.
 pub(super) fn is_self_signed(certificate: &x509_parser::prelude::X509Certificate<'_>) -> bool {
     certificate.subject().as_raw() == certificate.issuer().as_raw() && certificate.verify_signature(None).is_ok()
 }

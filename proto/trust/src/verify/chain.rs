@@ -11,7 +11,7 @@ use crate::verify::error::VerifyError;
 /// bounds the work that an attacker can cause.
 const CHAIN_CERTIFICATES_MAX: usize = 8;
 
-/// The required extended key usage. It must be present in both the leaf and its intermediate.
+/// The extended key usage that a leaf certificate and its intermediate CA must both have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Usage {
     Server,
@@ -35,7 +35,7 @@ impl Usage {
     }
 }
 
-/// The requirements for a certificate path.
+/// The trust anchors, key usage and length that a certificate chain must have to be valid.
 pub(super) struct Target<'a> {
     pub(super) anchors: &'a [TrustAnchor<'a>],
     pub(super) name: &'static str,

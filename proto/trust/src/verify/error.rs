@@ -151,7 +151,8 @@ pub enum VerifyError {
     /// The server is a Raft learner, but only a voter is accepted.
     #[error("the server is a learner: only voters serve agents and users")]
     NotAVoter,
-    /// The signature does not match the accompanying certificate.
+    /// An audit log's signature does not match the certificate of the server that is named as its
+    /// signer.
     #[error("the audit log signature does not match the server's certificate")]
     Signature,
     /// No trust anchor is configured.
@@ -166,9 +167,8 @@ fn list(pins: &[Pin]) -> String {
     pins.iter().map(Pin::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns troubleshooting advice for a server whose root CA does not have the pinned key. `seen`
-/// holds the key hashes of the roots that it presented. If there are none, the peer is not a Muster
-/// server.
+/// Returns troubleshooting advice for when a server's root CA does not match the expected key hash.
+/// `seen` holds the key hashes of the root CAs that the server presented.
 fn mismatch(seen: &[Pin]) -> &'static str {
     if seen.is_empty() {
         return "this is not a Muster server. Check the port, and let proxies and load balancers pass TLS through";
@@ -205,11 +205,8 @@ impl VerifyError {
         }
     }
 
-    /// Finds the certificate verification error in a connection error, however deeply tonic, tokio
-    /// or rustls wrapped it.
-    ///
-    /// Also recognises rustls's own errors for expired and not yet valid certificates. The
-    /// verifiers return those errors so that the peer receives the "certificate expired" alert.
+    /// Finds a certificate verification error among `error` and its causes. rustls's own errors for
+    /// expired and not yet valid certificates are converted to a [`VerifyError`] too.
     pub fn find(error: &(dyn StdError + 'static)) -> Option<VerifyError> {
         causes(error).find_map(Self::find_in_error)
     }

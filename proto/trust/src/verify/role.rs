@@ -12,8 +12,8 @@ use crate::verify::chain::{self, Target, Usage};
 use crate::verify::error::VerifyError;
 use crate::x509;
 
-/// Accepts only certificates of one role. Its trust anchors are that role's intermediates, not the
-/// root, so a certificate of another role does not even chain to an anchor.
+/// A client certificate verifier that accepts only one [`Role`]: server, node or user. It trusts
+/// only the intermediate CAs that issue certificates for that role.
 #[derive(Debug, Clone)]
 pub struct RoleVerifier {
     role: Role,
@@ -23,8 +23,8 @@ pub struct RoleVerifier {
 }
 
 impl RoleVerifier {
-    /// Creates a verifier that accepts `role` in `fleet`, issued by one of `intermediates`. There
-    /// is 1 intermediate, or 2 during a rotation.
+    /// Creates a verifier that accepts certificates for `role` in `fleet`. They must be issued by
+    /// one of the CAs in `intermediates`, which has 2 entries during a CA rotation.
     ///
     /// # Errors
     /// Fails if `intermediates` is empty, or contains a malformed or non-CA certificate.
@@ -36,8 +36,8 @@ impl RoleVerifier {
         Ok(Self { role, fleet: fleet.to_owned(), anchors, provider: provider() })
     }
 
-    /// Verifies a client certificate, which must be signed directly by one of the intermediates.
-    /// The rest of the client's chain is ignored.
+    /// Verifies that one of this verifier's intermediate CAs signed the client certificate `leaf`,
+    /// and that `leaf` has the expected role and fleet ID.
     ///
     /// # Errors
     /// Returns the error of the first failed check.

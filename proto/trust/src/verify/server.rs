@@ -63,8 +63,8 @@ impl ServerVerifier {
         if peer.votes { Ok(()) } else { Err(VerifyError::NotAVoter) }
     }
 
-    /// Adds a second anchor for the same fleet. During a CA rotation, some servers may chain only
-    /// to the old root.
+    /// Makes the verifier also trust the root CA `anchor`. During a CA rotation, servers may chain
+    /// to either the old or the new root.
     #[must_use]
     pub fn or(mut self, anchor: Anchor) -> Self {
         self.anchors.push(anchor);
@@ -94,15 +94,17 @@ impl ServerVerifier {
         self
     }
 
-    /// Pins the public key that each of these servers must present, by server ID. Without pins, a
-    /// removed voter could impersonate any server, because it still has the CA key.
+    /// Requires each server ID in `keys` to present the given public key. A removed server may
+    /// still hold the CA key, and could otherwise issue itself a certificate for another server's
+    /// ID.
     #[must_use]
     pub fn pinning(mut self, keys: impl IntoIterator<Item = (String, Pin)>) -> Self {
         self.keys = keys.into_iter().collect();
         self
     }
 
-    /// Checks that an already verified server has the key pinned for its ID, if there is one.
+    /// Checks that the server `peer` presented the public key that [`Self::pinning`] set for its
+    /// ID. Succeeds if no key was set for that ID.
     ///
     /// # Errors
     /// Returns [`VerifyError::WrongKey`] if the key differs.

@@ -7,13 +7,15 @@ use crate::verify::anchor::is_self_signed;
 use crate::x509;
 
 /// The common name of the cross-certificate in which the old root CA signs the new root CA's key
-/// during a rotation. No intermediate CA has this name, so the holder of an intermediate's key
-/// cannot introduce a new root.
+/// during a rotation. The name distinguishes that certificate from the intermediate CAs that the
+/// old root also signs.
 pub const SUCCESSOR: &str = "muster fleet root successor";
 
-/// Returns the new root CA that replaces the root CA identified by `pin`. The certificate chain
-/// `presented` must contain both roots, and the cross-certificate in which the old root signs the
-/// new root's key. Call this only for a verified connection.
+/// Finds the fleet's new root CA in a server's certificate chain during a CA rotation. `pin` is the
+/// key hash of the old root CA.
+///
+/// Returns `None` unless `presented` contains both roots and a certificate in which the old root
+/// signs the new root's key. Call this only for a verified connection.
 pub fn successor(pin: Pin, presented: &[CertificateDer<'_>]) -> Option<CertificateDer<'static>> {
     let parsed: Vec<_> = presented.iter().filter_map(|der| Some((der, x509::parse(der).ok()?))).collect();
     let pin_of = |certificate: &x509_parser::prelude::X509Certificate<'_>| Pin::from_spki(certificate.public_key().raw);

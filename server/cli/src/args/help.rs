@@ -56,7 +56,8 @@ pub(crate) fn options() -> String {
     page.next_line_help(false).render_help().to_string()
 }
 
-/// Hides the `kind` argument of `muster get` and defaults it to nodes, for `muster node list`.
+/// Adapts the arguments of `muster get` for `muster node list`: makes `kind` a hidden option that
+/// defaults to `nodes`.
 pub(crate) fn default_to_nodes(kind: Arg) -> Arg {
     kind.long("kind").hide(true).required(false).default_value("nodes")
 }

@@ -26,7 +26,7 @@ pub struct DemoArgs {
     /// Number of simulated machines
     #[arg(long, default_value_t = 11, value_parser = clap::value_parser!(u32).range(1..=20_000), value_name = "N")]
     pub nodes: u32,
-    /// Number of control planes, capped at the number of machines
+    /// Number of control-plane nodes, capped at the number of machines
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=9), value_name = "N")]
     pub control_planes: u32,
     /// Number of servers to start on the loopback interface
@@ -38,8 +38,8 @@ pub struct DemoArgs {
     pub fault: Option<Fault>,
     /// Also upgrade Kubernetes on all machines
     ///
-    /// The fault is then injected halfway through the upgrade. In addition, one job fails and a
-    /// PodDisruptionBudget delays one machine.
+    /// With this flag, --fault takes effect halfway through the upgrade. The demo also makes one
+    /// upgrade job fail, and delays one machine with a PodDisruptionBudget.
     #[arg(long)]
     pub upgrade: bool,
     /// Run the demo on the current context's fleet instead of starting local servers
@@ -109,7 +109,7 @@ pub struct StoppedBackupArgs {
 /// Arguments of `muster storage force-new-cluster`.
 #[derive(Debug, Clone, Args)]
 pub struct ForceNewClusterArgs {
-    /// The surviving server.
+    /// The stopped server that becomes the fleet's only member.
     #[command(flatten)]
     pub server: StoppedArgs,
     /// Apply the change; without this flag the command is a dry run
@@ -167,7 +167,7 @@ pub struct SnippetArgs {
     /// Without a token, machines wait for approval.
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// Not supported: other local users could read the token in the arguments; use --token-file
+    /// Not supported, because other local users can read command-line arguments; use --token-file
     #[arg(long, hide = true, value_name = "TOKEN")]
     pub token: Option<String>,
     /// Role that the machine requests; requesting a role does not grant it

@@ -22,13 +22,13 @@ const LOCAL: &[&str] = &["timeout", "quiet", "no_color"];
 const CONFIGURED: &[&str] = &["timeout", "quiet", "no_color", "config"];
 /// Global options of commands that call the servers but do not support `--verbose`.
 const CONNECTED: &[&str] = &["timeout", "quiet", "no_color", "config", "context", "server"];
-/// Global options of ordinary API client commands.
+/// The global options accepted by most commands that call a server.
 const CLIENT: &[&str] = &["timeout", "quiet", "no_color", "config", "context", "server", "verbose"];
 /// Global options of commands that operate on this host's server and do not print through
 /// `Console`.
 const HOST: &[&str] = &["timeout", "config"];
 
-/// The `--output` formats of commands that support only the default format: an empty list.
+/// An empty list of `--output` formats, for commands that print only their default format.
 const TEXT: &[Format] = &[];
 const DOCUMENT: &[Format] = &[Format::Json, Format::Yaml];
 const NAMED: &[Format] = &[Format::Json, Format::Yaml, Format::Name];
@@ -105,8 +105,9 @@ fn cluster_option_agrees(name: Option<&str>, chosen: Option<&str>) -> bool {
     name.is_none() || name == chosen
 }
 
-/// Returns the options that `command` accepts. `chosen` is the value of `--cluster`. The matches
-/// have no wildcard arm, so that each new command must be listed explicitly.
+/// Returns the options that `command` accepts. `chosen` is the value of `--cluster`.
+///
+/// The `match` expressions have no wildcard arm, so each new command must be listed explicitly.
 fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
     let client = |formats| accepts(CLIENT, formats);
     match command {

@@ -50,8 +50,10 @@ impl Since {
     }
 }
 
-/// Validates the pattern from which a pool's node names are generated. For the keyword `id`,
-/// returns an empty pattern, which names each node after its pool and node ID.
+/// Validates a node name pattern, such as `r{rack}-{serial}`.
+///
+/// The keyword `id` yields an empty pattern, which means that node names consist of the pool name
+/// and the node ID.
 pub(crate) fn names(text: &str) -> Result<String, String> {
     if text == "id" { Ok(String::new()) } else { NamePattern::parse(text).map(|_| text.to_owned()) }
 }
@@ -100,11 +102,12 @@ pub enum Condition {
     /// Waits until the node's or cluster's status condition of this type, such as `DNSReady`, is
     /// healthy.
     Healthy(String),
-    /// Waits until at least the given numbers of nodes are Ready, and the cluster's control plane
-    /// and DNS are healthy. If both numbers are `None`, the desired node counts of the cluster's
-    /// pools are used instead.
+    /// Waits until the cluster has enough Ready nodes, and its control plane and DNS are healthy.
+    ///
+    /// If both fields are `None`, each pool's desired node count determines how many nodes are
+    /// needed.
     Ready {
-        /// Minimum number of Ready control planes, or `None` for any number.
+        /// Minimum number of Ready control-plane nodes, or `None` for any number.
         control_planes: Option<u32>,
         /// Minimum number of Ready workers, or `None` for any number.
         workers: Option<u32>,

@@ -9,8 +9,7 @@ use crate::args::BackupKeyArgs;
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
-/// Guard for a key file created for one backup. It deletes the file on drop unless the backup was
-/// written.
+/// A guard that deletes a newly created backup key file on drop, unless `keep` was called.
 #[derive(Debug)]
 pub(crate) struct NewKeyFile(Option<PathBuf>);
 
@@ -29,8 +28,8 @@ impl Drop for NewKeyFile {
     }
 }
 
-/// Returns the key for a new backup. A missing key file is created, and a passphrase entered at the
-/// prompt must be typed twice.
+/// Returns the encryption key for a new backup. Creates the file given with `--key-file` if it does
+/// not exist. If the user is prompted for a passphrase, it must be typed twice.
 pub(crate) fn for_new_backup(args: &BackupKeyArgs, console: &mut Console) -> Result<(BackupKey, NewKeyFile), Failure> {
     match &args.key_file {
         Some(path) if !path.exists() => {

@@ -10,7 +10,7 @@ use muster_proto::admin::v1::{
 use crate::console::{Table, format_timestamp};
 use crate::show::Fields;
 
-/// Describes the status of a control plane's certificate renewal.
+/// Describes the status of certificate renewal on a control-plane node.
 pub(crate) fn renewal(plane: &ControlPlaneCertificates) -> String {
     match plane.renewal() {
         Renewal::NotDue if plane.due.is_none() => "no renewable certificates reported".to_owned(),
@@ -28,8 +28,8 @@ fn end_s(certificate: &CertificateExpiry) -> i64 {
     certificate.not_after.as_ref().map_or(0, |end| end.seconds)
 }
 
-/// Formats the earliest expiry of any control plane certificate or CA, as in `certificates until
-/// 2027-12-26`. Returns `None` if no control plane has reported an expiry.
+/// Formats the earliest expiry date of the cluster's control-plane certificates and CAs, as in
+/// `certificates until 2027-12-26`. Returns `None` if no node has reported an expiry date.
 pub(crate) fn certificates_until(cluster: &Cluster) -> Option<String> {
     let planes = cluster.control_plane_certificates.iter();
     let all = planes.flat_map(|plane| plane.first.iter().chain(&plane.first_external).chain(&plane.cas));
@@ -37,8 +37,8 @@ pub(crate) fn certificates_until(cluster: &Cluster) -> Option<String> {
     Some(format!("certificates until {}", first.strftime("%Y-%m-%d")))
 }
 
-/// Returns a table row for each control plane: the node, its certificate that expires first, the
-/// expiry time, and the renewal status.
+/// Returns table rows that show which certificates expire first on each control-plane node. The
+/// columns are node, certificate, expiry time and renewal status.
 pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
     let mut rows = Vec::new();
     for plane in &cluster.control_plane_certificates {
@@ -61,7 +61,8 @@ pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
     rows
 }
 
-/// Adds a table of each control plane's certificate expiry and renewal status to `fields`.
+/// Adds a table to `fields` that shows certificate expiry and renewal status for each control-plane
+/// node.
 pub(crate) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
     let mut table = Table::new(["NODE", "FIRST TO EXPIRE", "EXPIRES", "RENEWAL"]);
     for row in control_plane_rows(cluster) {

@@ -28,8 +28,8 @@ use crate::exit::{Exit, Failure};
 
 /// Handshake timeout. A running server normally responds within milliseconds.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout for the first DNS lookup of a server. A resolver waits 5 s for each unreachable name
-/// server and tries at most 3.
+/// Timeout for resolving a server's host name before connecting. It allows for 3 unreachable name
+/// servers at 5 s each.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long to wait for a server to reject the client certificate. The rejection is normally
 /// immediate.
@@ -44,8 +44,7 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Tls {
     config: Arc<ClientConfig>,
     pin: Pin,
-    /// Pin of the new root CA that replaces the context's root CA in a rotation. Set when a server
-    /// first presents the new CA.
+    /// Pin of the fleet's new root CA after a CA rotation. Unset until a server presents that CA.
     successor: OnceLock<Pin>,
 }
 
@@ -56,14 +55,14 @@ impl Tls {
         self.successor.get().copied()
     }
 
-    /// Returns the pin of the new root CA if a server has presented one after a rotation, or else
-    /// the context's pin.
+    /// Returns the pin of the fleet's current root CA. This is the pin from the client context,
+    /// unless a server has presented a new root CA after a rotation.
     pub(super) fn pin(&self) -> Pin {
         self.successor().unwrap_or(self.pin)
     }
 
-    /// Records the pin of the root CA that replaces the context's root CA, if the verified
-    /// certificate chain `presented` contains one.
+    /// Records the pin of the fleet's new root CA if the verified certificate chain `presented`
+    /// shows that the root CA was rotated.
     fn record_successor(&self, presented: &[CertificateDer<'_>]) {
         if let Some(next) = successor(self.pin, presented).and_then(|root| Pin::of_certificate(&root).ok()) {
             self.successor.get_or_init(|| next);
@@ -129,19 +128,19 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
     connector.connect(endpoint).await.map_err(|error| connect_failure(server, &error))
 }
 
-/// Waits for the DNS `lookup` for at most three quarters of the timeout `limit`, and returns the
-/// time that remains for connecting.
+/// Waits for a DNS `lookup`, using at most three quarters of `limit`. Returns how much of `limit`
+/// is left for connecting.
 async fn after_lookup(lookup: impl Future, limit: Duration) -> Duration {
     let (started_at, least) = (Instant::now(), limit / 4);
     let _reported_later = tokio::time::timeout(limit - least, lookup).await;
     limit.saturating_sub(started_at.elapsed()).max(least)
 }
 
-/// Checks whether the server rejects the client certificate, using a connection that sends no
-/// request.
+/// Checks whether the server rejects the client certificate, by connecting and waiting for a TLS
+/// alert.
 ///
-/// A server sends the TLS alert after the handshake and then closes the connection, so a client
-/// that has already sent a request may see only the close.
+/// No request is sent, because a client that is writing may see the connection close without
+/// receiving the alert.
 pub(super) async fn probe_certificate_rejection(server: &Uri, tls: Arc<Tls>) -> Option<Failure> {
     let listen = async { dial(server, tls.config.clone(), REJECTION_TIMEOUT).await?.read_u8().await };
     let error = tokio::time::timeout(REJECTION_TIMEOUT, listen).await.ok()?.err()?;

@@ -96,9 +96,8 @@ pub(super) async fn reopen<T>(
     }
 }
 
-/// Calls `next` repeatedly for as long as it fails because no server is reachable. If the outage
-/// lasts longer than a typical server restart, prints one notice about the outage and another after
-/// reconnecting.
+/// Retries `next` until a server is reachable. If the outage lasts longer than a typical server
+/// restart, notifies the user of the outage and of the reconnection.
 pub(crate) async fn retry_until_reachable<T>(
     console: &mut Console,
     mut next: impl AsyncFnMut(RetryPolicy) -> Result<T, Failure>,

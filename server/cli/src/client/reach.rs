@@ -9,8 +9,8 @@ use muster_dial::{Fault, authority};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-/// Probe timeout. A reachable host responds within milliseconds; a firewall that drops packets
-/// never does.
+/// Timeout for checking whether a server's port is reachable. It expires if, for example, a
+/// firewall drops the packets.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum size of a health or metrics page, in bytes.
 const PAGE_MAX: u64 = 8 << 20;

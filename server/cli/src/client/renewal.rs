@@ -66,12 +66,12 @@ pub(crate) async fn renew_if_due(context: &Context, session: &Session, console: 
     }
 }
 
-/// Requests a new client certificate and replaces the current file. Returns the new expiry time in
-/// Unix milliseconds.
+/// Requests a new client certificate and overwrites the context's certificate file. Returns the new
+/// expiry time in Unix milliseconds.
 ///
 /// # Errors
-/// Fails if the key cannot be read, no voter signs the request, the issued certificate is for
-/// another identity or key, or the file cannot be replaced.
+/// Fails if the key cannot be read, no server signs the CSR, the issued certificate is for another
+/// identity or key, or the file cannot be replaced.
 pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, Failure> {
     let before = user(context)?;
     let request = RenewUserRequest { request_id: request_id(), csr_der: csr_for_key_file(&context.key)? };

@@ -18,7 +18,8 @@ const SERVERS_MAX: usize = 64;
 /// The metadata of one response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ResponseMetadata {
-    /// The voters' URLs. Empty if the response did not include them or may be stale.
+    /// The URLs of the voting servers. Empty if the response did not list them, or if the response
+    /// may be stale.
     pub(crate) servers: Vec<String>,
     /// The servers that were removed from the fleet, each as `FLEET_ID/SERVER_ID`. Removal is
     /// permanent, so this list is valid even in a stale response.

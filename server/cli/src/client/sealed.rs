@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use super::reach::http_get;
 
-/// Timeout for fetching a sealed server's health page. It is short because the server responded to
-/// a connection attempt just before.
+/// Timeout for fetching the health page of a sealed server (one that cannot decrypt its secrets
+/// yet).
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum response size in bytes. The page has only a few lines.
+/// Maximum size of a sealed server's health page, in bytes.
 const ANSWER_MAX: u64 = 4096;
 /// The prefix of the health page line that says why the server is sealed.
 const REASON_PREFIX: &str = "[-]seal failed: ";
-/// Maximum number of characters to show from a server's explanation of why it is sealed. That text
-/// is unauthenticated.
+/// Maximum number of characters to print from a server's unauthenticated explanation of why it is
+/// sealed.
 const REASON_MAX: usize = 300;
 
 /// A server's explanation of why it is sealed. The text is fetched over plain HTTP without sending

@@ -29,8 +29,8 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// 30 MiB.
 const MESSAGE_MAX: usize = 64 << 20;
 
-/// Minimum time to wait for each server when the response timeout is divided among several servers.
-/// A failover takes about 1 s, and a response over a slow network a few seconds.
+/// Minimum time to wait for one server's response before trying the next server. It allows for a
+/// leader election and a slow network.
 const SHARE_MIN: Duration = Duration::from_secs(5);
 
 /// A client of the admin API.
@@ -49,8 +49,7 @@ pub struct Session {
     /// Deadline for all calls, if the command has an overall timeout.
     deadline: Cell<Option<Instant>>,
     response_metadata: RefCell<ResponseMetadata>,
-    /// The standard error handle for warnings that a response may be stale, or `None` to print no
-    /// warnings.
+    /// The standard error handle for printing stale-response warnings, or `None` to suppress them.
     warning_output: RefCell<Option<StderrHandle>>,
     /// Whether the warning about a stale response has been printed, so that it is not repeated.
     warned_stale: Cell<bool>,
@@ -142,14 +141,14 @@ impl Session {
         self.response_metadata.borrow().clone()
     }
 
-    /// Returns the pin of the root CA that this session trusts. An in-process session has no pin,
-    /// so it returns `reported`, the pin from a server's response.
+    /// Returns the pin of the root CA that this session trusts, or `reported` if the session does
+    /// not use TLS. `reported` is the pin that a server sent in a response.
     pub(crate) fn pin_or(&self, reported: &str) -> String {
         self.tls.as_ref().map_or_else(|| reported.to_owned(), |tls| tls.pin().to_string())
     }
 
-    /// Returns the pin of the fleet's new root CA, if a server has presented one that replaces the
-    /// root CA pinned in the client context.
+    /// Returns the pin of the fleet's new root CA, or `None` if no server has presented one. A root
+    /// CA is new if it replaces the one pinned in the client context.
     pub(crate) fn next_pin(&self) -> Option<Pin> {
         self.tls.as_ref()?.successor()
     }
@@ -184,11 +183,12 @@ impl Session {
         }
     }
 
-    /// Performs a call, trying each server in turn until one serves it. For a streaming RPC this
-    /// opens the stream. A server that does not respond within its share of the timeout is skipped.
+    /// Performs an RPC, trying each server in turn until one handles it. For a streaming RPC, only
+    /// opens the stream. The timeout is divided among the servers, so that one unresponsive server
+    /// cannot use all of it.
     ///
-    /// `call` may be invoked several times and must always send the same request, including its ID,
-    /// so that a change whose response was lost is not applied twice.
+    /// `call` may be invoked several times. It must send the same request ID each time, so that the
+    /// servers do not apply a change twice.
     ///
     /// # Errors
     /// Returns the last server's error, or the reasons why no server could be reached.
@@ -325,7 +325,8 @@ impl Session {
     }
 }
 
-/// Returns an error, because only tests may connect without TLS (to their own servers on loopback).
+/// Rejects an attempt to connect without TLS. Plaintext connections are allowed only in test
+/// builds.
 #[cfg(not(test))]
 async fn plaintext(server: &Uri) -> Result<Channel, Failure> {
     Err(Failure::new(Exit::Invalid, format!("{server} cannot be called without TLS")))

@@ -11,8 +11,8 @@ use super::follow::{reopen, stream_failure};
 use super::{RetryPolicy, Session};
 use crate::exit::{Exit, Failure};
 
-/// Time without a message after which the server is considered stuck. A server sends `Synced` every
-/// 2 s, but may wait for a quorum before the first one.
+/// How long a watch waits for a message before it treats the server as unresponsive. Servers
+/// normally send a `Synced` heartbeat every 2 s.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// An update from a watch, to apply to a local copy of the fleet's resources. The watch handles
@@ -31,15 +31,15 @@ pub enum Update {
 pub struct Watch {
     request: WatchRequest,
     stream: Option<Streaming<WatchResponse>>,
-    /// URL of the last watched server. Empty before the first connection.
+    /// URL of the server that this watch last connected to. Empty before the first connection.
     server: String,
     /// The resources that have been reported to the caller.
     known: BTreeSet<(Kind, String)>,
-    /// The resources that were known before the current relist began and have not yet appeared in
-    /// it. Any that remain when the relist ends are reported as removed.
+    /// Previously reported resources that the relist in progress has not returned yet. Any that
+    /// remain when the relist ends are reported as removed.
     unlisted: BTreeSet<(Kind, String)>,
-    /// Whether the server has sent `Synced`. The caller receives `Synced` only after every resource
-    /// in `unlisted` has been reported as removed.
+    /// Whether a `Synced` message from the server has yet to be passed on to the caller. It is
+    /// delayed until all removed resources have been reported.
     is_synced: bool,
 }
 
@@ -66,8 +66,7 @@ impl Watch {
         }
     }
 
-    /// Switches `session` to the next server if it still uses the one that this watch last
-    /// connected to, so that the other servers are tried first.
+    /// Makes `session` try other servers before the one that this watch last connected to.
     pub(crate) fn avoid_last_server(&self, session: &Session) {
         session.avoid(&self.server);
     }

@@ -16,8 +16,8 @@ pub enum ClusterCommand {
     Create(CreateArgs),
     /// Import an existing cluster so that Muster can add nodes to it
     ///
-    /// A kubeconfig is enough to add workers. Adding control planes also requires the cluster's
-    /// PKI.
+    /// A kubeconfig is enough to add workers. Adding control-plane nodes also requires the
+    /// cluster's PKI.
     Import(ImportArgs),
     /// Create or update a cluster from a file
     ///
@@ -32,9 +32,9 @@ pub enum ClusterCommand {
     Rbac {
         /// Cluster name or ID
         name: String,
-        /// Also print least-privilege RBAC for the kubeconfig's user
+        /// Also print least-privilege RBAC for the user that Muster connects as
         ///
-        /// Includes an admission policy that restricts the user to what Muster needs. Specify the
+        /// Includes an admission policy that restricts this user to what Muster needs. Specify the
         /// user as user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME.
         #[arg(long, value_name = "WHO")]
         link: Option<Subject>,
@@ -50,7 +50,7 @@ pub enum ClusterCommand {
     Renew {
         /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
-        /// Renew even if other control planes are down or joining
+        /// Renew even if other control-plane nodes are down or joining
         #[arg(long)]
         force: bool,
     },
@@ -63,8 +63,8 @@ pub enum ClusterCommand {
     },
     /// Resume upgrades, reboots and drains
     ///
-    /// Also ends the pause that Muster starts automatically after a restore from backup, a rollback
-    /// or a clock jump.
+    /// Muster pauses these automatically if its own data is restored or rolled back, or if the
+    /// clock jumps. This command also ends such a pause.
     Resume {
         /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
@@ -111,7 +111,7 @@ pub enum SnapshotCommand {
 pub struct DeleteClusterArgs {
     /// Cluster name or ID
     pub name: String,
-    /// Reason to record in the event
+    /// Reason for the deletion, recorded in the event log
     #[arg(long)]
     pub reason: Option<String>,
     /// Delete the cluster even if its agents are still connected
@@ -153,7 +153,7 @@ pub struct CreateArgs {
     /// DNS domain of the cluster, e.g. cluster.local
     #[arg(long, value_name = "DOMAIN")]
     pub dns_domain: Option<String>,
-    /// Manifest to apply once the first control plane is up, e.g. a CNI plugin; repeatable
+    /// Manifest to apply once the first control-plane node is up, e.g. a CNI plugin; repeatable
     #[arg(long, value_name = "FILE")]
     pub manifest: Vec<PathBuf>,
 }
@@ -170,7 +170,7 @@ pub struct ImportArgs {
     /// cluster name, because kubeadm names every cluster "kubernetes" by default.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["pki", "kubeconfig", "endpoint", "kubernetes"])]
     pub kubeadm: Option<PathBuf>,
-    /// The cluster's PKI directory, such as /etc/kubernetes/pki on a control plane
+    /// The cluster's PKI directory, such as /etc/kubernetes/pki on a control-plane node
     #[arg(long, value_name = "DIR")]
     pub pki: Option<PathBuf>,
     /// Kubeconfig with inline credentials, enough to add workers; - for standard input
@@ -186,9 +186,9 @@ pub struct ImportArgs {
     /// CSR approval mode for joining nodes: muster, strict or auto [default with --kubeconfig:
     /// muster]
     ///
-    /// With `muster`, Muster checks each CSR against the machine's record. `strict` also waits
-    /// until the bootstrap token is no longer usable, and requires that no other CSR used it. With
-    /// `auto`, the cluster approves CSRs itself.
+    /// With `muster`, Muster approves a CSR if it matches the machine that is joining. With
+    /// `strict`, Muster also waits until the machine's bootstrap token is no longer usable, and
+    /// checks that no other CSR used that token. With `auto`, the cluster approves CSRs itself.
     #[arg(long, value_name = "WHO", requires = "kubeconfig")]
     pub csr_approval: Option<CsrApproval>,
     /// The cluster's existing Pod subnet
@@ -229,10 +229,11 @@ pub struct ApplyArgs {
     /// Muster neither applies nor verifies these settings.
     #[arg(long)]
     pub already_applied: bool,
-    /// Skip confirmation when removing a pool with valid tokens, or when a new taint evicts Pods
+    /// Do not prompt before removing a pool that has valid tokens or adding a taint that evicts
+    /// Pods
     #[arg(short, long)]
     pub yes: bool,
-    /// Lifetime of the tokens for nodes listed in the file
+    /// Lifetime of the enrolment tokens for nodes listed in the cluster file
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
 }
@@ -243,7 +244,7 @@ pub struct JoinCommandArgs {
     /// Node role [default: the node's role in the cluster file, otherwise worker]
     #[arg(long, value_parser = ["worker", "control-plane"])]
     pub role: Option<String>,
-    /// Bind the command to this node name; Muster then approves the node's CSR
+    /// Name of the joining node; Muster approves a CSR for this name only
     #[arg(long, value_name = "NAME")]
     pub node_name: Option<String>,
     /// How the machine discovers the cluster
@@ -284,7 +285,7 @@ pub struct RemoveEtcdMemberArgs {
     /// Member ID or a unique prefix, as shown by `muster etcd list`
     #[arg(value_name = "MEMBER")]
     pub member: String,
-    /// Reason to record in the event
+    /// Reason for the removal, recorded in the event log
     #[arg(long)]
     pub reason: Option<String>,
     /// Skip the confirmation prompt

@@ -1,8 +1,7 @@
 //! Reads and writes `cluster.yaml`, the cluster definition that users keep in version control.
-//! Unknown keys are errors, except within kubeadm's own fields.
 //!
-//! Errors include the file, line, column and source line. Values that Kubernetes would reject later
-//! are rejected here, and the server validates everything again.
+//! Reading fails on invalid values and on unknown keys, except for keys in embedded kubeadm
+//! configuration. Each error shows its position and source line.
 
 mod fault;
 mod spans;

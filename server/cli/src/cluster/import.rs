@@ -126,8 +126,8 @@ pub(super) async fn replace_credentials(
     Ok(())
 }
 
-/// Builds the spec of an imported cluster from the arguments. The spec has no pools; the server
-/// adds those that the cluster supports.
+/// Builds the spec of an imported cluster from the arguments. The spec has no pools, because the
+/// server adds them during the import.
 fn spec(args: ImportArgs) -> ClusterSpec {
     let kubernetes = Kubernetes {
         version: args.kubernetes.unwrap_or_default(),
@@ -153,8 +153,8 @@ fn read_kubeconfig(path: &Path, console: &mut Console) -> Result<Kubeconfig, Fai
     Ok(kubeconfig)
 }
 
-/// Reads and validates the files in a kubeadm PKI directory that all control planes share. Files
-/// specific to one machine are skipped.
+/// Reads and validates the files in a kubeadm PKI directory that all control-plane nodes share.
+/// Files specific to one node are skipped.
 fn read_pki(directory: &Path, console: &mut Console) -> Result<Vec<PkiFile>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
     let files = pki::read_dir(directory).map_err(|error| invalid(format!("cannot read the PKI: {error}")))?;

@@ -29,8 +29,8 @@ fn expose<S: serde::Serializer>(secret: &str, serializer: S) -> Result<S::Ok, S:
     serializer.serialize_str(secret)
 }
 
-/// Enrolment tokens newly generated for the nodes listed in a cluster file. The server registers
-/// only the tokens of nodes that need one.
+/// Enrolment tokens that the CLI generated for the nodes listed in a cluster file. The server may
+/// discard some, for example if a node has already enrolled.
 #[derive(Default)]
 pub(super) struct NodeTokens {
     /// The server URLs and CA pin for the enrolment commands, or `None` if no tokens were
@@ -61,8 +61,8 @@ impl NodeTokens {
         self.tokens.iter().map(message).collect()
     }
 
-    /// Prints an enrolment command for each token that the server accepted. `live` maps each node
-    /// name to the ID of its valid token.
+    /// Prints an enrolment command for each generated token that the server accepted. `live` is the
+    /// server's map from node names to the IDs of their valid tokens.
     pub(crate) fn show(
         self,
         live: &BTreeMap<String, String>,

@@ -88,7 +88,7 @@ fn count(are_ready: u32, wanted: u32, are_disconnected: u32) -> String {
     format!("{} ready{}", ready(are_ready, wanted), disconnected(are_disconnected))
 }
 
-/// Returns the cluster's spec, ignoring fields that this version does not recognize.
+/// Returns the cluster's spec, ignoring fields that this version of the CLI does not recognize.
 pub(crate) fn spec(cluster: &Cluster) -> ClusterSpec {
     cluster.spec.as_ref().map(|spec| spec.read()).unwrap_or_default()
 }
@@ -98,8 +98,8 @@ pub(crate) fn cluster_name(cluster: &Cluster) -> String {
     Some(spec(cluster).name).filter(|name| !name.is_empty()).unwrap_or_else(|| cluster.id.clone())
 }
 
-/// Returns the command that configures kubectl for the cluster, if Muster can currently issue
-/// certificates for it.
+/// Returns the `muster kubeconfig` command for the cluster, or `None` if Muster cannot currently
+/// issue kubectl client certificates for that cluster.
 pub(crate) fn kubeconfig_command(cluster: &Cluster) -> Option<String> {
     cluster.issues_certificates.then(|| format!("muster kubeconfig {}", plain(&cluster_name(cluster))))
 }

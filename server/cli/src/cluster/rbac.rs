@@ -21,7 +21,8 @@ pub(crate) async fn run(
     console.data(&manifests(&cluster, link)?)
 }
 
-/// Renders the objects as a single Kubernetes `List` in JSON, which kubectl accepts.
+/// Renders the RBAC objects that an imported cluster needs as a Kubernetes `List` in JSON, for
+/// `kubectl apply`.
 fn manifests(cluster: &Cluster, link: Option<&Subject>) -> Result<String, Failure> {
     let spec = show::spec(cluster);
     let approval = spec.csr_approval();

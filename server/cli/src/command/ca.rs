@@ -7,8 +7,8 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 
-/// Hint that rotating the fleet's CAs leaves the Kubernetes clusters' CA keys unchanged. These must
-/// be replaced manually if a voter may have been compromised.
+/// A hint for the user that rotating the fleet's CAs does not rotate the CAs of its Kubernetes
+/// clusters.
 const CLUSTER_CA_HINT: &str = "the clusters' CA keys are unchanged: rotate them manually as the Kubernetes documentation describes, or \
      rebuild the clusters";
 

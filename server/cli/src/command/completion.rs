@@ -22,9 +22,9 @@ use crate::show;
 
 /// Timeout for fetching names.
 const NAMES_TIMEOUT: Duration = Duration::from_secs(1);
-/// Placeholder that replaces the word at the cursor, so that clap can parse the command line and
-/// reveal which argument is being completed. It is a valid value for every argument that takes a
-/// node or cluster name.
+/// A placeholder for the word at the cursor. The CLI parses the command line with this placeholder
+/// to find out which argument is being completed. It is valid as both a node and a cluster
+/// argument.
 const CURSOR: &str = "node/\u{1}";
 
 /// The first line of the completion function in the generated bash and zsh scripts.

@@ -8,10 +8,11 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{self, Fields};
 
-/// The resource kinds that `muster describe` recognises. If its only argument is one of these
-/// words, it is never treated as a resource name.
+/// The resource kinds that `muster describe` recognises. A single argument that matches one of them
+/// is treated as a kind, not as a resource name.
 const KINDS: [&str; 6] = ["node", "nodes", "cluster", "clusters", "server", "servers"];
-/// Maximum number of ambiguous matches to list. Thousands of machines can report the same hostname.
+/// Maximum number of matching resources to list when a name is ambiguous. Thousands of machines can
+/// report the same hostname.
 const CANDIDATES_MAX: usize = 20;
 
 pub(crate) async fn run(
@@ -125,8 +126,8 @@ pub(crate) async fn describe_cluster(
     console.print_result("Cluster", cluster, &format!("cluster/{name}"), &screen)
 }
 
-/// Renders the fields, recent events and next step. Returns an empty string for machine-readable
-/// formats.
+/// Renders the output of `muster describe`: a resource's fields, its recent events and a suggested
+/// next command. Returns an empty string for machine-readable formats.
 async fn render_description(
     mut fields: Fields,
     request: ListEventsRequest,

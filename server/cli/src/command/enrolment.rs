@@ -28,14 +28,15 @@ pub(crate) struct EnrolmentEndpoint {
 pub(crate) struct BootFiles {
     /// `http://HOST:PORT` of each server.
     pub(crate) urls: Vec<String>,
-    /// The name of the agent release. It appears in the URLs of the files listed in `digests`.
+    /// The name of the agent release, which is part of each download URL.
     pub(crate) release: String,
-    /// SHA-256 of each file, by name.
+    /// The SHA-256 digest of each file in the agent release, by file name.
     pub(crate) digests: BTreeMap<String, String>,
 }
 
 impl EnrolmentEndpoint {
-    /// Fetches the enrolment URLs and boot files from a server. The pin comes from the context.
+    /// Fetches the enrolment URLs and the agent's download locations from a server, and combines
+    /// them with the root CA pin that `session` trusts.
     ///
     /// # Errors
     /// Fails if the server returns no enrolment URL, or a value that is unsafe to paste into a
@@ -82,8 +83,8 @@ impl EnrolmentEndpoint {
         self.pin
     }
 
-    /// Returns the enrolment command for one machine. `echo` is a shell built-in, so the token
-    /// appears in no process's arguments.
+    /// Returns the enrolment command for one machine. The command pipes the token from the shell
+    /// built-in `echo`, which keeps the token out of the process list.
     pub(crate) fn line(&self, token: &MusterToken) -> Zeroizing<String> {
         let arguments: Vec<String> = self.arguments().iter().map(|argument| quoted(argument)).collect();
         Zeroizing::new(format!("echo {} | muster-agent run {} --token-file -", token.expose(), arguments.join(" ")))
@@ -118,8 +119,8 @@ impl BootFiles {
     }
 }
 
-/// Prints a locally generated token and its enrolment command. The token is a separate argument
-/// because the record that the servers store does not contain its secret.
+/// Prints a locally generated token and its enrolment command. `stored` is the servers' record of
+/// the token, which does not contain the secret.
 ///
 /// # Errors
 /// Fails if standard output cannot be written.
@@ -152,7 +153,8 @@ pub(crate) fn print_token(
     Ok(())
 }
 
-/// Rejects `-o name`, which would discard a token that is shown only once.
+/// Rejects `-o name` for commands that create a token. That format omits the token's secret, which
+/// cannot be retrieved later.
 ///
 /// # Errors
 /// Returns [`Exit::Usage`] for that format.

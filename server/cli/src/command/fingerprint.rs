@@ -1,5 +1,5 @@
-//! Confirms the approval of a machine or server by comparing the key fingerprint that the fleet
-//! recorded with the one shown on that host's console.
+//! Key fingerprint verification for approving a machine or server. The fingerprint that Muster
+//! recorded must match the one shown on the host's console.
 
 use muster_trust::Pin;
 
@@ -19,8 +19,9 @@ pub(crate) struct Applicant<'a> {
     pub(crate) refuse: String,
 }
 
-/// Checks the fingerprint that the user `typed` against the applicant's. If none was typed, prompts
-/// the user to compare the fingerprints, unless `yes` is set.
+/// Verifies the key fingerprint of a node or server that is pending approval. Compares it with
+/// `typed`, the fingerprint that the user supplied. If `typed` is `None` and `yes` is not set, asks
+/// the user to check it on the host's console.
 ///
 /// # Errors
 /// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.

@@ -1,4 +1,4 @@
-//! `muster seal`: shows and rotates the data keys.
+//! `muster seal`: shows and rotates the keys that encrypt the fleet's stored secrets.
 
 use muster_proto::admin::v1::{GetSealRequest, RotateDataKeyRequest, Seal};
 

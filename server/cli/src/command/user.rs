@@ -21,7 +21,8 @@ use crate::console::{Console, Document, Table, format_timestamp, plain, span};
 use crate::context::{Context, write_first_context};
 use crate::exit::{Exit, Failure};
 
-/// The context name in a new user's credentials directory.
+/// The name of the client context that `muster user add` writes to a new user's credentials
+/// directory.
 const CONTEXT: &str = "fleet";
 
 #[derive(Serialize)]

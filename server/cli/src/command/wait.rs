@@ -17,7 +17,7 @@ use crate::maintenance::upgrade;
 use crate::show;
 use crate::verdict::disconnected_reason;
 
-/// The default timeout. Network-booting a fleet takes minutes.
+/// The default timeout of `muster wait`, long enough for machines to boot from the network.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 pub(crate) async fn run(
@@ -98,8 +98,9 @@ enum NodeGoal {
 }
 
 impl NodeGoal {
-    /// Checks whether `node` is in the state that `muster wait` is waiting for. Returns `Ok` with
-    /// the end of the success message, such as ` is Ready`, or `Err` with a progress message.
+    /// Checks whether `node` is in the state that `muster wait` is waiting for. If it is, returns
+    /// `Ok` with text to print after the node's name, such as ` is Ready`. Otherwise returns `Err`
+    /// with a progress message.
     fn check(self, node: &Node) -> Result<String, String> {
         match self {
             // The last reported phase of a disconnected machine may be stale.
@@ -190,7 +191,8 @@ enum ClusterGoal {
 
 /// The reason why a cluster does not yet meet the goal that `muster wait` is waiting for.
 enum Pending {
-    /// Too few Ready nodes, formatted as `control planes 1/3, workers 0/40`.
+    /// The cluster has too few Ready nodes. Contains the counts, such as `control planes 1/3,
+    /// workers 0/40`.
     Nodes(String),
     /// The summary of a condition that is not healthy yet.
     Condition(String),
@@ -220,8 +222,8 @@ impl ClusterGoal {
     }
 }
 
-/// Waits until a cluster is in the state requested with `--for`, judging by its node counts and
-/// conditions. Updates of individual nodes are used only to show progress.
+/// Waits until a cluster is in the state requested with `--for`, and prints its nodes' progress in
+/// the meantime.
 async fn cluster(
     name: &str,
     goal: ClusterGoal,

@@ -8,8 +8,8 @@ use crate::exit::{Exit, Failure};
 /// The `apiVersion` of `-o json` and `-o yaml` output.
 const API_VERSION: &str = "muster/v1";
 
-/// A protobuf message tagged with `apiVersion` and `kind` for output. Messages that already have a
-/// `kind` field (tokens, locks) are wrapped in a list first, so that the two fields do not collide.
+/// A protobuf message tagged with `apiVersion` and `kind` for output. A message with its own `kind`
+/// field, such as a token, must be wrapped in a list to avoid a duplicate key.
 #[derive(Debug, Serialize)]
 pub(crate) struct Document<'a, T> {
     #[serde(rename = "apiVersion")]

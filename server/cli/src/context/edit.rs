@@ -37,9 +37,10 @@ pub enum EditError {
     },
 }
 
-/// Edits the configuration file at `path` by calling `change`, and saves the changes to the context
-/// `name` and to `current_context`. A missing file is created with mode 0600, and its directories
-/// with 0700. The result is parsed again before it atomically replaces the file.
+/// Applies `change` to the configuration file at `path` and replaces the file atomically. `change`
+/// may modify only `current_context` and the context called `name`.
+///
+/// A missing file is created with mode 0600, and missing directories with mode 0700.
 ///
 /// # Errors
 /// Fails if the file cannot be read, parsed or written.
@@ -68,8 +69,9 @@ pub(super) fn edit<T>(path: &Path, name: &str, change: impl FnOnce(&mut Config) 
     Ok(outcome)
 }
 
-/// Returns the TOML text `before`, with the context `name` and `current_context` updated to their
-/// values in `after`. `config` is the parsed form of `before`.
+/// Applies configuration changes to the TOML text `before` and returns the new text. `config` is
+/// the old configuration and `after` is the new one. Only `current_context` and the context called
+/// `name` are updated.
 fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Option<String> {
     let mut document: DocumentMut = before.parse().ok()?;
     let whole: DocumentMut = toml::to_string(after).ok()?.parse().ok()?;

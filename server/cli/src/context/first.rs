@@ -14,15 +14,17 @@ pub enum FirstContext {
     UpToDate,
     /// The context already existed, and its server list or root CA pin was updated.
     ServersLearned,
-    /// The requested context name is already used for another fleet or with other credentials. The
-    /// file was not changed.
+    /// An existing context has the requested name, but a different fleet or different credentials.
+    /// The configuration file was not changed.
     NameTaken,
 }
 
 /// Adds `context` as `name` to the configuration file at `path`, and makes it the current context
-/// if none is set. If the context already exists with the same fleet and credentials, updates its
-/// server list. An existing context that pins `previous_pin`, the fleet's root CA before a
-/// rotation, counts as the same fleet.
+/// if none is set.
+///
+/// If the context already exists with the same root CA pin and credentials, updates its server
+/// list. After a root CA rotation, pass the old pin as `previous_pin` to also update the context's
+/// pin.
 ///
 /// # Errors
 /// Fails if the file cannot be read, parsed or written.

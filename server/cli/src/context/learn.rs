@@ -7,12 +7,12 @@ use crate::args::Globals;
 use crate::client::ResponseMetadata;
 use crate::environment::Environment;
 
-/// Updates the selected context with the voters and removed servers listed in a response's
-/// metadata. `responder_url`, the server that responded, is tried first from now on. Returns
-/// whether anything changed.
+/// Saves the lists of voters and removed servers from a response's `metadata` in the selected
+/// context. Puts `responder_url`, the server that responded, first among the voters. Returns
+/// whether the context changed.
 ///
 /// # Errors
-/// Fails if the configuration file cannot be edited. The context then keeps its previous lists.
+/// Fails if the configuration file cannot be edited. The context is then unchanged.
 pub(crate) fn learn(
     globals: &Globals,
     environment: &Environment,
@@ -53,9 +53,9 @@ pub(crate) fn save_root_pin(globals: &Globals, environment: &Environment, pin: &
     })
 }
 
-/// Merges the server URLs from a response (`metadata`) into the saved list (`before`), keeping the
-/// existing order. `responder_url` is placed first, even if the response omits it, because it may
-/// be the only reachable address.
+/// Updates the saved server URLs (`before`) to match those in a response (`metadata`), keeping
+/// their order. Moves `responder_url`, the server that responded, to the front. That URL is kept
+/// even if the response omits it, because it may be the only reachable one.
 fn merge_server_list(before: &[String], metadata: &[String], responder_url: &str) -> Vec<String> {
     let stays = |url: &&String| metadata.contains(url) || *url == responder_url;
     let known = before.iter().filter(stays);

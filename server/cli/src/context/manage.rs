@@ -84,9 +84,11 @@ pub(crate) fn all(path: &Path) -> Result<Vec<(String, Context, bool)>, Failure> 
     Ok(config.contexts.into_iter().map(one).collect())
 }
 
-/// Fails if another fleet's credentials directory is nested inside the configuration directory.
-/// This happens when `cp -r` or `scp -r` copies to a target that already exists. Commands would
-/// then go to the old fleet while the user expects the new one.
+/// Fails if the configuration directory has a subdirectory with credentials for a fleet that has no
+/// context.
+///
+/// This usually means that the user tried to switch fleets with `cp -r`, which nested the new
+/// directory inside the existing one instead of replacing it.
 pub(super) fn reject_nested_credentials_dir(path: &Path, config: &Config) -> Result<(), Failure> {
     let fleet_of = |context: Context| Some(renewal::user(&context).ok()?.spiffe.fleet().to_owned());
     let known = || config.contexts.values().filter_map(|context| fleet_of(context.clone().resolve_paths(path)));

@@ -1,9 +1,8 @@
-//! Lets root on a server's host use the admin context that `muster.service` writes.
+//! Lets the root user on a server's host use the admin context that `muster.service` writes.
 //!
 //! The service's user account can modify that context, so root must not trust the paths in it or
-//! write to its directory. Instead, root reads three files with fixed names and keeps a private
-//! copy of them. Commands use the copy like any other context, and store renewed certificates and
-//! cached kubectl credentials with it.
+//! write to its directory. Instead, the CLI copies the configuration file, certificate and key to a
+//! directory that only root can access, and uses those copies.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
@@ -22,8 +21,8 @@ use crate::exit::Failure;
 const CONFIG: &str = "config.toml";
 const CERTIFICATE: &str = "local.crt";
 const KEY: &str = "local.key";
-/// Name of the file that holds the SHA-256 digest of the service's context files as last copied. It
-/// is used to detect that root's copy is out of date.
+/// Name of the file that stores a SHA-256 digest of the context files copied from `muster.service`.
+/// The files are copied again when their digest changes.
 const DIGEST: &str = "source.sha256";
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
@@ -31,7 +30,8 @@ const FILE_BYTES_MAX: u64 = 64 << 10;
 /// it.
 #[derive(Debug, Clone)]
 pub(crate) struct ServiceContext {
-    /// The service's runtime directory. Only root can write to its parent.
+    /// The runtime directory in which `muster.service` writes its admin context. Only root can
+    /// write to the parent directory.
     source: PathBuf,
     /// The directory for the root user's private copy of the context. Only root can read or write
     /// it.
@@ -39,18 +39,19 @@ pub(crate) struct ServiceContext {
 }
 
 impl ServiceContext {
-    /// Returns the context directories used with the packaged `muster.service`. Both are in `/run`,
-    /// so the private key is never on disk.
+    /// Returns the default directories for the admin context that `muster.service` writes and for
+    /// root's copy of it. Both are in `/run`, so the context's private key is never on disk.
     pub(crate) fn packaged() -> Self {
         Self { source: "/run/muster-user".into(), copy: "/run/muster-root".into() }
     }
 
-    /// Checks whether the service has written a context.
+    /// Checks whether `muster.service` has written its admin context.
     pub(super) fn exists(&self) -> bool {
         self.source.join(CONFIG).symlink_metadata().is_ok()
     }
 
-    /// Returns the path of the configuration file in root's private copy of the service's context.
+    /// Returns the path of the root user's copy of the client configuration file that
+    /// `muster.service` writes.
     pub(super) fn path(&self) -> PathBuf {
         self.copy.join(CONFIG)
     }
@@ -102,9 +103,8 @@ impl ServiceContext {
     }
 }
 
-/// Reads a regular file that must be owned by `owner`. The checks are made on the opened file, so
-/// they cannot be bypassed by a hard link to another user's file or by swapping the file
-/// afterwards.
+/// Reads a regular file, failing unless the user with UID `owner` owns it. The type and owner are
+/// checked after opening, so that the file cannot be swapped between the check and the read.
 fn read_owned(path: &Path, owner: u32) -> io::Result<Zeroizing<Vec<u8>>> {
     let refused = || io::Error::other("it is not a regular file of the service's user");
     // Without NONBLOCK, opening a FIFO would wait for a writer.

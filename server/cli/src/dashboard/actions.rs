@@ -1,5 +1,4 @@
-//! The actions that a user can start from the dashboard. Each makes one API call, or one per
-//! machine, with a request built from the data that the user saw on the page.
+//! The actions that a user can start from the dashboard, and their admin API calls.
 
 use std::rc::Rc;
 
@@ -24,7 +23,7 @@ const LOG_LINES_MAX: usize = 200;
 
 /// An action requested from the dashboard.
 pub(super) enum Action {
-    /// Approves these machines.
+    /// Approves pending machines, with one request per machine.
     Approve(Vec<ApproveNodeRequest>),
     Decide(NodeAction, Vec<NodeRequest>),
     /// Drains, reboots or uncordons machines.
@@ -35,7 +34,7 @@ pub(super) enum Action {
     Resume(MaintenanceRequest),
     /// Revokes the token with this ID.
     Revoke(String),
-    /// Creates an enrolment token and the command that uses it.
+    /// Creates an enrolment token and a command line for enrolling a machine with it.
     CreateToken(CreateTokenRequest),
     CreateJoinCommand(CreateJoinCommandRequest),
     /// Fetches the last log lines of the machine with this ID.
@@ -101,8 +100,8 @@ impl Undo {
     }
 }
 
-/// Builds a request to approve `node` with the key fingerprint and hardware facts that the user
-/// saw. The server rejects the request if either has changed since.
+/// Builds an approval request for `node`. The request includes the node's key fingerprint and the
+/// revision of its hardware facts, so that the server can reject it if either has changed.
 pub(super) fn approval(node: &Node) -> ApproveNodeRequest {
     ApproveNodeRequest {
         request_id: request_id(),
@@ -155,7 +154,8 @@ pub fn queue() -> (Actions, mpsc::Receiver<ActionRequest>) {
     (Actions { queue: actions, notices: Notices::default() }, action_rx)
 }
 
-/// Runs queued actions with the permissions of `fleet`'s user until the queue is closed.
+/// Runs the actions received on `action_rx` until the channel is closed. The API calls use sessions
+/// from `fleet`.
 pub async fn run(fleet: Rc<Fleet>, mut action_rx: mpsc::Receiver<ActionRequest>) {
     while let Some(ActionRequest { action, reply }) = action_rx.recv().await {
         let fleet = Rc::clone(&fleet);
@@ -180,8 +180,8 @@ impl ActionOutcome {
         Self { words: vec![words], ..Self::default() }
     }
 
-    /// Returns the heading for an action's result. The heading distinguishes an unreachable fleet
-    /// from a rejected request.
+    /// Returns the heading for an action's result: "Done", "Partly rejected", "Failed" or
+    /// "Refused".
     pub(super) fn title(done: &Result<Self, Failure>) -> &'static str {
         match done {
             Ok(done) if done.refused.is_empty() => "Done",

@@ -20,12 +20,13 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 pub struct Site {
     /// The dashboard's URL scheme: `http://` or `https://`.
     pub scheme: &'static str,
-    /// The accepted `Host` header values, as `HOST:PORT`. If empty, any host name that the TLS
-    /// certificate is trusted for is accepted.
+    /// The accepted `Host` header values, as `HOST:PORT`. If empty, the header's value is not
+    /// restricted.
     pub hosts: Vec<String>,
     /// The name of the session cookie.
     pub cookie: String,
-    /// The cookie's attributes, starting with the first semicolon.
+    /// The attributes appended to the session cookie in the `Set-Cookie` header, including the
+    /// leading semicolon.
     pub attributes: String,
     /// The command that prints a sign-in link for this site.
     pub command: &'static str,
@@ -45,7 +46,7 @@ pub enum Role {
 /// The signed-in user of a multi-user dashboard that is hosted by a Muster server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
-    /// The user's name in the fleet.
+    /// The signed-in user's Muster user name.
     pub name: String,
     /// The user's role. Buttons for actions that it does not permit are hidden.
     pub role: Role,
@@ -54,7 +55,7 @@ pub struct User {
 /// A signed-in browser session.
 #[derive(Clone)]
 pub struct Viewer {
-    /// The records that the pages show.
+    /// The cache of fleet data from which this session's pages are rendered.
     pub fleet_cache: FleetCache,
     /// The handle for running actions with this user's permissions.
     pub actions: Actions,
@@ -71,7 +72,7 @@ pub enum SignInError {
     /// The code does not exist, was already used, or has expired.
     #[error("This sign-in link was already used or has expired.")]
     Unknown,
-    /// Too many invalid codes came from the client's network, which suggests guessing.
+    /// The client is rate-limited, because too many invalid sign-in codes came from its network.
     #[error("Too many invalid sign-in codes came from your network. Try again in a minute.")]
     TooMany,
 }
@@ -107,7 +108,8 @@ impl Site {
         pairs.find(|(name, _)| *name == self.cookie).map(|(_, value)| value)
     }
 
-    /// Checks that the request is for this host and, unless it is a GET, comes from this origin.
+    /// Checks that the request's `Host` header is accepted. For methods other than GET, also checks
+    /// that the `Origin` header matches the dashboard's origin.
     fn is_same_origin(&self, request: &Request) -> bool {
         let of = |name| request.headers().get(name).and_then(|value| value.to_str().ok());
         let Some(host) = of(header::HOST) else { return false };

@@ -27,25 +27,26 @@ use crate::verdict::{Contact, FleetView, Verdict, fleet_time};
 /// The resource kinds that the cache watches. Muster servers are not watched separately, because
 /// the fleet status lists them.
 const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Lock, Kind::Status];
-/// Delay between attempts to reach the fleet.
+/// Delay between attempts to reach the Muster servers.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Delay before failing over to the next server.
 const FAILOVER_DELAY: Duration = Duration::from_millis(200);
-/// Timeout for the status request made alongside the watch.
+/// Timeout for the `GetStatus` call that refreshes the list of server addresses.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
-/// Time without a response after which the fleet is reported as unreachable. It is long enough to
-/// fail over from one hung server, but not from several in a row.
+/// Time without a response after which the dashboard reports that the Muster servers are
+/// unreachable. It allows for one failover from a hung server.
 const SILENT_AFTER: SignedDuration = SignedDuration::from_secs(28);
 /// Number of most recent events that are kept.
 const MAX_EVENTS: usize = 500;
-/// How far back the initial event list goes.
+/// Maximum age of the events that are fetched when the dashboard starts.
 const EVENTS_SINCE: Duration = Duration::from_secs(24 * 3600);
-/// How long a page waits for the initial records.
+/// How long a page request waits for the cache's initial sync before the page is rendered anyway.
 const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a page waits for the watch to reflect an approval.
+/// How long to wait, after a machine is approved, for the cache to reflect the approval.
 const APPROVAL_SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The shared cache of records behind all pages, with change notification. Cheap to clone.
+/// A cache of the fleet's resources, shared by all dashboard pages. Notifies subscribers of
+/// changes. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct FleetCache {
     records: Arc<RwLock<Records>>,
@@ -55,7 +56,7 @@ pub struct FleetCache {
     pub(super) sent: SentTileSets,
 }
 
-/// Cached copies of the fleet's records, keyed by the IDs used in the watch.
+/// Cached copies of the fleet's nodes, clusters, locks, tokens, events and status.
 #[derive(Default)]
 pub(super) struct Records {
     pub(super) nodes: BTreeMap<String, Node>,
@@ -74,9 +75,9 @@ pub(super) struct Records {
     /// When the watch last delivered a `Synced` message, which indicates that the cache has caught
     /// up with the server.
     answered: Option<Timestamp>,
-    /// When a quorum last confirmed these records.
+    /// When the cache was last in sync with a server that had quorum.
     pub(super) confirmed: Option<Timestamp>,
-    /// Offset of the fleet's clock from the local clock. Positive if the fleet is ahead.
+    /// Offset of the servers' clock from the local clock. Positive if the servers are ahead.
     clock_ahead: SignedDuration,
 }
 
@@ -96,7 +97,8 @@ impl FleetCache {
         self.changed.send_modify(|version| *version += 1);
     }
 
-    /// Waits until the initial records have arrived or the fleet is found to be unreachable.
+    /// Waits until the cache has synced once or the servers are found to be unreachable. Gives up
+    /// after `INITIAL_SYNC_TIMEOUT`.
     pub(super) async fn first(&self) {
         let mut changed = self.watch();
         let is_present = || {
@@ -108,9 +110,9 @@ impl FleetCache {
         let _ = timeout(INITIAL_SYNC_TIMEOUT, wait).await;
     }
 
-    /// Waits briefly for the cache to reflect the approval of the machines in `ids`, because an
-    /// approval's response arrives before its watch event. `refused` is the number of rejected
-    /// approvals; that many machines may remain pending.
+    /// Waits until the cache shows at most `refused` of the machines in `ids` as pending approval.
+    /// `refused` is the number of approvals that the server rejected. Gives up after
+    /// `APPROVAL_SYNC_TIMEOUT`.
     pub(super) async fn wait_for_approvals(&self, ids: &[String], refused: usize) {
         let mut changed = self.watch();
         let is_present = || {
@@ -161,8 +163,8 @@ pub async fn follow(fleet: Rc<Fleet>, fleet_cache: FleetCache) {
     tokio::join!(records, events, detect_unreachable(&fleet_cache));
 }
 
-/// Marks the fleet as unreachable after `SILENT_AFTER`, even while connection attempts are still in
-/// progress.
+/// Marks the servers as unreachable whenever none of them has responded for `SILENT_AFTER`. Runs
+/// forever.
 async fn detect_unreachable(fleet_cache: &FleetCache) {
     loop {
         sleep(RETRY_DELAY).await;
@@ -173,9 +175,8 @@ async fn detect_unreachable(fleet_cache: &FleetCache) {
     }
 }
 
-/// Updates the cache from a watch on one server until the watch fails. Returns `Ok` if a server
-/// that had been responding became unreachable; the caller should then try another server instead
-/// of reporting an outage.
+/// Updates the cache from a watch on one server. Returns `Ok` if the caller should fail over to
+/// another server without reporting an outage.
 async fn follow_records(fleet: &Fleet, fleet_cache: &FleetCache, watch: &mut Watch) -> Result<(), Failure> {
     let session = fleet.open()?;
     // Try the previous server last, since it may be hung.
@@ -230,7 +231,8 @@ impl Records {
         all.next().filter(|(id, _)| *id == start || all.next().is_none()).map(|(_, node)| node)
     }
 
-    /// Checks whether the records may be stale because no quorum currently confirms them.
+    /// Checks whether the cached data may be stale because the servers are unreachable or have no
+    /// quorum.
     pub(super) fn is_stale(&self) -> bool {
         self.silent.is_some() || self.status.stale
     }
@@ -251,8 +253,8 @@ impl Records {
         live
     }
 
-    /// Returns whether the fleet status is stale, and each server's role and URLs. When this value
-    /// changes, the server list in the client's context may need updating.
+    /// Returns the fleet status's `stale` flag and each server's role and URLs. Callers compare
+    /// successive results to detect membership changes.
     fn membership_summary(&self) -> (bool, Vec<(String, Vec<String>)>) {
         let servers = self.status.servers.iter().map(|server| (server.role.clone(), server.user_urls.clone()));
         (self.status.stale, servers.collect())
@@ -274,8 +276,9 @@ impl Records {
         })
     }
 
-    /// Returns a warning and the last error if the records may be stale. The text is stable while
-    /// nothing changes, so that a screen reader announces it only once.
+    /// Returns a warning if the cached data may be stale, along with the last request error, if
+    /// any. The warning uses absolute times, so that screen readers do not announce it on every
+    /// refresh.
     pub(super) fn staleness_warning(&self) -> Option<(String, &str)> {
         match &self.silent {
             Some((since, why)) => {
@@ -298,8 +301,8 @@ impl Records {
         }
     }
 
-    /// Returns the user's role. Defaults to `Admin` until a server reports the role, so the pages
-    /// offer every action; the server still rejects forbidden ones.
+    /// Returns the user's role, or `Admin` if no server has reported it yet. The servers enforce
+    /// the actual role regardless.
     pub(super) fn role(&self) -> Role {
         match self.status.role() {
             UserRole::Viewer => Role::Viewer,

@@ -28,8 +28,8 @@ fn require_selection(mut options: Vec<Choice>) -> Vec<Choice> {
     options
 }
 
-/// Returns the role required to approve or unlock a node of this role. Control planes require an
-/// administrator, because they receive the cluster's keys.
+/// Returns the user role that is required to approve or unlock a node whose role is `role_of_node`.
+/// Control-plane nodes require an administrator, because they receive the cluster's keys.
 pub(super) fn role_to_admit(role_of_node: &str) -> Role {
     if role_of_node == muster_cluster::Role::ControlPlane.word() { Role::Admin } else { Role::Approver }
 }
@@ -96,9 +96,9 @@ pub(super) fn name_note(node: &Node) -> Option<String> {
     node.offer.as_ref().filter(|offer| !offer.note.is_empty()).map(|offer| plain(&offer.note))
 }
 
-/// Returns the approval options for a machine with the same hardware identifiers as an existing or
-/// removed node. The user must choose explicitly, unless the machine is recognized as a former
-/// worker that is re-enrolling.
+/// Returns the options for approving a machine whose hardware identifiers match those of an
+/// existing or removed node. An option is preselected only if the machine is a former worker that
+/// is re-enrolling.
 pub(super) fn duplicate_hardware_options(node: &Node) -> Vec<Choice> {
     let options = if node.restorable_name.is_empty() {
         [("is this machine, with new keys", "replace"), ("is another machine, and stays", "alongside")]
@@ -132,8 +132,8 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
     operations
 }
 
-/// Returns the pending machines that the fleet recognizes as former workers or as nodes listed in a
-/// cluster file. Those that `role` may not approve are marked as excluded.
+/// Returns the pending machines that are former workers or are listed in a cluster file. Sets
+/// `excluded` on each machine that a user with `role` may not approve.
 pub(super) fn known(records: &Records, role: Role) -> Vec<RecognisedMachine<'_>> {
     let specs: Vec<ClusterSpec> = records.clusters.values().map(show::spec).collect();
     let mut all = command::recognised_machines(records.nodes.values(), &specs, None);
@@ -143,9 +143,9 @@ pub(super) fn known(records: &Records, role: Role) -> Vec<RecognisedMachine<'_>>
     all
 }
 
-/// Returns the unrecognized pending machines that can be approved in bulk, sorted by name. Control
-/// planes, machines with duplicate hardware identifiers and removed machines must be approved
-/// individually.
+/// Returns the unrecognized pending machines that can be approved in bulk, sorted by name. Excludes
+/// control-plane nodes, previously removed machines, and machines with duplicate hardware
+/// identifiers.
 pub(super) fn unrecognized_machines(records: &Records, role: Role) -> Vec<&Node> {
     let is_plain = |node: &&Node| {
         let is_known =

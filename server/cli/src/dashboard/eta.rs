@@ -5,21 +5,21 @@ use std::cmp::Reverse;
 use muster_cluster::Role;
 use muster_proto::admin::v1::Node;
 
-/// Machines that became Ready longer ago than this are ignored.
+/// Maximum time since a machine became Ready, in milliseconds, for it to count towards the join
+/// time estimate.
 const MAX_AGE_MS: u64 = 15 * 60 * 1000;
-/// How far back to look when measuring the join rate, in milliseconds. The rate is computed from
-/// the most recent half of the machines that became Ready in this period.
+/// How far back to look when measuring the rate at which machines become Ready, in milliseconds.
 const RECENT_MS: u64 = 20 * 1000;
 /// Minimum number of Ready machines needed for an estimate.
 const SAMPLE_MIN: usize = 3;
 /// Maximum number of machines sampled for the per-machine join time.
 const SAMPLE_MAX: usize = 9;
 
-/// Estimates the milliseconds until all of `joining` are Ready. `now` is in Unix milliseconds.
-/// Returns `None` if too few machines have become Ready recently.
+/// Estimates the milliseconds until all machines in `joining` are Ready. `now` is in Unix
+/// milliseconds. Returns `None` if too few machines have become Ready recently.
 ///
-/// The result is the larger of two estimates. While machines are queued, the join rate dominates.
-/// At the end, when the last machines join in parallel, the per-machine join time dominates.
+/// One estimate divides the number of joining machines by the recent join rate. Another is the
+/// longest remaining time of any single machine. The larger of the two is returned.
 pub(super) fn time_left(joining: &[&Node], ready: &[&Node], now: u64) -> Option<u64> {
     let mut ready: Vec<(u64, &Node)> = ready.iter().map(|node| (entered(node), *node)).collect();
     // Ignore machines that finished before these started or that have another role, because their
@@ -42,8 +42,8 @@ fn entered(node: &Node) -> u64 {
     node.timeline.last().map_or(0, |time| time.entered_unix_ms)
 }
 
-/// Estimates the time until `node` is Ready: the median time that the machines in `sample` took
-/// from its current phase to Ready, minus the time that `node` has already spent in that phase.
+/// Estimates the milliseconds until `node` is Ready, based on the median time that the machines in
+/// `sample` took to get from the same phase to Ready.
 fn own_time_left(node: &Node, sample: &[(u64, &Node)], now: u64) -> Option<u64> {
     let took = |(ready_at, other): &(u64, &Node)| {
         let same = other.timeline.iter().rfind(|time| time.phase == node.phase)?;

@@ -55,8 +55,8 @@ impl StatusCategory {
         }
     }
 
-    /// Returns a node's category, based on its phase unless it is disconnected, unhealthy or in
-    /// maintenance.
+    /// Returns a node's display category, based on its connection, health, maintenance state and
+    /// phase.
     pub(crate) fn of_node(node: &Node) -> Self {
         match show::step(node) {
             _ if node.disconnected.is_some() || node.health_problem() != HealthProblem::Healthy => Self::Bad,
@@ -106,7 +106,8 @@ pub(super) fn shortened(name: &str, letters: usize) -> String {
     name.chars().take(start).chain(['…']).chain(end).collect()
 }
 
-/// Returns when the node disconnected, or else when it entered its phase, in Unix seconds.
+/// Returns when the node disconnected, in Unix seconds. For a connected node, returns when it
+/// entered its current phase.
 pub(super) fn since(node: &Node) -> i64 {
     let disconnected = node.disconnected.as_ref().and_then(|disconnected| disconnected.since.as_ref());
     disconnected.or(node.phase_since.as_ref()).or(node.created.as_ref()).map_or(0, |at| at.seconds)
@@ -144,7 +145,7 @@ pub(super) fn status_reason(node: &Node) -> String {
     plain(disconnected_reason(node).unwrap_or(show::phase_reason(node)))
 }
 
-/// Describes a lock: its holder, how long it has been held, and the waiting nodes.
+/// Describes a cluster lock: which node holds it, for how long, and which nodes are waiting for it.
 pub(super) fn lock(records: &Records, lock: &ClusterLock) -> String {
     let ClusterLock { cluster, kind, holder, holder_name, since, waiting, .. } = lock;
     // The first control plane holds the `init` lock permanently, so that no other node gets it.
@@ -162,8 +163,8 @@ pub(super) fn lock(records: &Records, lock: &ClusterLock) -> String {
     plain(&format!("{cluster}, {kind}: {holder}{then}"))
 }
 
-/// Returns the certificates, soonest expiry first, as name, time left (such as "in 9 years") and
-/// whether that is under 30 days.
+/// Lists the certificates in the fleet status, soonest expiry first. Each entry contains a name,
+/// the time left (such as "in 9 years"), and whether less than 30 days are left.
 pub(super) fn certificates(records: &Records) -> Vec<(String, String, bool)> {
     const DAY: i64 = 24 * 3600;
     let left = |at: &muster_proto::Timestamp| at.seconds.saturating_sub(now().as_second());
@@ -188,8 +189,8 @@ pub(super) fn token_scope(token: &Token) -> String {
     plain(format!("{cluster}{slash}{pool} {node_name}").trim_end())
 }
 
-/// Returns how many machines of `role` a cluster should have: the count in the cluster file, or the
-/// number of approved machines if that is higher.
+/// Returns how many machines of `role` a cluster should have: the larger of `wanted` and the number
+/// of approved machines with that role.
 pub(super) fn expected_count(records: &Records, cluster: &Cluster, role: Role, wanted: u32) -> u32 {
     let name = show::cluster_name(cluster);
     let is_one =
@@ -197,8 +198,8 @@ pub(super) fn expected_count(records: &Records, cluster: &Cluster, role: Role, w
     wanted.max(records.nodes.values().filter(is_one).count().try_into().unwrap_or(u32::MAX))
 }
 
-/// Summarizes a cluster's activity, with an estimate of when its joining machines will be ready.
-/// Machines that need a user's attention get no estimate.
+/// Summarizes a cluster's activity, including an estimate of when its joining machines will be
+/// Ready.
 pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
     let own = records.nodes.values().filter(|node| node.cluster == name);
@@ -253,13 +254,13 @@ pub(super) struct Search {
     pub(super) phase: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) cluster: String,
-    /// Exact rack name. Matching machines are listed individually.
+    /// If set, only machines in this rack match, and each gets its own table row.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) rack: Option<String>,
-    /// Exact pool name. Matching machines are listed individually.
+    /// If set, only machines in this pool match, and each gets its own table row.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) pool: Option<String>,
-    /// Exact text returned by [`status_reason`].
+    /// If set, only machines whose [`status_reason`] equals this text match.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) waits_for: Option<String>,
 }
@@ -279,8 +280,7 @@ impl Search {
         }
     }
 
-    /// Clears the filter fields that restrict the search to the machines of one collapsed table
-    /// row.
+    /// Clears the pool and status reason filters.
     pub(super) fn clear_row_filter(&mut self) {
         (self.pool, self.waits_for) = (None, None);
     }

@@ -35,8 +35,8 @@ impl Notices {
         id
     }
 
-    /// Returns the action result with this ID. A secret in the result is revealed only once: later
-    /// calls return the result with the secret replaced by an empty string.
+    /// Returns the action result with this ID. If the result contains a secret, only the first call
+    /// returns the secret; later calls return an empty string in its place.
     pub(crate) fn show(&self, id: &str) -> Option<Notice> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|(_, at, notice)| {

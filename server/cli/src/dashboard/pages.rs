@@ -58,14 +58,15 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 /// A page request from a signed-in user.
 struct PageRequest {
     viewer: Viewer,
-    /// The page's path and query, without the notice ID.
+    /// The requested path and query, without the parameter that identifies a previous action's
+    /// result.
     current_path: String,
     /// The result of the action that redirected here.
     notice: Option<Notice>,
     /// Whether this is a refresh of a page that is already open.
     is_refresh: bool,
-    /// Identifies the set of machine tiles that the browser is already showing, so that a refresh
-    /// can omit those tiles.
+    /// The ID of the set of machine tiles that the browser already has. A refresh omits those
+    /// tiles.
     picture: String,
 }
 

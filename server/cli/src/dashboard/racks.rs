@@ -1,10 +1,7 @@
 //! The model of the tile view: one tile per machine, grouped by rack.
 //!
-//! A machine's rack is its pool's `rack` label, or else the label reported by its agent. Machines
-//! in a rack are ordered by their `unit` label, then by their position in the cluster file or
-//! inventory, then by name. Machines without a rack are grouped by pool.
-//!
-//! A tile's state is not determined here; it comes from the `verdict` module.
+//! A machine's rack comes from its pool's `rack` label, or else from the `rack` label that its
+//! agent reports. Machines without a rack are grouped by pool.
 
 use std::collections::BTreeMap;
 
@@ -55,13 +52,14 @@ enum GroupKey<'a> {
     Rack(&'a str),
     /// A pool, identified by cluster name and pool name.
     Pool(&'a str, &'a str),
-    /// Unapproved machines, whose self-reported rack is not trusted.
+    /// The unapproved machines in one phase. They are not grouped by rack, because their
+    /// self-reported labels are untrusted.
     Unapproved(Phase),
 }
 
 /// Rack assignments and node order from the cluster files.
 pub(super) struct Racks {
-    /// For each cluster and pool: the pool's rack and the position of each node that it lists.
+    /// Each pool's rack and node order, keyed by cluster name and then by pool name.
     pools: BTreeMap<String, BTreeMap<String, PoolLayout>>,
 }
 

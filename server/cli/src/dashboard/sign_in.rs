@@ -1,5 +1,6 @@
-//! Authentication for `muster dashboard --web`, using a one-time link printed by the command. It is
-//! needed because other local users, and any page in the user's browser, can reach the port.
+//! Authentication for `muster dashboard --web`, using a one-time link that the command prints.
+//! Without authentication, other local users and any website open in the browser could access the
+//! dashboard's loopback port.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -17,7 +18,8 @@ const SECRET_BYTES: usize = 32;
 /// label holds up to 63 characters.
 const NAME_DIGITS: usize = 32;
 
-/// The link's one-time code and the session cookie that it is exchanged for. Cheap to clone.
+/// The authenticator for `muster dashboard --web`. It exchanges the one-time code in a sign-in link
+/// for a session cookie. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct SignIn {
     site: Site,

@@ -14,8 +14,8 @@ use super::machines::{display_name, now_ms};
 use crate::maintenance::timeline;
 use crate::show;
 
-/// Maximum spread of the machines' start times, in milliseconds, for which rows share a wall-clock
-/// axis. Beyond it, each row is aligned to its own start time.
+/// If the machines' start times differ by more than this many milliseconds, each chart row begins
+/// at its own start time instead of sharing a wall-clock axis.
 const COMMON_AXIS_MAX_MS: u64 = 6 * 3600 * 1000;
 
 /// A timeline chart of several machines on a common scale.
@@ -27,7 +27,8 @@ pub(super) struct TimelineChart {
     pub(super) span: u64,
     /// The common start time of all rows, or `None` if each row starts at its own start time.
     first: Option<u64>,
-    /// The injected fault of a simulation: its position between 0 and `span`, and its label.
+    /// The marker for a fault injected by `muster demo`: its offset from the start of the chart in
+    /// milliseconds, and its label.
     pub(super) mark: Option<(u64, String)>,
 }
 
@@ -42,8 +43,8 @@ pub(crate) struct Timeline {
 pub(crate) enum Part {
     /// A phase of a join.
     Phase(Phase),
-    /// An upgrade stage or a maintenance step. Contains the step's name and a `Phase` that only
-    /// selects the bar's colour.
+    /// A step of an upgrade or of maintenance. Contains the step's name and the `Phase` whose
+    /// colour is used to draw it.
     Work(&'static str, Phase),
 }
 
@@ -83,8 +84,8 @@ pub(super) enum RowAlignment {
 }
 
 impl TimelineChart {
-    /// Builds the chart for the machines of `cluster`, or of all clusters if it is empty, with at
-    /// most about `rows_max` rows. Returns `None` if no machine has started.
+    /// Builds the timeline chart for the machines of `cluster`, limited to about `rows_max` rows.
+    /// An empty `cluster` selects all clusters. Returns `None` if there is no activity to show.
     pub(super) fn of(records: &Records, cluster: &str, begin: RowAlignment, rows_max: usize) -> Option<Self> {
         // Skip unapproved machines, which are only waiting for a user.
         let has_started = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);
@@ -143,7 +144,8 @@ impl TimelineChart {
         (0..=self.span / (count * unit)).map(|at| (at * count * unit, format!("{}{name}", at * count))).collect()
     }
 
-    /// Returns a caption that describes the sample, or an empty string if all machines are shown.
+    /// Returns a caption for a chart that shows only a sample of the machines. Returns an empty
+    /// string if the chart shows all machines.
     pub(super) fn caption(&self) -> String {
         match self.rows.len() {
             shown if shown < self.all => {
@@ -178,8 +180,8 @@ pub(crate) fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
     phases.map(bar).collect()
 }
 
-/// Returns the bars for a machine's drain, reboot or upgrade, and for its phases after the time
-/// `since`, in Unix milliseconds.
+/// Returns a machine's timeline bars, including those for a drain, reboot or upgrade. Join phases
+/// that ended before `since` (Unix milliseconds) are omitted.
 fn bars_since(node: &Node, since: u64) -> Vec<Bar> {
     let phases = bars(&node.timeline).into_iter().filter(|bar| bar.to >= since);
     let mut all: Vec<Bar> = phases.map(|bar| Bar { from: bar.from.max(since), ..bar }).collect();
@@ -193,8 +195,8 @@ fn took(bars: &[Bar]) -> u64 {
     bars.last().map_or(0, |bar| bar.to).saturating_sub(first)
 }
 
-/// Selects the rows to show: all machines, or a proportional sample of each pool that includes the
-/// fastest and the slowest.
+/// Selects about `rows_max` machines to show in the chart. Each pool is sampled in proportion to
+/// its size, and its fastest and slowest machines are always included.
 fn sample_rows(timelines: Vec<MachineBars<'_>>, rows_max: usize) -> Vec<Timeline> {
     let all = timelines.len();
     let mut pools: BTreeMap<(&str, &str), Vec<MachineBars<'_>>> = BTreeMap::new();

@@ -13,8 +13,7 @@ use crate::show::{cluster_name, find_condition};
 
 /// Warning period before a CA expires, in seconds. Replacing a CA takes weeks of planning.
 const CA_SOON_S: i64 = 180 * 86_400;
-/// Warning period before a kubeconfig's client certificate expires, in seconds. It can be replaced
-/// within an hour.
+/// Warning period before a kubeconfig's client certificate expires, in seconds.
 const CREDENTIALS_SOON_S: i64 = 30 * 86_400;
 
 impl Fleet {
@@ -29,9 +28,8 @@ impl Fleet {
         findings
     }
 
-    /// Checks whether the cluster reports `endpoint` as working (its `EndpointReady` condition is
-    /// true), even if this host cannot reach it. Returns false if the endpoint resolves to a
-    /// loopback address.
+    /// Checks whether the cluster's `EndpointReady` condition is true. Always returns false if
+    /// `endpoint` resolves to a loopback address.
     fn is_ready_elsewhere(&self, endpoint: &Endpoint) -> bool {
         let cluster = self.clusters.iter().find(|cluster| cluster_name(cluster) == endpoint.cluster);
         let condition = cluster.and_then(|it| find_condition(&it.conditions, ClusterCondition::EndpointReady));
@@ -68,8 +66,8 @@ fn describe_expiry(left_s: i64) -> String {
     if left_s <= 0 { "has expired".to_owned() } else { format!("expires in {}", span(left_s.unsigned_abs())) }
 }
 
-/// Returns a finding if a cluster's endpoint is unusable from this machine. The result may differ
-/// on the cluster's own machines.
+/// Returns a finding if a cluster's API endpoint is unusable from the machine that runs `muster
+/// doctor`.
 fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
     let Endpoint { cluster, host, port, initialised, reached } = endpoint;
     let why = "every machine uses this endpoint to join the cluster and to reach its API";

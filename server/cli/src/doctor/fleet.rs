@@ -1,4 +1,4 @@
-//! Derives findings from the responses about the fleet's servers and machines.
+//! The `muster doctor` checks of the fleet's servers and machines.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -58,7 +58,8 @@ pub(crate) struct Endpoint {
     pub(crate) cluster: String,
     pub(crate) host: String,
     pub(crate) port: u16,
-    /// Whether the cluster has a control plane that should respond.
+    /// Whether the cluster has been initialised. Until then, its API endpoint is not expected to
+    /// respond.
     pub(crate) initialised: bool,
     pub(crate) reached: Reachability,
 }
@@ -295,9 +296,9 @@ impl Fleet {
     }
 }
 
-/// The impact of losing a voter.
+/// The text with which a finding explains the impact of losing a Raft voter.
 const LOST_VOTER_IMPACT: &str = "the fleet stops if its voters lose quorum";
-/// The impact of losing a learner.
+/// The text with which a finding explains the impact of losing a Raft learner.
 const LOST_LEARNER_IMPACT: &str = "it cannot be promoted until it has caught up";
 
 /// Returns the suggested fix for a server that is unusable from this machine.
@@ -312,7 +313,8 @@ fn start(connection: &Connection) -> &'static str {
     }
 }
 
-/// Returns the finding for one server when no server responds.
+/// Returns a finding that explains why the probed server did not respond. Used when none of the
+/// servers responds.
 fn unreachable_finding(probed: &ServerProbe) -> Finding {
     let ServerProbe { url, reached, answer } = probed;
     let start = start(&reached.connection).to_owned();
@@ -338,7 +340,8 @@ pub(crate) fn describe_probe_failure(probed: &ServerProbe, failure: &Failure) ->
     }
 }
 
-/// Warns if the fleet cannot lose another voter or has an inadvisable number of voters.
+/// Returns a warning if the number of Raft voters is inadvisable, or if losing one more voter would
+/// break quorum.
 fn quorum(status: &Status) -> Option<Finding> {
     let (what, fix) = Voters::from_servers(&status.servers).advice().filter(|_| !status.stale)?;
     Some(Finding::warning("quorum", what, LOST_VOTER_IMPACT, fix))

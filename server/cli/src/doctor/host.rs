@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::{Diagnosis, Finding, Severity};
 
-/// With less free disk space than this, the server will soon stop.
+/// Free disk space, in bytes, below which the server is about to run out of space.
 const FREE_MIN_BYTES: u64 = 256 << 20;
 /// Recommended free disk space: several times the size of a large fleet's Raft log, snapshots and
 /// history.
@@ -42,7 +42,8 @@ pub enum HostInspection {
 pub(crate) enum HostRole {
     #[default]
     User,
-    /// A server whose settings cannot be read, so its state is unknown.
+    /// The host is a server whose settings are invalid or unreadable, so it is unknown whether the
+    /// server is running.
     Server,
     NewServer,
     StoppedServer,
@@ -105,8 +106,8 @@ pub struct Host {
     pub disk: Disk,
     /// Whether the kernel's clock is synchronised; `None` if that is unknown.
     pub clock_is_set: Option<bool>,
-    /// The open-file limit of a server started from this shell; `None` if the service manager
-    /// starts it.
+    /// The open-file limit that a server would inherit from this shell. `None` if the server runs
+    /// under a service manager.
     pub open_files: Option<u64>,
 }
 
@@ -143,7 +144,7 @@ pub enum DiskKind {
     Network,
 }
 
-/// The responses from the local server and the DNS resolver.
+/// The results of querying this host's server and of resolving its advertised name.
 #[derive(Debug, Clone)]
 pub(crate) struct HostProbes {
     /// The local server's `/readyz?verbose` page.
@@ -342,7 +343,8 @@ fn disk(disk: &Disk) -> Vec<Finding> {
     findings
 }
 
-/// Checks that the advertised name resolves, and not only to loopback.
+/// Returns a finding if the server's advertised name does not resolve, or resolves only to loopback
+/// addresses.
 fn name(host: &Host, leads_to: &Result<Vec<IpAddr>, String>) -> Option<Finding> {
     let (name, file) = (&host.advertised, host.file.display());
     let matters = "machines, users and other servers connect to this server by that name";

@@ -42,8 +42,8 @@ pub(crate) struct Measurements {
 #[derive(Debug)]
 pub(crate) struct NoContext {
     pub(crate) failure: Failure,
-    /// Whether a configuration file exists or a flag asks for a context. If so, the context is
-    /// reported as broken rather than absent.
+    /// Whether the user configured a context, in a file or with a flag. If so, `muster doctor`
+    /// reports the context as broken rather than absent.
     pub(crate) is_expected: bool,
 }
 
@@ -77,8 +77,8 @@ pub(crate) async fn probe_all(
     Measurements { host, fleet, session }
 }
 
-/// Returns the context if its certificate and key are usable. Without this check, a bad context
-/// would look like a failure of every server.
+/// Loads the client context and validates its certificate and key, so that bad credentials are not
+/// misreported as server failures.
 fn usable_context(globals: &Globals, environment: &Environment, now: Timestamp) -> Result<Context, Failure> {
     let context = context::choose(globals, environment)?;
     renewal::reject_expired(&context, now)?;

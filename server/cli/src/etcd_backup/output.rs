@@ -32,8 +32,8 @@ fn servers(snapshot: &EtcdSnapshot) -> String {
     if ids.is_empty() { "none".to_owned() } else { ids.join(",") }
 }
 
-/// Summarizes the latest snapshot, such as `12m ago by cp1, on servers 1,2,3; 25 kept`, followed by
-/// any problem that prevents new ones.
+/// Summarizes a cluster's etcd snapshots, as in `12m ago by cp1, on servers 1,2,3; 25 kept`. Also
+/// reports any problem that prevents new snapshots.
 pub(crate) fn snapshot_summary(cluster: &Cluster, now: Timestamp) -> String {
     let Some(all) = &cluster.snapshots else { return String::new() };
     let newest = match all.items.iter().rfind(|snapshot| !snapshot.servers.is_empty()) {

@@ -10,25 +10,23 @@ const NAME_MAX: usize = 40;
 pub(super) enum ColumnKind {
     Name,
     Pool,
-    /// A role or group in another tool, which may map to a pool.
+    /// A role or group from a third-party inventory, used to choose the machine's pool.
     Role,
     Address,
     ProviderId,
     Mac,
-    /// A hardware identifier that inventories spell exactly as the firmware does. Contains the key
-    /// under which a machine selector matches this identifier.
+    /// A hardware identifier, such as a serial number or UUID. Contains the machine selector key,
+    /// such as `serial`.
     Identifier(&'static str),
-    /// A hardware attribute that inventories may spell differently from the firmware, such as
-    /// `Dell` for `Dell Inc.`. Contains the key under which a machine selector matches this
-    /// attribute.
+    /// A descriptive hardware attribute, such as the manufacturer, whose value may not match the
+    /// firmware's exactly. Contains the machine selector key, such as `manufacturer`.
     Detail(&'static str),
     /// A `label.NAME` column.
     Label,
 }
 
-/// The column names recognised for each [`ColumnKind`], normalised by [`normalise_key`]. The first
-/// name in each list is Muster's own. If a machine has several columns of one kind, the one that is
-/// earliest in the list is used.
+/// The recognised column names for each [`ColumnKind`], in order of precedence and normalised by
+/// [`normalise_key`]. Each list starts with the name used in Muster's native format.
 const NAMES: [(ColumnKind, &str); 11] = [
     (
         ColumnKind::Name,

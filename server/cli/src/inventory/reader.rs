@@ -10,10 +10,11 @@ use super::columns::{self, ColumnKind, format_column_names, normalise_key};
 use super::formats::Record;
 use super::{Row, values};
 
-/// Keys indicating that `uuid` is an Ironic or Foreman record ID rather than the firmware UUID.
+/// Keys that are specific to Ironic or Foreman files. In such a file, `uuid` is a database ID and
+/// not the machine's firmware UUID.
 const RECORD_UUID_KEYS: [&str; 6] =
     ["driver", "pmtype", "provisionstate", "provisioningstate", "instanceuuid", "computeresourceid"];
-/// Keys that, together with a device column, identify a record as a NetBox interface.
+/// Keys that are typical of a NetBox export of network interfaces.
 const INTERFACE_KEYS: [&str; 4] = ["enabled", "mtu", "mgmtonly", "managementonly"];
 
 /// Reads the records of one file.
@@ -82,8 +83,8 @@ impl<'a> Reader<'a> {
         Ok(rows)
     }
 
-    /// Parses a record's cells of the given column kind, using only the columns with the highest
-    /// precedence, and marks those columns as used.
+    /// Parses a record's cells of one [`ColumnKind`] with `parse`, and marks their columns as used.
+    /// If several columns are of that kind, only those with the highest precedence are read.
     fn take<T>(
         &mut self,
         cells: &Cells<'a>,
@@ -128,9 +129,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Returns the `KEY=VALUE` selector terms that identify the machine. A machine must match every
-    /// term, so if a third-party file has hardware identifiers, its less reliable columns are
-    /// ignored.
+    /// Builds the `KEY=VALUE` terms of a selector that identifies the machine described by `cells`.
     fn terms(&mut self, cells: &Cells<'a>) -> Result<Vec<String>, String> {
         let macs: BTreeSet<String> =
             self.take(cells, (ColumnKind::Mac, "mac"), values::macs)?.into_iter().flatten().collect();
@@ -165,8 +164,9 @@ impl<'a> Reader<'a> {
         self.keys.iter().map(top).filter(|key| !used.contains(key)).collect()
     }
 
-    /// Returns a hint to append to a missing-value error. The hint lists the unrecognised columns
-    /// and suggests renaming one of them; `called` completes the phrase "rename it".
+    /// Returns a hint for an error about a missing value. The hint lists the unrecognised columns
+    /// and suggests renaming one. `called` is the text that follows "rename it", such as `to
+    /// "name"`.
     fn hint(&self, called: &str) -> String {
         let unknown: Vec<&str> = self.unread().into_iter().filter(|key| self.column_kind(key).is_none()).collect();
         if unknown.is_empty() {

@@ -1,8 +1,8 @@
 //! The kubectl credential plugin. The private key is generated locally and never sent to a server.
 //!
-//! The certificate and key are cached in a file next to the user's own key, so that kubectl does
-//! not contact the fleet on every call and keeps working while the fleet is unreachable. All cached
-//! times use the local clock, so clock skew against the servers does not matter.
+//! The client certificate and its key are cached on disk, so that kubectl keeps working while the
+//! Muster servers are unreachable. The cache uses the local clock, so clock skew does not affect
+//! it.
 
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -53,8 +53,8 @@ impl Drop for CachedCredential {
 }
 
 impl CachedCredential {
-    /// Checks that the certificate is not yet due for renewal. Returns false if the clock was set
-    /// back, because its age is then unknown.
+    /// Checks that the cached certificate is not yet due for renewal. Also returns false if `now_s`
+    /// is earlier than the time when the certificate was fetched.
     fn is_fresh(&self, now_s: i64) -> bool {
         (self.got_s..self.renew_s.min(self.end_s)).contains(&now_s)
     }
@@ -168,9 +168,11 @@ impl Source<'_> {
         }
     }
 
-    /// Takes a file lock that is held until the result is dropped, so that only one of several
-    /// concurrent kubectl calls contacts the fleet. The lock is on the user's key file, because the
-    /// cache file is replaced on every write.
+    /// Takes a file lock so that only one kubectl process at a time requests a certificate. The
+    /// lock is released when the returned file is dropped.
+    ///
+    /// The user's key file is locked instead of the cache file, because each write replaces the
+    /// cache file.
     fn lock(&self) -> Option<File> {
         File::open(&self.context.key).ok().filter(|file| file.lock().is_ok())
     }

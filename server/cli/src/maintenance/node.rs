@@ -17,7 +17,8 @@ use crate::exit::{Exit, Failure};
 use crate::node;
 use crate::show::{self, step};
 
-/// Maximum number of names in the confirmation prompt. The rest are shown as a count.
+/// Maximum number of node names that a confirmation prompt lists. Any further nodes are only
+/// counted.
 const NAMES_SHOWN: usize = 40;
 
 pub(crate) async fn run(

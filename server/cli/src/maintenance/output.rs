@@ -34,7 +34,8 @@ fn upgrade_progress(upgrade: &ClusterUpgrade) -> String {
     format!("upgrade to {to}{via}: {stage}{done}")
 }
 
-/// Returns lines with the cluster's upgrade progress and what its maintenance is waiting for.
+/// Formats the progress of a cluster's upgrade, followed by one line for each reason that an
+/// upgrade, reboot or drain is waiting.
 pub(crate) fn maintenance_lines(cluster: &Cluster) -> Vec<String> {
     let waits = cluster.maintenance.iter().flat_map(|maintenance| &maintenance.waits).cloned();
     running_upgrade(cluster).map(upgrade_progress).into_iter().chain(waits).collect()

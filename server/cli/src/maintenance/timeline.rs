@@ -32,7 +32,7 @@ fn end(ended: Option<&Timestamp>) -> Option<u64> {
     Some(ended.map_or_else(now_ms, ms)).filter(|end| now_ms().saturating_sub(*end) < MAX_AGE_MS)
 }
 
-/// Builds a row with the stages of the cluster's upgrade.
+/// Builds a timeline row for a cluster's upgrade, with one bar per stage.
 pub(crate) fn of_cluster(cluster: &Cluster) -> Option<Timeline> {
     let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref()?;
     let starts = || upgrade.stages.iter().map(|stage| stage.began.as_ref().map_or(0, ms));

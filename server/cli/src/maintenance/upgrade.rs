@@ -80,8 +80,10 @@ fn read_files(path: &Path, console: &mut Console) -> Result<Files, Failure> {
     Ok(files.into_iter().map(|(version, files)| (with_v_prefix(&version), files)).collect())
 }
 
-/// Returns the releases to upgrade through, ending with `to`. If `via` is empty, the intermediate
-/// versions are the latest patch of each minor version in `files`.
+/// Returns the Kubernetes releases that an upgrade from `from` to `to` installs, in order.
+///
+/// `via` lists the intermediate versions. If it is empty, the latest patch release of each
+/// intermediate minor version is taken from `files` (the `--files` option).
 fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Result<Vec<UpgradeRelease>, Failure> {
     let minor = |version: &str| VersionNumbers::of(version).map(|numbers| numbers.minor);
     let mut versions: Vec<String> = via.iter().map(|version| with_v_prefix(version)).collect();

@@ -10,8 +10,8 @@ use crate::verdict::{FleetView, Kind, Problem, Severity, duration_suffix};
 /// Seconds without progress after which maintenance needs attention.
 const STALL_THRESHOLD_S: i64 = 30 * 60;
 
-/// Returns a problem for each safety pause of the cluster. Muster pauses a cluster automatically
-/// when its own records or clock may be wrong.
+/// Returns a problem for each reason that Muster has automatically paused its work on `cluster`.
+/// Muster does so when its own data or clock may be wrong.
 pub(crate) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> {
     let name = cluster_name(cluster);
     cluster.maintenance.iter().flat_map(|maintenance| &maintenance.safety_pauses).map(move |pause| {
@@ -46,15 +46,15 @@ pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
     maintenance.paused.then_some(Problem { severity: Severity::Notice, ..paused })
 }
 
-/// Returns the target version of a cancelled upgrade, if the cancellation may have left only some
-/// of the control planes upgraded.
+/// Returns the target version of a cancelled upgrade that may have left the control plane nodes on
+/// different versions.
 fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String> {
     let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref().filter(|upgrade| upgrade.cancelled)?;
     let version = &upgrade.stages.iter().rfind(|stage| stage.name == "control-planes")?.version;
     (VersionNumbers::of(&show::spec(cluster).kubernetes.version) < VersionNumbers::of(version)).then(|| version.clone())
 }
 
-/// Returns whether the machine was asked to reboot and its deadline to return has not passed.
+/// Returns whether the machine was told to reboot and still has time to reconnect.
 pub(crate) fn is_rebooting(known: &FleetView<'_>, node: &Node) -> bool {
     let reconnect_deadline = node.maintenance.as_ref().and_then(|maintenance| maintenance.reconnect_deadline.as_ref());
     known.since(reconnect_deadline) < 0

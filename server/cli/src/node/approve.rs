@@ -1,5 +1,5 @@
-//! `muster node approve` for a single machine. The request includes the key and facts revision that
-//! the user saw, and is rejected if either has changed.
+//! `muster node approve` for a single machine. Approval fails if the machine's key or reported
+//! facts have changed since they were shown to the user.
 
 use muster_cluster::names::check_subdomain;
 use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, NameSuggestion, Node};
@@ -72,7 +72,8 @@ pub(crate) async fn run(
     Ok(Exit::Done)
 }
 
-/// Returns the node name that the fleet suggests for the machine in the target pool.
+/// Returns the node name that the Muster servers suggest for a machine that is being approved into
+/// pool `to`.
 async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Result<Option<NameSuggestion>, Failure> {
     let Some(to) = to.filter(|_| node.offer.is_some()) else { return Ok(node.offer.clone()) };
     let request =
@@ -81,8 +82,8 @@ async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Resul
     Ok(found.into_iter().find(|found| found.id == node.id).and_then(|found| found.offer))
 }
 
-/// Prompts until the user enters a valid name. Empty input accepts the suggestion; if that is also
-/// empty, the fleet generates a name.
+/// Prompts for a node name until the input is valid. Empty input selects the name suggested in
+/// `offer`.
 fn prompt_for_name(offer: &NameSuggestion, console: &mut Console) -> Result<String, Failure> {
     if !offer.note.is_empty() {
         console.warn(&format!("Note: {}.", plain(&offer.note)));

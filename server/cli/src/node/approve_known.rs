@@ -1,5 +1,5 @@
-//! `muster node approve --matching` and `--returned`: after a single confirmation, approves all
-//! pending machines that are listed in a cluster file or are former workers.
+//! Bulk approval of pending machines. `muster node approve --matching` approves those listed in a
+//! cluster file, and `--returned` approves former workers that have re-enrolled.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use crate::console::{Console, Table, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// Maximum size of a fingerprint file, enough for 10,000 lines with maximum-length names.
+/// Maximum size in bytes of the file passed to `--fingerprints`. It allows for 10,000 machines.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 pub(crate) async fn run(
@@ -68,9 +68,8 @@ pub(crate) async fn run(
     approve_each(&approvals, excluded, advice, session, console).await
 }
 
-/// Sends all approval requests, then fails with the hint `advice` if any machine was not approved.
-/// `excluded` is the number of machines that the caller already left out, which also count as not
-/// approved.
+/// Sends each request in `approvals`. Afterwards, fails with the hint `advice` if any request
+/// failed or if `excluded`, the number of machines that the caller skipped, is not zero.
 pub(super) async fn approve_each(
     approvals: &[ApproveNodeRequest],
     excluded: usize,

@@ -22,7 +22,7 @@ struct Candidate {
     name: String,
     /// A note for the user about the machine's proposed node name.
     note: String,
-    /// The reason for excluding the machine from the batch, if any.
+    /// The reason why this machine is skipped during bulk approval, if it is.
     excluded: Option<&'static str>,
 }
 
@@ -61,9 +61,10 @@ async fn waiting(session: &Session, suggest_name_for: String) -> Result<BTreeMap
     Ok(machines.map(|node| (node.id.clone(), node)).collect())
 }
 
-/// Returns the pending machines that the arguments select. Explicitly named machines go to the pool
-/// given by the options. Any other machine keeps the pool assigned by its token or the cluster
-/// file, if it has one.
+/// Returns the pending machines that the command-line arguments select, each with its target pool.
+///
+/// `--pool` and `--role` override a machine's existing pool only if the machine is named on the
+/// command line.
 async fn candidates(args: &ApproveArgs, session: &Session, cluster: Option<&str>) -> Result<Vec<Candidate>, Failure> {
     let mut machines = waiting(session, String::new()).await?;
     if !args.nodes.is_empty() {
@@ -101,9 +102,11 @@ async fn candidates(args: &ApproveArgs, session: &Session, cluster: Option<&str>
 }
 
 impl Candidate {
-    /// Creates an approval candidate and chooses its node name. With `--yes` (`yes`), nobody
-    /// reviews the name, so a generated name replaces the one that the machine reported, unless the
-    /// pool's naming pattern requires the reported name.
+    /// Creates an approval candidate and chooses its node name.
+    ///
+    /// If `yes` (`--yes`) is set, the user does not review names. A generated name is then used
+    /// instead of the machine's self-reported one, unless the pool's naming pattern determines the
+    /// name.
     fn new(machine: Node, to: TargetPool, yes: bool) -> Self {
         let offer = machine.offer.clone().unwrap_or_default();
         let (name, mut note) = (offer.name, offer.note);
@@ -115,8 +118,8 @@ impl Candidate {
         Self { machine, to, name, note, excluded: None }
     }
 
-    /// Returns the reason to exclude the machine from the batch, if any. `is_named` is true if the
-    /// user selected the machine explicitly.
+    /// Returns the reason why bulk approval must skip this machine, if any. `is_named` is true if
+    /// the machine was named on the command line.
     fn exclusion_reason(&self, fingerprints: Option<&Fingerprints>, is_named: bool) -> Option<&'static str> {
         let machine = &self.machine;
         let has_key_of = |name: &str| Some(fingerprints?.get(name)?.to_string() == machine.key_fingerprint);
@@ -157,9 +160,9 @@ impl Candidate {
     }
 }
 
-/// Gives generated node names to machines that would otherwise get the same name. If the cluster
-/// file lists that name, at least one of the machines is an impostor, so all of them are excluded
-/// from approval instead.
+/// Resolves conflicts between machines that would get the same node name, by giving each a
+/// generated name. If a cluster file reserves the conflicting name, the machines are not approved
+/// at all, because at least one is an impostor.
 fn resolve_name_conflicts(all: &mut [Candidate]) {
     let name_key = |one: &Candidate| (one.to.cluster.clone(), one.name.clone());
     let mut claims: BTreeMap<(String, String), usize> = BTreeMap::new();

@@ -44,9 +44,9 @@ pub enum NodeCommand {
     Lock(NodeArgs),
     /// Unlock a locked node
     Unlock(NodeArgs),
-    /// Mark a manually restored control plane as joined
+    /// Mark a manually restored control plane node as joined
     Adopt {
-        /// Name or ID of a machine that was approved as a control plane
+        /// Name or ID of a machine that was approved as a control plane node
         node: String,
     },
 }
@@ -85,9 +85,9 @@ pub struct ApproveArgs {
     pub fingerprint: Option<String>,
     /// File of `NAME sha256:HEX` lines, read from the machines' consoles
     ///
-    /// A control plane that is not named on the command line is approved only if it is listed in
-    /// this file or enrolled with a token bound to its node name. If you pass this file with --all
-    /// or -l, the same applies to workers.
+    /// Bulk approval skips a control plane node unless this file lists it, the command line names
+    /// it, or its token is bound to its node name. If you pass this file with --all or -l, workers
+    /// must meet the same requirement.
     #[arg(long, value_name = "FILE")]
     pub fingerprints: Option<PathBuf>,
     /// Role to assign; the cluster must have exactly one pool with this role
@@ -111,7 +111,7 @@ pub struct ApproveArgs {
     /// kept.
     #[arg(long, conflicts_with = "replace")]
     pub alongside: bool,
-    /// Undo an accidental removal; the machine must be unchanged and does not join again
+    /// Restore a node that was removed by mistake, without rejoining; its machine must be unchanged
     #[arg(long, conflicts_with_all = ["matching", "returned", "replace", "alongside"])]
     pub undo: bool,
     /// Replace a node even if its current machine still responds
@@ -175,7 +175,7 @@ pub struct RemoveNodeArgs {
     /// Reason to record in the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Remove the node even if it is the cluster's only control plane
+    /// Remove the node even if it is the cluster's only control plane node
     #[arg(long)]
     pub force: bool,
     /// Skip the confirmation prompt

@@ -1,4 +1,5 @@
-//! `muster node import`: adds the machines of an inventory to the node lists of a cluster's pools.
+//! `muster node import`: reads an inventory file and lists its machines as nodes in a cluster's
+//! pools.
 
 use muster_proto::admin::v1::ApplyClusterRequest;
 

@@ -28,7 +28,7 @@ pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
     table
 }
 
-/// Returns why a machine is disconnected, or else why it is in its current phase.
+/// Returns a node's status message for a table, such as why it is disconnected or not Ready.
 fn message(node: &Node, now: Timestamp) -> String {
     match node.disconnected.as_ref().zip(disconnected_reason(node)) {
         Some((disconnected, reason)) => format!("disconnected for {}: {reason}", age(disconnected.since.as_ref(), now)),
@@ -49,8 +49,8 @@ fn in_maintenance(node: &Node) -> Option<&str> {
     maintenance::output::maintenance_message(node).filter(|_| node.phase() == Phase::Ready)
 }
 
-/// Returns why a machine is in its phase, without the trailing suggested command, for views that
-/// show a command or button separately. The result is not escaped for the terminal.
+/// Returns a node's status message without the suggested command at its end. The result is not
+/// escaped for the terminal.
 pub(crate) fn phase_reason(node: &Node) -> &str {
     let separator = match node.phase() {
         Phase::PendingApproval => ", ",
@@ -101,8 +101,8 @@ pub(crate) fn node_name(node: &Node) -> String {
     format!("node/{}", node.id)
 }
 
-/// Formats a node's phase, marking a simulated machine that has joined so that it is not mistaken
-/// for a real one. For a disconnected machine, shows the last known phase.
+/// Formats a node's phase for display, such as `Ready`, `Ready (simulated)` or `Disconnected (was
+/// Ready)`.
 pub(crate) fn shown_phase(node: &Node) -> String {
     if node.disconnected.is_some() {
         return format!("Disconnected (was {})", node.phase().as_str_name());

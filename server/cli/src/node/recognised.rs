@@ -1,5 +1,5 @@
-//! Finds the pending machines that are former workers or are listed in a cluster file, and decides
-//! which can be approved as a batch. Used by the CLI and the web dashboard.
+//! Finds pending machines that Muster recognises as former workers or from a cluster file, and
+//! decides which of them are eligible for bulk approval. Used by the CLI and the web dashboard.
 
 use std::collections::BTreeMap;
 
@@ -13,19 +13,21 @@ use crate::client::request_id;
 /// Key fingerprints by node name, as read from the machines' consoles.
 pub(crate) type Fingerprints = BTreeMap<String, Pin>;
 
-/// A recognised pending machine and the node that it would become.
+/// A pending machine that is a former worker or is listed in a cluster file, with the node name
+/// that it would get.
 pub(crate) struct RecognisedMachine<'a> {
     pub(crate) machine: &'a Node,
     pub(crate) name: &'a str,
     /// Whether the machine is a re-enrolling worker that takes over the node it was previously
     /// registered as.
     pub(crate) replaces: bool,
-    /// How the machine differs from its expected facts; empty if it matches.
+    /// How the machine differs from its cluster file entry or from the node that it replaces. Empty
+    /// if it matches.
     pub(crate) differs: String,
     /// A description of what proves the machine's identity, or `None` if it is identified only by
     /// self-reported facts.
     pub(crate) proof: Option<&'static str>,
-    /// The reason for excluding the machine from the batch, if any.
+    /// The reason why this machine is skipped during bulk approval, if it is.
     pub(crate) excluded: Option<String>,
 }
 
@@ -81,8 +83,8 @@ pub(super) fn partial_matches<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> V
     found
 }
 
-/// Excludes machines that would get the same node name from batch approval. If exactly one of them
-/// has proof of identity, that one is kept.
+/// Excludes `contenders`, which all claim the same node name, from bulk approval. If exactly one of
+/// them has proved its identity, that one stays eligible.
 fn exclude_name_conflicts(contenders: &mut [RecognisedMachine<'_>]) {
     let is_proved = |contender: &RecognisedMachine<'_>| contender.proof.is_some() && contender.excluded.is_none();
     let (all, proved) = (contenders.len(), contenders.iter().filter(|contender| is_proved(contender)).count());
@@ -93,8 +95,9 @@ fn exclude_name_conflicts(contenders: &mut [RecognisedMachine<'_>]) {
 }
 
 impl RecognisedMachine<'_> {
-    /// Returns the reason to exclude the machine from the batch, if any. `is_listed` is whether its
-    /// key matches the fingerprint file, or `None` if the file has no entry for it.
+    /// Returns the reason why bulk approval must skip this machine, if any. `is_listed` is whether
+    /// the machine's key matches its entry in the `--fingerprints` file, or `None` if there is no
+    /// entry.
     fn exclusion_reason(&self, is_listed: Option<bool>, is_name_taken: bool) -> Option<String> {
         let machine = self.machine;
         let why = if is_listed == Some(false) {
@@ -115,16 +118,16 @@ impl RecognisedMachine<'_> {
         Some(why.to_owned())
     }
 
-    /// Returns the remarks to show before approval: why the machine is excluded from the batch, and
-    /// how it differs from its expected facts.
+    /// Returns the remarks shown for this machine before bulk approval: why it is skipped, and any
+    /// unexpected facts that it reports.
     pub(crate) fn remarks(&self) -> String {
         let excluded = self.excluded.as_ref().map(|why| format!("SKIPPED: {why}"));
         let differs = Some(self.differs.clone()).filter(|differs| !differs.is_empty());
         excluded.into_iter().chain(differs).collect::<Vec<_>>().join("; ")
     }
 
-    /// Builds the approval request for the key and facts that were shown. The server rejects it if
-    /// they have changed since.
+    /// Builds the request that approves this machine. The server rejects the request if the
+    /// machine's key or reported facts have changed since they were fetched.
     pub(crate) fn approval(&self) -> ApproveNodeRequest {
         let Self { machine, name, replaces, .. } = self;
         ApproveNodeRequest {
@@ -141,8 +144,8 @@ impl RecognisedMachine<'_> {
     }
 }
 
-/// Describes unexpected facts about a machine that is listed in a cluster file: listed addresses
-/// that it does not have, and a wrong clock. Returns `None` if there are none.
+/// Describes how a machine differs from its cluster file entry, by listing the IP addresses that it
+/// lacks. Also reports a wrong clock. Returns `None` if there is nothing to report.
 fn diff_from_cluster_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
     let name = NodeName::parse(&node.suggested_name).ok()?;
     let (_, named) = specs.iter().find(|spec| spec.name == node.cluster)?.named_node(&name)?;
@@ -157,7 +160,7 @@ fn diff_from_cluster_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> 
 }
 
 /// Describes how a machine's hardware identifiers differ from those of the node that it would
-/// replace. A difference can reveal an impostor that knows only some of them.
+/// replace. A difference may indicate an impostor.
 fn diff_from_former_node(was: &Facts, is: &Facts) -> String {
     let (was_macs, is_macs) = (was.macs.join("+"), is.macs.join("+"));
     let identifiers = [

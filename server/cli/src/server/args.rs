@@ -26,8 +26,8 @@ pub enum ServerCommand {
     Approve(ApproveServerArgs),
     /// Promote a learner to voter
     ///
-    /// The learner receives the data keys and becomes a voter once it has kept up with the leader
-    /// for a while.
+    /// The learner receives the keys that encrypt stored secrets. It becomes a voter once it has
+    /// kept up with the leader for a while.
     Promote(ServerArgs),
     /// Remove a server permanently and rotate the data key; its ID is never reused
     Remove(RemoveServerArgs),

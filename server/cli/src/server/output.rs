@@ -13,7 +13,7 @@ const COLUMNS: Columns = Columns {
     narrow: 8,
 };
 
-/// Placeholder for a member's term, index or lag when the responding server does not have it.
+/// Placeholder for a server's Raft term, log index or replication lag when the value is not known.
 const UNKNOWN: &str = "unknown";
 
 /// Returns the server's resource name, `server/ID`.
@@ -48,8 +48,8 @@ fn cells(server: &Server, now: Timestamp) -> [String; 13] {
     ]
 }
 
-/// Formats a member's term, index or lag. Returns an empty string for a server that is not a
-/// member.
+/// Formats `number`, which is a server's Raft term, log index or replication lag. Returns an empty
+/// string if the server is not a Raft member.
 fn raft_position(server: &Server, number: Option<u64>) -> String {
     match number {
         Some(number) => number.to_string(),

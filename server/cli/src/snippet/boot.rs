@@ -1,6 +1,8 @@
-//! Snippets for boot loaders. The agent is loaded as an extra initramfs, so it works with any
-//! image. `KERNEL`, `IMAGE` and `ARGUMENTS` are placeholders for the user's own values. URLs that
-//! are not paired with a digest refer to the agent release `current`, so they still work after
+//! Configuration snippets for boot loaders. They load the agent as an extra initramfs, so they work
+//! with any OS image.
+//!
+//! `KERNEL`, `IMAGE` and `ARGUMENTS` are placeholders for the user's own values. Unless a snippet
+//! pins the agent's digest, its URLs use the release name `current`, so they still work after
 //! Muster is upgraded.
 
 use muster_common::boot::archive;
@@ -9,7 +11,7 @@ use serde_json::json;
 use super::SnippetInputs;
 use super::system::fetch;
 
-/// Returns the URL of the agent's initramfs archive on the first server.
+/// Returns the URL of the agent's initramfs archive on the first Muster server that serves it.
 fn first_archive(inputs: &SnippetInputs<'_>, architecture: &str) -> String {
     inputs.endpoint.boot().urls.first().map(|url| archive(url, architecture)).unwrap_or_default()
 }
@@ -19,8 +21,8 @@ pub(super) fn ipxe(inputs: &SnippetInputs<'_>) -> String {
     muster_common::boot::ipxe("KERNEL", "IMAGE", &arguments, &inputs.endpoint.boot().urls)
 }
 
-/// Renders the GRUB snippet. It loads the agent's initramfs from the first server only, because
-/// GRUB continues to boot after a failed download instead of trying another server.
+/// Renders the GRUB configuration snippet. It names only one Muster server to download the agent
+/// from, because GRUB does not try another server after a failed download.
 pub(super) fn grub(inputs: &SnippetInputs<'_>) -> String {
     let first = first_archive(inputs, "${grub_cpu}");
     let grub_path =
@@ -40,10 +42,11 @@ pub(super) fn terraform(inputs: &SnippetInputs<'_>) -> String {
     format!("locals {{\n  muster_args   = [{}]\n  muster_initrd = {archive:?}\n}}", args.join(", "))
 }
 
-/// Renders shell commands that build an initramfs containing the agent and its arguments. The
-/// downloaded agent is verified, because it ends up stored on disk. All commands run in one
-/// subshell instead of several joined by `&&`, because a shell ignores `set -e` in a subshell that
-/// is followed by `&&`.
+/// Renders shell commands that download the agent, verify its digest and build it into an initramfs
+/// with dracut.
+///
+/// The commands share one subshell, because `set -e` has no effect in a subshell that is followed
+/// by `&&`.
 pub(super) fn dracut(inputs: &SnippetInputs<'_>) -> String {
     format!(
         "(set -e; mkdir -p /run/muster/root; cd /run/muster; {}; cd root; zcat ../$(uname -m).cpio.gz | cpio -idu\n\

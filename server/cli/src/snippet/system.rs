@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::SnippetInputs;
 
-/// Path on tmpfs that holds the token until the agent has consumed it.
+/// The tmpfs path at which an install script stores the enrolment token for the agent to read.
 const TOKEN_PATH: &str = "/run/muster-token";
 const AGENT: &str = "muster-agent-";
 /// The agent's install path for Ignition. `/usr/local` is read-only on Flatcar, whereas `/opt` is
@@ -106,8 +106,8 @@ pub(super) fn ignition(inputs: &SnippetInputs<'_>) -> String {
     .to_string()
 }
 
-/// Renders QEMU options that pass the settings as systemd credentials. Commas in values are
-/// doubled; see `-smbios` in qemu(1).
+/// Renders QEMU options that pass the agent's enrolment settings as systemd credentials. Commas in
+/// values are doubled; see `-smbios` in qemu(1).
 pub(super) fn credentials(inputs: &SnippetInputs<'_>) -> String {
     let option = |arg: String| format!("-smbios type=11,value=io.systemd.credential:{}", arg.replace(',', ",,"));
     inputs.kernel_args().into_iter().map(option).collect::<Vec<_>>().join(" \\\n")
@@ -144,14 +144,14 @@ pub(super) fn tinkerbell(inputs: &SnippetInputs<'_>) -> String {
     format!("spec:\n  userData: |\n{}", lines.join("\n"))
 }
 
-/// Renders a Foreman snippet. A template includes it with `<%= snippet 'muster' %>` where it runs a
-/// shell in the new system.
+/// Renders a Foreman snippet that installs the agent. Include it with `<%= snippet 'muster' %>` in
+/// a shell section of a provisioning template.
 pub(super) fn foreman(inputs: &SnippetInputs<'_>) -> String {
     format!("<%#\nkind: snippet\nname: muster\n-%>\n{}", shell_line(inputs))
 }
 
-/// Returns a line to paste into root's shell. The subshells keep `set -e` and `cd` from affecting
-/// that shell, and `echo` is a built-in, so the token is in no process's arguments.
+/// Returns a one-line command that installs the agent when pasted into a root shell. The command
+/// does not change that shell's state or expose the enrolment token in the process list.
 pub(super) fn shell_line(inputs: &SnippetInputs<'_>) -> String {
     let token = inputs.token.map(|token| format!("(umask 077; echo {} >{TOKEN_PATH}); ", token.expose()));
     format!("{}({})", token.unwrap_or_default(), shell(inputs))

@@ -20,7 +20,8 @@ use crate::show;
 /// Common words that are never replaced, even if a resource has such a name.
 const ORDINARY: [&str; 10] =
     ["muster", "muster-user", "root", "worker", "control-plane", "localhost", "kubernetes", "etcd", "true", "false"];
-/// Maximum number of segments in one name. An IPv6 address has 8, and host names rarely have more.
+/// Maximum number of segments, such as DNS labels or IPv6 groups, in a name or address that can be
+/// anonymized.
 const SEGMENTS_MAX: usize = 12;
 
 /// The mapping from private values to their pseudonyms.
@@ -76,7 +77,7 @@ impl Anonymizer {
         }
     }
 
-    /// Registers the node names and selector values of `tokens`.
+    /// Registers the node names and selector values in `tokens` for replacement with pseudonyms.
     pub(super) fn learn_tokens(&mut self, tokens: &[Token]) {
         for token in tokens {
             self.add("node", &token.node_name);
@@ -91,7 +92,7 @@ impl Anonymizer {
         self.add_claims(Facts { hostname, uuid, serial, board_serial, asset, labels, ..Facts::default() }.identities());
     }
 
-    /// Registers the names of this host and the current user.
+    /// Registers the names of this host and the current user for replacement with pseudonyms.
     pub(super) fn learn_host(&mut self, inspection: &HostInspection, environment: &Environment) {
         self.add_host(&rustix::system::uname().nodename().to_string_lossy());
         if let HostInspection::Server(host) = inspection {
@@ -127,7 +128,7 @@ impl Anonymizer {
         }
     }
 
-    /// Registers a host name and its parent domains.
+    /// Registers a host name and its parent domains for replacement with pseudonyms.
     fn add_host(&mut self, host: &str) {
         if host.parse::<IpAddr>().is_ok() {
             return;
@@ -189,9 +190,8 @@ impl Anonymizer {
         out
     }
 
-    /// Looks for the longest registered name at the start of `text`, and returns its pseudonym and
-    /// the name's length. If there is no such name, returns `None` and the length of the first
-    /// word.
+    /// Finds the longest private name at the start of `text`, and returns its pseudonym and the
+    /// name's length. If there is none, returns `None` and the length of the first word.
     fn longest(&mut self, text: &str) -> (Option<String>, usize) {
         let mut ends = Vec::new();
         let mut inside = false;

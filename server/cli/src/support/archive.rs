@@ -26,7 +26,8 @@ pub(super) fn write(path: &Path, bundle: &Bundle, now: Timestamp) -> Result<u64,
     written.map_err(|error| failed(path, &error))
 }
 
-/// Writes a companion text file that stays local instead of being sent with the archive.
+/// Writes `text` to a file outside the support bundle, such as the list that maps pseudonyms to
+/// real names.
 ///
 /// # Errors
 /// See [`write`].

@@ -96,8 +96,8 @@ pub(super) fn read_log_tail(path: &Path) -> Result<String, String> {
     read().map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Reads the server's log from the journal, without the journal's prefix, which contains the host
-/// name.
+/// Reads the Muster server's log from the systemd journal. Line prefixes are omitted because they
+/// contain the host name.
 fn journal() -> Result<String, String> {
     const INSTEAD: &str = "specify a file with --log-file";
     let probed =
@@ -115,9 +115,9 @@ fn journal() -> Result<String, String> {
     Ok(text)
 }
 
-/// Adds the fleet's data to the bundle, and returns the kinds of resource that could not be
-/// fetched. The anonymizer `names` does not learn the names of those resources, so it cannot
-/// replace them.
+/// Adds data from the Muster servers to the support bundle, and registers the resource names in it
+/// with the anonymizer `names`. Returns the kinds of resource that could not be fetched, whose
+/// names therefore cannot be anonymized.
 pub(super) async fn fleet(
     measured: &Measurements,
     bundle: &mut Bundle,
@@ -164,8 +164,8 @@ fn server_on(fleet: &Fleet, host: &str) -> String {
     servers.find(urls).map_or_else(|| host.to_owned(), |server| server.id.to_string())
 }
 
-/// Returns the plain HTTP URLs of all servers. Voters advertise theirs for serving boot files;
-/// learners are assumed to use the same port.
+/// Returns the plain HTTP URLs of all Muster servers. Only voters advertise such a URL, so learners
+/// are assumed to use the same port as voters.
 fn http_urls(status: &Status) -> Vec<String> {
     let port = status.boot_urls.first().and_then(|url| url.rsplit(':').next());
     let learners = status.servers.iter().filter(|server| server.role == "learner");
@@ -174,8 +174,8 @@ fn http_urls(status: &Status) -> Vec<String> {
     status.boot_urls.iter().cloned().chain(learners).collect()
 }
 
-/// Collects the health and metrics pages of every server. They use plain HTTP and are often
-/// unreachable from a user's machine.
+/// Adds each Muster server's health and metrics pages to the support bundle. These HTTP endpoints
+/// are often unreachable from a user's machine.
 async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
     let fetch_pages = async |url: &String| {
         let uri = address::parse(url.trim_start_matches("http://")).map_err(|failure| failure.message)?;
@@ -195,7 +195,7 @@ async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
     }
 }
 
-/// Adds the resource lists that the `muster doctor` checks have already fetched to the bundle.
+/// Adds the already fetched resource lists in `fleet` to the support bundle.
 fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     if fleet.status.is_none() {
         return Ok(());
@@ -230,15 +230,15 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Fetches the resource lists that the `muster doctor` checks do not need, and adds them to the
-/// bundle. Returns the users, if they could be fetched.
+/// Fetches the resource lists that are not in `fleet` and adds them to the support bundle. Returns
+/// the list of Muster users, if it could be fetched.
 async fn more_lists(
     session: &Session,
     fleet: &Fleet,
     bundle: &mut Bundle,
     names: &mut Anonymizer,
 ) -> Result<Option<Vec<User>>, Failure> {
-    /// Fetches one list and adds it to the bundle as a file.
+    /// Fetches a list of resources and adds it to the support bundle as a file.
     async fn list<T: Serialize>(
         session: &Session,
         bundle: &mut Bundle,

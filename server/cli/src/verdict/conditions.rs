@@ -15,13 +15,14 @@ use crate::show::{self, cluster_name};
 /// Seconds for which an `Unknown` condition is reported only as a notice. This gives a newly
 /// elected Muster leader time to inspect the cluster.
 const UNKNOWN_GRACE_S: i64 = 20;
-/// How long a control plane that has joined may take to start its components, in seconds.
+/// Seconds that a newly joined control plane node may take to start its components.
 const START_GRACE_S: i64 = 60;
 /// How long DNS may take to become ready for the first time, in seconds.
 const DNS_START_GRACE_S: i64 = 5 * 60;
-/// How long DNS may be down while a drain moves its Pods, in seconds.
+/// Seconds for which cluster DNS may be unavailable during a node drain before it needs attention.
 const DNS_DRAIN_GRACE_S: i64 = 60;
-/// With fewer control planes than this, restarting one interrupts etcd and the API.
+/// Minimum number of control plane nodes needed for etcd and the Kubernetes API to stay available
+/// while one of them restarts.
 const HIGHLY_AVAILABLE_MIN: usize = 3;
 
 /// An unhealthy condition and its type.
@@ -32,14 +33,14 @@ struct Subject<'a> {
     known: &'a FleetView<'a>,
     cluster: &'a Cluster,
     nodes: Vec<&'a Node>,
-    /// The control planes that have joined or are joining.
+    /// The cluster's control plane nodes that have joined or are joining.
     planes: Vec<&'a Node>,
 }
 
 /// Returns the problems for the unhealthy conditions of all clusters.
 ///
-/// A condition that is caused by one of the machine problems in `of_machines` is not returned. It
-/// is merged into that problem, whose severity is raised to match the condition's.
+/// If a machine's problem in `of_machines` causes a condition, the condition is merged into that
+/// problem instead of being returned. This may raise the problem's severity.
 pub(super) fn problems(known: &FleetView<'_>, of_machines: &mut [Problem]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for cluster in &known.clusters {
@@ -78,8 +79,8 @@ impl Subject<'_> {
         problems
     }
 
-    /// Returns whether this is a `NodesReady` condition that lists only Nodes managed by Muster.
-    /// Their problems are reported per machine, so the condition need not be reported too.
+    /// Returns whether `condition` is a `NodesReady` condition that only repeats problems already
+    /// reported for individual machines.
     fn is_about_machines(&self, (kind, condition): Unhealthy<'_>) -> bool {
         // A machine keeps its phase if its Node was deleted before the leader first observed it.
         let is_covered = |node: &Node| condition.reason != "NodeMissing" || node.phase() != Phase::Ready;
@@ -87,8 +88,8 @@ impl Subject<'_> {
         kind == Type::NodesReady && !condition.nodes.is_empty() && condition.nodes.iter().all(is_machine)
     }
 
-    /// Returns the condition in `all` that is the root cause of `effect`, by repeatedly applying
-    /// [`Self::explains`]. That relation has no cycles, so the search ends.
+    /// Returns the condition in `all` that is the root cause of `effect`, by following
+    /// [`Self::explains`] from each effect to its cause.
     fn root_cause<'a>(&self, all: &[Unhealthy<'a>], effect: Unhealthy<'a>) -> Unhealthy<'a> {
         let cause = all.iter().find(|cause| cause.0 != effect.0 && self.explains(**cause, effect));
         cause.map_or(effect, |cause| self.root_cause(all, *cause))
@@ -184,8 +185,8 @@ impl Subject<'_> {
         if is_expected { Severity::Notice } else { Severity::Broken }
     }
 
-    /// Returns whether the condition is unhealthy because Muster itself is starting or restarting a
-    /// control plane.
+    /// Returns whether `condition` is unhealthy because Muster is starting or restarting a control
+    /// plane node.
     fn is_caused_by_muster(&self, condition: &Condition) -> bool {
         let busy: Vec<&String> = self.planes.iter().filter(|it| self.is_restarting(it)).map(|it| &it.name).collect();
         let planes = self.planes.len().max(self.cluster.api_server_versions.len());
@@ -199,7 +200,8 @@ impl Subject<'_> {
         }
     }
 
-    /// Returns whether Muster is joining, renewing, rebooting or upgrading the control plane.
+    /// Returns whether Muster is joining, rebooting or upgrading this control plane node, or
+    /// renewing its certificates.
     fn is_restarting(&self, node: &Node) -> bool {
         let mut renewals = self.cluster.control_plane_certificates.iter();
         renewals.any(|plane| plane.node == node.id && plane.renewal() == Renewal::Running)

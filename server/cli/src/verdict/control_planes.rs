@@ -1,5 +1,5 @@
-//! Instructions for removing a permanently lost control plane. `kubeadm reset` finds the etcd
-//! member through the Node object, so the Node must be deleted last.
+//! Builds instructions for removing a permanently lost control plane node. Its Node object must be
+//! deleted last, because `kubeadm reset` uses it to find the etcd member.
 
 use muster_cluster::{ClusterSpec, Role, claim};
 use muster_proto::admin::v1::{Cluster, Node};
@@ -18,7 +18,7 @@ pub(super) fn removal_of(known: &FleetView<'_>, node: &Node) -> Option<String> {
     Some(removal(known, cluster, &node.name))
 }
 
-/// Lists the steps that remove the control plane whose etcd member is called `name`.
+/// Lists the steps that remove the control plane node whose etcd member is called `name`.
 pub(super) fn removal(known: &FleetView<'_>, cluster: &Cluster, name: &str) -> String {
     format!(
         "first remove its etcd member ({}, or muster-agent reset on it if it still runs), only then kubectl delete \
@@ -45,8 +45,8 @@ pub(super) fn node_of<'a>(known: &FleetView<'a>, cluster: &Cluster, name: &str) 
     known.nodes.iter().find(|node| node.name == name && node.cluster == cluster).copied()
 }
 
-/// Returns the final `muster node remove` step, or an empty string if Muster does not manage the
-/// node.
+/// Returns the text that ends a node's removal instructions with `muster node remove`. Returns an
+/// empty string if Muster does not manage node `name`.
 pub(super) fn remove_node_step(known: &FleetView<'_>, cluster: &Cluster, name: &str) -> String {
     let node = node_of(known, cluster, name);
     node.map(|node| format!(", then muster node remove {}", argument(known, node))).unwrap_or_default()

@@ -10,9 +10,10 @@ use crate::show::label;
 
 /// Seconds after which a disconnected machine needs attention. A reboot takes less time.
 const DISCONNECT_GRACE_S: i64 = 5 * 60;
-/// A pool needs attention immediately if at least one in this many of its machines is disconnected.
+/// A pool needs attention immediately if at least `1 / POOL_SHARE` of its machines are
+/// disconnected.
 const POOL_SHARE: usize = 10;
-/// Seconds that an agent needs to reconnect, as it does after each certificate renewal.
+/// Seconds allowed for an agent's routine reconnection, such as after a certificate renewal.
 const RECONNECTS_WITHIN_S: i64 = 2;
 /// Seconds that an agent needs to connect to another server after losing its connection. Its retry
 /// backoff is at most 30 s.
@@ -90,8 +91,8 @@ fn describe_disconnect(how: DisconnectCause) -> (Kind, &'static str, &'static st
     }
 }
 
-/// Returns the suggested fix. For a machine that has long been disconnected, removal is suggested
-/// first.
+/// Returns the suggested fix for a disconnected machine: inspect it, or remove it. Removal is
+/// suggested first if the machine has been disconnected for a long time.
 fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, inspect_command: &str) -> String {
     // The fleet refuses to remove a cluster's only control plane.
     if one.node.only_control_plane {
@@ -116,8 +117,8 @@ fn machine_problem(known: &FleetView<'_>, one: &Disconnected<'_>) -> Problem {
     }
 }
 
-/// Creates one problem for several machines of a pool. Its duration is that of the most recently
-/// disconnected machine.
+/// Creates a single problem for several disconnected machines in one pool. The problem's duration
+/// is counted from the most recent disconnection.
 fn pool_problem(
     known: &FleetView<'_>,
     all: &[Disconnected<'_>],

@@ -16,7 +16,8 @@ use crate::show;
 
 /// Seconds that a joining machine may stay in one phase before it needs attention.
 const STUCK_S: i64 = 15 * 60;
-/// Seconds by which the cluster's API may lag behind the machine in reporting it as Ready.
+/// Seconds that a Node's Ready condition in the Kubernetes API may lag behind the machine's actual
+/// state.
 const API_LAG_S: i64 = 10;
 /// Seconds that a network plugin may take to pull its images and start on a new node.
 const PLUGIN_START_S: i64 = 5 * 60;
@@ -175,8 +176,8 @@ fn machine_problem(known: &FleetView<'_>, kind: Kind, node: &Node) -> Problem {
     Problem { severity, nodes: vec![node.id.clone()], ..problem }
 }
 
-/// Creates one problem for many machines, using the reason and fix of the one that has waited
-/// longest.
+/// Creates a single problem for the machines in `all`, which have the same kind of problem. Its
+/// reason and suggested fix are those of `first`.
 fn grouped_problem(known: &FleetView<'_>, kind: Kind, first: &Node, all: &[&Node]) -> Problem {
     let names: Vec<String> = all.iter().map(|node| display_name(node)).collect();
     let names = truncated_list(names.iter().map(String::as_str));

@@ -14,8 +14,7 @@ pub(super) fn members(status: &Status) -> impl Iterator<Item = &Server> {
     status.servers.iter().filter(is_member)
 }
 
-/// Returns a problem if no server responds, the servers reject this user, or there is no quorum.
-/// All other information about the fleet is then unreliable.
+/// Returns a problem if the Muster servers are unreachable, reject this user or have no quorum.
 pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
     let last = known.confirmed.map(|at| format!(" (last confirmed {})", at.strftime("%F %T UTC"))).unwrap_or_default();
     let (kind, what, reason, next) = match &known.contact {

@@ -1,8 +1,9 @@
-//! Estimates fleet time from clocks that may be wrong. This module is pure: `at` is the time of an
-//! event in milliseconds on a monotonic clock, which is 0 when the estimate is created.
+//! Estimates fleet time, which timestamps log entries, from server clocks that may be wrong. This
+//! module performs no I/O.
 //!
-//! All clocks run at the same rate, so each is represented by its *origin*: the time that it
-//! showed, or would have shown, at `at` = 0.
+//! Each `at` parameter is a monotonic time: the milliseconds since the estimate was created. All
+//! clocks are assumed to run at the same rate, so each is represented by its *origin*, its reading
+//! at `at` = 0.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -67,11 +68,11 @@ impl FilteredClock {
     }
 }
 
-/// One server's estimate of fleet time, derived from the voters' clocks.
+/// One server's estimate of the current time, derived from the voters' clocks.
 #[derive(Debug)]
 pub(super) struct ClockEstimate {
     id: ServerId,
-    /// The clocks of all servers that have answered, and this server's own.
+    /// The clocks of this server and of every server that has answered a clock query.
     clocks: BTreeMap<ServerId, FilteredClock>,
     /// The clock that timestamps log entries, represented by its reading at monotonic time 0.
     fleet: Origin,
@@ -80,7 +81,8 @@ pub(super) struct ClockEstimate {
     right: Origin,
     /// Whether the clocks of a quorum of voters are known.
     is_known: bool,
-    /// The latest timestamp in the state, and the monotonic time at which this server first saw it.
+    /// The latest timestamp in the replicated state, and the monotonic time at which this server
+    /// first saw it.
     latest: (u64, u64),
 }
 
@@ -122,9 +124,11 @@ impl ClockEstimate {
         self.right = self.corrected(shown, |clock| clock.shown, voters).unwrap_or(shown);
     }
 
-    /// Returns `clock`, clamped so that fewer than a quorum of the voters' clocks are ahead of it
-    /// and fewer than a quorum are behind it. `of` selects which reading of each voter's clock to
-    /// use. Returns `None` if fewer than a quorum of clocks are known.
+    /// Corrects `clock` if a quorum of the voters' clocks are all ahead of it or all behind it,
+    /// moving it just far enough that they no longer are. `of` selects the filtered or the raw
+    /// reading of each voter's clock.
+    ///
+    /// Returns `None` if fewer than a quorum of the voters' clocks are known.
     fn corrected(
         &self,
         clock: Origin,
@@ -138,9 +142,10 @@ impl ClockEstimate {
         Some(clock.clamp(clocks[least], clocks[quorum - 1]))
     }
 
-    /// Returns the lower bound for new timestamps. Timestamps must never go back, and must keep
-    /// advancing so that deadlines expire. The bound therefore advances from the latest timestamp
-    /// at half speed, which lets clocks that are behind it catch up.
+    /// Returns the earliest timestamp that a new log entry may have at monotonic time `at`.
+    ///
+    /// This bound starts at the latest timestamp in the state and advances at half speed.
+    /// Timestamps therefore keep increasing while a clock that is behind catches up.
     fn floor(&self, at: u64) -> u64 {
         let (latest_ms, since) = self.latest;
         latest_ms.saturating_add(at.saturating_sub(since) / 2)
@@ -156,8 +161,8 @@ impl ClockEstimate {
         shown(self.right, at)
     }
 
-    /// Returns how far a server's clock is ahead of the corrected time, in milliseconds (negative
-    /// if behind). Returns `None` if either time is unknown.
+    /// Returns how many milliseconds the clock of server `id` is ahead of the time that a quorum of
+    /// voters agrees on (negative if behind). Returns `None` if either time is unknown.
     pub(super) fn offset(&self, id: ServerId) -> Option<i64> {
         self.clocks.get(&id).filter(|_| self.is_known).map(|clock| clock.shown.saturating_sub(self.right))
     }

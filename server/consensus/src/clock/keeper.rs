@@ -1,4 +1,4 @@
-//! Provides fleet time on this server, and queries the clocks of the other servers.
+//! Queries the other servers' clocks and provides timestamps for this server's log entries.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -21,15 +21,15 @@ use crate::types::{Raft, ServerId};
 /// How often the local clock is read to detect jumps.
 const LOCAL_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How often other servers' clocks are queried. All clocks run at the same rate, so a query only
-/// has to notice jumps.
+/// How often other servers' clocks are queried to detect jumps.
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How often other servers' clocks are queried until those of a quorum of voters are known. This is
 /// shorter than an election, so a new leader usually knows the clocks already.
 const INITIAL_QUERY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Timeout of a query. The error of a clock reading is at most half of it.
+/// Timeout for querying another server's clock. A reading is accurate to within half of this
+/// timeout.
 const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Provides fleet time, the quorum-corrected wall clock, on this server.
@@ -92,12 +92,13 @@ impl<M: Machine> Timekeeper<M> {
         self.clock.now_ms()
     }
 
-    /// Returns how far the clock of server `of` is ahead of the corrected time, in milliseconds.
+    /// Returns how many milliseconds the clock of server `of` is ahead of the time that a quorum of
+    /// voters agrees on.
     pub(crate) fn offset(&self, of: ServerId) -> Option<i64> {
         self.reckoning.lock().unwrap_or_else(PoisonError::into_inner).offset(of)
     }
 
-    /// Reads the clocks periodically until openraft stops.
+    /// Periodically reads the local clock and the other servers' clocks, until openraft stops.
     pub(crate) async fn run(self: Arc<Self>, transport: Arc<dyn Transport<M>>) {
         let mut group = self.raft.server_metrics();
         let mut asked = None::<Instant>;

@@ -35,7 +35,7 @@ impl<M: Machine> Rendered<M> {
         M::can_wait(&self.command)
     }
 
-    /// Returns the number of bytes that the command adds to a batch.
+    /// Returns the number of bytes that the command adds to a log entry.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.json.len() + 1
@@ -114,7 +114,7 @@ impl HeaderForm {
     }
 }
 
-/// Decodes a batch.
+/// Decodes the JSON payload of a log entry into a batch of commands.
 ///
 /// # Errors
 /// Returns [`Error::Form`] if the JSON is malformed or contains an unknown command.

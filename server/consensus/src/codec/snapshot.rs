@@ -35,10 +35,12 @@ struct SessionForm<R> {
     replies: BTreeMap<u64, Vec<R>>,
 }
 
-/// Encodes the client sessions, former members and state machine bytes as a snapshot's state.
+/// Encodes the contents of a Raft snapshot: the client sessions, the IDs of former members and the
+/// serialized state machine.
 ///
 /// # Errors
-/// Returns [`Error::Form`] if a reply cannot be serialized or the header is too large.
+/// Returns [`Error::Form`] if a session's stored reply cannot be serialized or the snapshot's
+/// header is too large.
 pub(crate) fn render_state<M: Machine>(
     sessions: &ClientSessions<M>,
     left: &BTreeSet<u64>,

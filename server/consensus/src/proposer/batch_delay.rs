@@ -12,15 +12,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The pause between batches, per command in the previous batch, while all queued commands tolerate
-/// a delay. There is no pause after a batch with a single command.
+/// Sets the pause between batches of non-urgent commands. The pause is this duration times the
+/// number of commands in the previous batch, clamped to a fixed range.
 const BURST_FOR_EACH: Duration = Duration::from_millis(2);
 
 /// The minimum pause between batches while many non-urgent commands are arriving.
 const BURST_MIN: Duration = Duration::from_millis(25);
 const BURST_MAX: Duration = Duration::from_millis(60);
 
-/// How long a batch waits for more commands, per command in the previous batch.
+/// Sets how long a batch waits for more commands. The wait is this duration times the number of
+/// commands in the previous batch, clamped to a fixed range.
 const WAIT_FOR_EACH: Duration = Duration::from_micros(250);
 
 /// The minimum timeout for a batch that is waiting for more commands.
@@ -32,8 +33,8 @@ const WAIT_MAX: Duration = Duration::from_millis(8);
 pub(super) struct Delay {
     /// When the commands are sent, even if no more arrive.
     pub(super) until: Instant,
-    /// Whether this delay is the longer pause used while many non-urgent commands are arriving.
-    /// Further non-urgent commands do not end it early.
+    /// Whether this delay is a pause between batches of non-urgent commands. New non-urgent
+    /// commands do not end such a delay early.
     pub(super) is_burst: bool,
 }
 
@@ -47,8 +48,8 @@ pub(super) struct BatchDelay {
 }
 
 impl BatchDelay {
-    /// Returns the delay before sending the `waiting` queued commands, or `None` to send now.
-    /// `can_wait` is true if all of them may be delayed and the batch is not full.
+    /// Returns how long to delay the next batch, or `None` to send it now. `waiting` is the number
+    /// of queued commands. `can_wait` is true if none of them is urgent and the batch is not full.
     pub(super) fn next_delay(&mut self, waiting: usize, can_wait: bool, now: Instant) -> Option<Delay> {
         let for_last = |each: Duration| each.saturating_mul(u32::try_from(self.last).unwrap_or(u32::MAX));
         let interval = for_last(BURST_FOR_EACH).clamp(BURST_MIN, BURST_MAX);

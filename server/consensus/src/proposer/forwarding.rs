@@ -95,8 +95,8 @@ async fn wait_for_leader_change<M: Machine>(group: &mut ServerMetricsReceiver<M>
     let _ = group.wait_until(|group| group.current_leader != Some(leader)).await;
 }
 
-/// Classifies the response to a forwarded proposal, and returns the backoff before a retry. `None`
-/// means that the leader changed before responding.
+/// Returns the outcome of a forwarded proposal and the backoff before a retry. `answer` is `None`
+/// if the leader changed before it responded.
 fn forward_outcome(
     answer: Option<&Result<Result<Forwarded, ForwardError>, TransportError>>,
 ) -> (ForwardOutcome, Duration) {

@@ -1,6 +1,6 @@
-//! Tracks log entries that were submitted to openraft and are not yet applied. When an entry is
-//! applied, rejected or times out, this server resends its own proposals that may have been lost,
-//! and reports the outcome of forwarded proposals to their senders.
+//! Tracks log entries that were submitted to openraft and are not yet applied. Resends this
+//! server's proposals if they may have been lost, and reports the outcome of forwarded proposals to
+//! their senders.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,8 +15,8 @@ use crate::machine::Machine;
 use crate::proposal::Forwarded;
 use crate::types::{ServerId, WriteAnswer};
 
-/// Timeout for a submitted entry to be applied, after which the proposer moves on. Without it, a
-/// leader that has lost its quorum would wait forever. Callers have their own, shorter, deadlines.
+/// How long the proposer waits for a submitted log entry to be applied. Without this timeout, a
+/// leader that has lost its quorum would wait forever.
 pub(super) const ENTRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An entry that was submitted to openraft and is not yet applied.

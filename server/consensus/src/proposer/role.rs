@@ -11,7 +11,8 @@ use crate::types::{Peer, ServerId};
 /// The current leader, as known to this server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum KnownLeader {
-    /// This server is the leader in the given term, and has applied everything committed before it.
+    /// This server is the leader in the given term, and has applied all entries committed in
+    /// earlier terms.
     Leads(u64),
     /// Another server is the leader.
     Follows(ServerId, Peer),
@@ -20,8 +21,7 @@ pub(super) enum KnownLeader {
 }
 
 impl<M: Machine> ProposerState<M> {
-    /// Returns whether no caller is waiting for a reply, or there is no leader that could provide
-    /// one.
+    /// Returns true if no command is outstanding, or if there is no leader to commit commands.
     pub(super) fn is_idle(&self) -> bool {
         let nothing_waits = self.queued.is_empty() && self.parts.local.is_empty() && self.parts.pending.is_empty();
         self.role == KnownLeader::Nobody || nothing_waits && self.entries.is_empty()
@@ -44,8 +44,8 @@ impl<M: Machine> ProposerState<M> {
         }
     }
 
-    /// Updates the known leader. After a change, the outcome of this server's entries in flight is
-    /// unknown.
+    /// Updates the known leader. If it has changed, stops waiting for the log entries that this
+    /// server has submitted.
     pub(super) fn refresh_role(&mut self) {
         let role = self.role_now();
         if role != self.role {

@@ -46,9 +46,8 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
     }
 }
 
-/// Saves a snapshot durably; only afterwards may openraft purge the log. A disk error aborts the
-/// process at once instead of being returned, so that no more writes are acknowledged while
-/// openraft shuts down.
+/// Saves a Raft snapshot durably. Aborts the process on a disk error, so that no further writes are
+/// acknowledged.
 pub(super) fn save(
     snapshots: Snapshots,
     meta: &SnapshotMeta,
@@ -60,8 +59,8 @@ pub(super) fn save(
     blocking(saved)
 }
 
-/// Sets `saved`, the log index of the newest durable snapshot, to the index of `last`. The index
-/// never decreases, because a newer snapshot from the leader may already be saved.
+/// Advances `saved`, the log index of the newest durable snapshot, to the index of `last`. Does
+/// nothing if `saved` is already higher.
 pub(super) fn publish_saved_index(saved: &watch::Sender<Option<u64>>, last: Option<LogId>) {
     let index = last.map(|id| id.index);
     saved.send_if_modified(|saved| {

@@ -42,8 +42,7 @@ pub struct SnapshotInput {
     pub bytes: u64,
     /// The SHA-256 of the stored file.
     pub sha256: Digest,
-    /// The secret from which the etcd snapshot's decryption key (an identity for the `age`
-    /// encryption format) is derived.
+    /// The secret from which the etcd snapshot's `age` decryption key is derived.
     pub key: SecretBytes,
 }
 
@@ -52,11 +51,12 @@ pub struct SnapshotInput {
 /// with the bytes of each etcd snapshot, then [`Archive::finish`].
 pub struct Archive {
     encryptor: Encryptor,
-    /// The tar entries that precede the etcd snapshots.
+    /// The tar entries of all backup files except the etcd snapshots.
     entries: Zeroizing<Vec<u8>>,
     /// The number of bytes of `entries` that have been encrypted.
     offset: usize,
-    /// The tar header and size of each etcd snapshot that is not complete yet.
+    /// The tar header and size of each etcd snapshot that has not been fully written to the backup
+    /// yet.
     snapshots: VecDeque<(tar::Header, u64)>,
     /// The number of bytes of the current etcd snapshot that have been encrypted.
     snapshot_offset: u64,
@@ -102,8 +102,8 @@ impl Archive {
         })
     }
 
-    /// Encrypts and returns the next 64 KiB of the backup's in-memory files, which precede the etcd
-    /// snapshots. Returns `None` once all of these files are encrypted.
+    /// Encrypts the next 64 KiB of the backup, excluding etcd snapshots, and returns the
+    /// ciphertext. Returns `None` once only the etcd snapshots remain.
     ///
     /// # Errors
     /// Returns an error if encryption fails.

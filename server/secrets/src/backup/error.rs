@@ -20,11 +20,12 @@ pub enum BackupError {
         /// The backup's format number.
         found: u32,
     },
-    /// The file ends in the age header or between two chunks.
+    /// The file is truncated: it ends inside its age header or at a boundary between encrypted
+    /// chunks.
     #[error("the file is truncated; use another copy")]
     Truncated,
-    /// The age header or a chunk fails authentication. The file was modified or was truncated
-    /// within a chunk; the two cases cannot be told apart.
+    /// The encrypted file fails its integrity check. It was either modified or truncated in the
+    /// middle of a chunk.
     #[error("the file is damaged or truncated; use another copy")]
     Damaged,
     /// The state and audit log exceed the maximum size.
@@ -33,16 +34,16 @@ pub enum BackupError {
         /// The limit in bytes.
         limit: u64,
     },
-    /// The key file or passphrase is wrong, or the encrypted file key is corrupt.
+    /// The key file or passphrase is wrong, or the key data in the backup's age header is corrupt.
     #[error("wrong key: the file was created with another key file or passphrase")]
     WrongKey,
     /// A passphrase was given for a backup that needs a key file, or vice versa.
     #[error("wrong key: the backup needs a passphrase but a key file was given, or vice versa")]
     OtherKind,
-    /// The signer's public key does not match the expected pin.
+    /// The backup was signed by a key other than the expected root CA key.
     #[error("the backup was not signed by the root CA with the pin {expected}: it is forged, or from another root CA")]
     UnknownSigner {
-        /// The pin that the user supplied.
+        /// The pin (public key hash) of the expected root CA, as supplied by the user.
         expected: muster_trust::Pin,
     },
     /// The signature is invalid, or the files differ from the signed manifest.
@@ -57,7 +58,7 @@ pub enum BackupError {
     /// The text is not a usable age recipient.
     #[error("not a valid age recipient (expected a public key that starts with age1)")]
     Recipient,
-    /// The root CA key cannot sign.
+    /// Signing the backup with the root CA key failed.
     #[error("cannot sign the backup with the root CA key")]
     Signing,
 }

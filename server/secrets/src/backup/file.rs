@@ -16,8 +16,8 @@ use super::stream::{CHUNK_BYTES, HEADER_BYTES_MAX};
 use super::{BackupError, BackupKey, Contents, Head};
 
 const AGE_MAGIC: &[u8] = b"age-encryption.org/v1\n";
-/// The maximum size in bytes of each of the manifest, signature and signer key files in a backup.
-/// They are read into memory before the signature can be verified.
+/// The maximum size in bytes of a backup's manifest. The same limit applies to its signature file
+/// and its public key file. All three are read into memory before they can be verified.
 const MANIFEST_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// Specifies who must have signed a backup for it to be accepted.
@@ -193,7 +193,7 @@ fn decrypt<R: Read + Seek>(mut input: R, key: &BackupKey) -> Result<StreamReader
     key.decrypt(age::Decryptor::new_buffered(BufReader::new(input)).map_err(BackupError::from_header)?)
 }
 
-/// Returns the next entry if it is a regular file at `path`.
+/// Returns the next tar entry if it is a regular file named `path`.
 fn next_file<'a, R: Read>(
     entries: &mut tar::Entries<'a, R>,
     path: &str,

@@ -100,7 +100,7 @@ impl BackupKey {
         Self::from_identity(x25519::Identity::generate())
     }
 
-    /// Derives the age key that encrypts a stored etcd snapshot from the snapshot's 32-byte key.
+    /// Derives the age key for a stored etcd snapshot. `key` is that snapshot's 32-byte secret.
     pub fn for_snapshot(key: &[u8]) -> Self {
         Self::from_identity(snapshot_identity(key))
     }
@@ -110,8 +110,8 @@ impl BackupKey {
         Self(KeyKind::Identities { identities: vec![Box::new(identity)], recipient })
     }
 
-    /// Loads an identity file as `age-keygen` writes it. If it has several identities, all of them
-    /// decrypt, and new files are encrypted to the first.
+    /// Loads an age identity file in `age-keygen` format. All identities in the file are used for
+    /// decryption, but only the first for encryption.
     ///
     /// # Errors
     /// Returns an error if the file is missing, is accessible to other users, or is not an age
@@ -204,8 +204,8 @@ impl BackupKey {
     }
 }
 
-/// Derives the age identity (private key) for an etcd snapshot from the snapshot's `key`. `key` is
-/// not used directly, because it is also used for the HPKE encryption of the snapshot's upload.
+/// Derives the age identity (private key) for an etcd snapshot from `key`. A separate key is
+/// derived because `key` is also used to encrypt the snapshot during upload.
 pub(super) fn snapshot_identity(key: &[u8]) -> x25519::Identity {
     let secret = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), b"muster/etcd-snapshot-identity/v1");
     let text = bech32::encode_upper::<bech32::Bech32>(bech32::Hrp::parse_unchecked("AGE-SECRET-KEY-"), secret.as_ref());

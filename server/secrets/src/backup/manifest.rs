@@ -29,7 +29,7 @@ pub(super) const IN_MEMORY_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 pub struct Head {
     /// The ID of the fleet that was backed up.
     pub fleet: String,
-    /// The creation time according to the fleet's clock, in milliseconds since the Unix epoch.
+    /// The creation time, in milliseconds since the Unix epoch, according to the Muster servers.
     #[serde(rename = "created_ms")]
     pub created_ms: u64,
     /// The index of the last Raft log entry in the backup.

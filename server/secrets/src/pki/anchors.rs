@@ -1,5 +1,5 @@
-//! The certificates of a fleet's CAs, used to verify peers. Unlike the CA keys, they are also
-//! available on learners.
+//! The certificates of a fleet's CAs, used to verify peers. Every server has these certificates,
+//! but only Raft voters have the CA keys.
 
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
@@ -69,11 +69,12 @@ impl CurrentAnchors {
 }
 
 impl FleetAnchors {
-    /// Creates the anchors from a root certificate and the intermediate for each role.
+    /// Creates a fleet's trust anchors from its root CA certificate and one intermediate CA
+    /// certificate per role.
     ///
     /// # Errors
-    /// Returns an error if the fleet ID is not valid in a SPIFFE ID, or if an intermediate is
-    /// missing, was not signed by the root, or has the wrong key usage for its role.
+    /// Returns an error if the fleet ID is not valid in a SPIFFE ID. Also fails if an intermediate
+    /// is missing, was not signed by the root, or has the wrong key usage for its role.
     pub fn new(
         fleet: &str,
         root: CertificateDer<'static>,
@@ -133,8 +134,8 @@ impl FleetAnchors {
         }
     }
 
-    /// Returns the pin (public key hash) of the root CA. Machines receive it in the `muster.ca`
-    /// kernel parameter or credential.
+    /// Returns the pin (public key hash) of the root CA. Machines receive it as `muster.ca`, in a
+    /// kernel parameter or a systemd credential.
     pub const fn pin(&self) -> Pin {
         self.pin
     }

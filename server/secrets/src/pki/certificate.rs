@@ -19,15 +19,14 @@ pub(super) const CA_LIFETIME_MS: u64 = 10 * 365 * 24 * 3600 * 1000;
 /// lifetime of every leaf certificate.
 const RENEW_BEFORE_MS: u64 = 366 * 24 * 3600 * 1000;
 
-/// Checks whether a CA certificate needs renewal: it is not valid at `now_ms` (because it has
-/// expired or was issued with a wrong clock), or it expires soon.
+/// Returns whether a CA certificate expires soon or is not valid at `now_ms`.
 pub(super) fn needs_renewal(ca: &CertificateDer<'_>, now_ms: u64) -> bool {
     let dates = parse(ca).map(|parsed| dates_ms(&parsed));
     dates.map_or(true, |(from_ms, until_ms)| now_ms < from_ms || until_ms < now_ms.saturating_add(RENEW_BEFORE_MS))
 }
 
-/// Returns certificate parameters with the given validity and a random serial number. The subject
-/// is `common_name`, or empty if that is empty.
+/// Returns certificate parameters with the given validity period and a random serial number. An
+/// empty `common_name` produces an empty subject.
 pub(super) fn params(common_name: &str, not_before_ms: u64, not_after_ms: u64) -> Result<CertificateParams, PkiError> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();

@@ -159,9 +159,9 @@ impl ClusterPki {
         Ok(Self { files })
     }
 
-    /// Renews the certificate `present` of a CA that Muster generated, keeping its key and
-    /// lifetime. Returns `None` if no renewal is due at `now_ms`. The certificates and `key` are
-    /// PEM-encoded.
+    /// Renews a cluster CA certificate that Muster generated, keeping its key and lifetime.
+    /// `present` is the current certificate. Returns `None` if no renewal is due at `now_ms`. The
+    /// certificates and `key` are PEM-encoded.
     ///
     /// # Errors
     /// Returns an error if the certificate or the key can't be parsed.

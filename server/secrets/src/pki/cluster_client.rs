@@ -12,8 +12,8 @@ use super::certificate::{self, BACKDATE_MS};
 use super::error::PkiError;
 use super::request::CertificateRequest;
 
-/// The lifetime of the leader's client certificate for a cluster, in milliseconds. The leader
-/// issues a new one before it expires.
+/// The lifetime in milliseconds of the client certificate that the Raft leader uses to connect to a
+/// cluster's API server.
 pub const LINK_LIFETIME_MS: u64 = 3600 * 1000;
 
 /// The Kubernetes user and group to put in a client certificate.
@@ -54,9 +54,9 @@ pub fn issue_until(
     Ok(TlsIdentity { chain: vec![certificate], key: PrivateKeyDer::Pkcs8(own) })
 }
 
-/// Issues a client certificate from a cluster's CA, given as `ca.crt` and `ca.key`. Only the public
-/// key is taken from the CSR. The certificate expires at `until_ms`, or with the CA if that is
-/// earlier.
+/// Issues an API server client certificate for the public key in the CSR `request`. `ca` holds the
+/// contents of the cluster's `ca.crt` and `ca.key`. The certificate expires at `until_ms` or when
+/// the CA expires, whichever is earlier.
 ///
 /// # Errors
 /// Returns the same errors as [`issue_for_link`].

@@ -11,7 +11,7 @@ pub enum PkiError {
     /// SPIFFE ID.
     #[error(transparent)]
     Identity(#[from] SpiffeError),
-    /// The certificate request was rejected.
+    /// The CSR was rejected.
     #[error(transparent)]
     Request(#[from] RequestError),
     /// A name for a serving certificate is neither a DNS name nor an IP address.
@@ -20,7 +20,7 @@ pub enum PkiError {
         /// The invalid name.
         name: String,
     },
-    /// DNS names or IP addresses were requested for a role other than server.
+    /// DNS names or IP addresses were requested for a certificate that is not a server certificate.
     #[error("{role} certificates can't have DNS names or IP addresses")]
     NamesForRole {
         /// The requested role.

@@ -1,5 +1,4 @@
-//! The fleet's own CAs: one root, which machines trust by its pin, and one intermediate for each
-//! role.
+//! The fleet's own CAs: one root CA, and one intermediate CA each for servers, nodes and users.
 
 use std::fmt;
 
@@ -45,7 +44,7 @@ impl CertificateAuthority {
         &self.certificate
     }
 
-    /// Returns a copy of the private key in PKCS#8 DER, for sealing.
+    /// Returns a copy of the private key in PKCS#8 DER, so that it can be encrypted for storage.
     pub fn key(&self) -> SecretBytes {
         SecretBytes::from(self.issuer.key().serialized_der())
     }
@@ -110,9 +109,9 @@ pub struct FleetPki {
 pub struct Successor {
     /// The new root and intermediates, with new keys.
     pub fleet: NewFleet,
-    /// The cross-signed certificates: the old root signs one for the new server intermediate and
-    /// one for the new root's public key. Servers present them, followed by the old root, so that a
-    /// client that trusts only the old root can verify the server and learn the new root.
+    /// The certificates that the old root CA cross-signed: one for the new server intermediate CA
+    /// and one for the new root CA. They let a client that trusts only the old root verify a server
+    /// and learn the new root.
     pub crossing: Vec<CertificateDer<'static>>,
 }
 
@@ -140,8 +139,7 @@ impl FleetPki {
         Self::with_keys(root, fleet, |_| mk_key(), now_ms)
     }
 
-    /// Checks whether any CA certificate needs renewal: it is not valid at `now_ms`, or would
-    /// expire before a certificate issued now.
+    /// Returns whether any of the fleet's CA certificates expires soon or is not valid at `now_ms`.
     pub fn needs_renewal(&self, now_ms: u64) -> bool {
         let parts = &self.parts;
         let certificates =
@@ -184,7 +182,7 @@ impl FleetPki {
         Self { crossing, ..self }
     }
 
-    /// Returns the certificates that holders of `role` present after their leaf certificate.
+    /// Returns the CA certificate chain to present after a leaf certificate issued for `role`.
     pub fn issuer_chain(&self, role: Role) -> Vec<CertificateDer<'static>> {
         let crossing = self.crossing.iter().filter(|_| role == Role::Server);
         [self.ca(role).certificate(), self.root()].into_iter().chain(crossing).cloned().collect()

@@ -25,7 +25,8 @@ pub use report::{
 
 /// The maximum size of a PKI file in bytes. Real kubeadm files are only a few kilobytes.
 const FILE_BYTES_MAX: usize = 64 * 1024;
-/// The maximum number of certificates in a bundle. A rotation needs 2, and a CA chain a few more.
+/// The maximum number of certificates in an imported PEM bundle. It leaves room for a CA rotation
+/// and for intermediate CAs.
 const BUNDLE_CERTIFICATES_MAX: usize = 16;
 
 /// Per-node files that kubeadm generates. They are not imported, because each control-plane node

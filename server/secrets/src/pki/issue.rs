@@ -33,8 +33,8 @@ pub struct LeafParams {
     pub id: String,
     /// The DNS names and IP addresses to include. Only server certificates may have them.
     pub names: Vec<String>,
-    /// Whether the certificate identifies the server as a Raft voter. Other servers can then accept
-    /// it as a voter before their Raft logs contain its promotion.
+    /// Whether the certificate marks the server as a Raft voter. This lets peers recognise a new
+    /// voter before they have replicated its promotion.
     pub votes: bool,
     /// The lifetime from the time of issue, in milliseconds. It is capped at the expiry of the
     /// issuing CA.

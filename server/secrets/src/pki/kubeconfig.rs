@@ -1,9 +1,8 @@
-//! The kubeconfig of an imported cluster: one API server, its CA and one user, all inline.
+//! Parses the kubeconfig of an imported cluster. Only one API server, its CA and one user's inline
+//! credentials are kept.
 //!
-//! A kubeconfig must not make a Muster server run commands (`exec`), read local files or redirect
-//! its requests. Fields that would do so are rejected with an error that names them. The stored
-//! kubeconfig is rendered from the parsed fields, so other contexts and other users' credentials
-//! are never kept.
+//! Fields that would make a Muster server run commands (`exec`), read local files or redirect its
+//! requests are rejected.
 
 use std::fmt;
 
@@ -75,7 +74,7 @@ pub enum KubeconfigError {
     /// The input cannot be parsed as a kubeconfig.
     #[error("the kubeconfig is invalid: {0}")]
     Unreadable(String),
-    /// The kubeconfig uses a field that a fleet server must not honour, such as `exec`.
+    /// The kubeconfig uses a field that is unsafe on a Muster server, such as `exec`.
     #[error("{field} is refused: {fix}")]
     Refused {
         /// The name of the field in the kubeconfig.

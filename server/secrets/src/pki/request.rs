@@ -72,7 +72,7 @@ impl CertificateRequest {
         if self.common_name.is_none() && self.identity.is_none() { Ok(()) } else { Err(RequestError::UnexpectedName) }
     }
 
-    /// Checks that any name in the request matches `identity`.
+    /// Checks that the CSR's common name and URI SAN, if present, match `identity`.
     ///
     /// # Errors
     /// Returns an error if the common name differs from the ID, or the URI SAN differs from the

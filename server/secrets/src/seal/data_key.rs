@@ -66,8 +66,9 @@ impl DataKey {
         Ok(WrappedDataKey { bytes: wrapping::wrap(seal_key, aad, self.key.as_slice())? })
     }
 
-    /// Decrypts the output of [`DataKey::wrap`] for the same server, fleet and key version
-    /// (`epoch`). With a passphrase, the first call blocks the thread for about 0.3 s.
+    /// Decrypts the output of [`DataKey::wrap`]. The server, fleet and key version (`epoch`) must
+    /// be those used for encryption. If the seal key is a passphrase, the first call blocks for
+    /// about 0.3 s.
     ///
     /// # Errors
     /// Returns [`UnwrapError::WrongKey`] if the data key was wrapped with a different seal key, or

@@ -8,7 +8,8 @@ use super::sealer::SealError;
 
 const DOMAIN: &str = "muster/data-key-handover/v1";
 
-/// Encrypts a data key for the server `to`, using the public key that an administrator approved.
+/// Encrypts a data key with the public key of the server `to`. An administrator must have approved
+/// that public key.
 ///
 /// # Errors
 /// Returns [`SealError::PublicKey`] if the public key is unusable.

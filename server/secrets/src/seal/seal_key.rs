@@ -32,9 +32,8 @@ enum Kind {
     Bytes(Key),
     Passphrase {
         passphrase: SecretText,
-        /// The key most recently derived from the passphrase, with its PBKDF2 parameters. It is
-        /// cached because a derivation takes about 0.3 s and a server uses one salt for all secrets
-        /// that it wraps.
+        /// A cache of the last key derived from the passphrase, with its PBKDF2 parameters. Each
+        /// derivation takes about 0.3 s.
         last: Mutex<Option<(Derivation, Key)>>,
     },
 }
@@ -109,9 +108,8 @@ pub(crate) fn check_passphrase(passphrase: &SecretText) -> Result<(), SealKeyErr
     if characters < PASSPHRASE_CHARACTERS_MIN { Err(SealKeyError::ShortPassphrase { characters }) } else { Ok(()) }
 }
 
-/// Returns a short ID for `key`, used to distinguish a wrong key from corrupt ciphertext. The ID
-/// reveals nothing about a random key, and does not make a passphrase easier to guess than the
-/// ciphertext already does.
+/// Returns a short ID for `key`, used to distinguish a wrong key from corrupt ciphertext. The ID is
+/// safe to store unencrypted.
 pub(super) fn key_id(key: &Key) -> [u8; KEY_ID_BYTES] {
     let key = hmac::Key::new(hmac::HMAC_SHA256, key.as_slice());
     let tag = hmac::sign(&key, b"muster/seal-key-id/v1");

@@ -9,17 +9,16 @@ use super::aead::{self, AssociatedData, OVERHEAD_BYTES};
 use super::data_key::DataKey;
 
 const DOMAIN: &str = "muster/secret/v1";
-/// The format number of a sealed secret: a 12-byte nonce, the ciphertext and a 16-byte tag, using
-/// AES-256-GCM-SIV.
+/// The version of the encrypted secret format. Version 1 is a 12-byte nonce, the AES-256-GCM-SIV
+/// ciphertext and a 16-byte tag.
 const FORMAT: u8 = 1;
 
-/// The maximum size of a secret in bytes. The largest secrets are a cluster's compressed manifests.
-/// In base64, a secret must fit in one Raft log entry of 1 MiB.
+/// The maximum size of a secret in bytes. After base64 encoding, a secret must fit in one Raft log
+/// entry (1 MiB).
 pub const SECRET_BYTES_MAX: usize = 512 * 1024;
 
-/// The identity of a secret, bound to its ciphertext as associated data. A secret opens only with
-/// the context it was sealed with, so an attacker who can write to storage cannot swap secrets or
-/// replay an old one.
+/// The identity of a secret, used as AEAD associated data. Decryption fails if the identity
+/// differs, so an attacker who can write to storage cannot swap secrets or replay old ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SecretContext<'a> {
     /// The cluster's UID, or empty for secrets of the fleet itself.

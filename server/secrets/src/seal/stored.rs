@@ -21,7 +21,7 @@ const ENCAPSULATED_BYTES: usize = 32;
 pub struct OwnKeys {
     /// The seal key, loaded from the server's key source.
     pub seal: SealKey,
-    /// The previous seal key, kept until everything that it wrapped has been re-wrapped with the
+    /// The server's previous seal key. It is needed until all data has been re-encrypted with the
     /// current seal key.
     pub before: Option<SealKey>,
     /// The private key that decrypts data keys transferred from other voters.
@@ -62,8 +62,8 @@ impl StoredDataKey {
         }
     }
 
-    /// Decrypts the data key. With a passphrase, key derivation may block the thread for about 0.3
-    /// s.
+    /// Decrypts the data key. If the server's seal key is a passphrase, this may block for about
+    /// 0.3 s.
     ///
     /// # Errors
     /// Returns an [`UnwrapError`] if the data key was stored for another server, fleet or key
@@ -78,8 +78,8 @@ impl StoredDataKey {
         }
     }
 
-    /// Checks whether decrypting this data key requires the server's previous seal key: the current
-    /// seal key fails, and a previous one is configured.
+    /// Returns `true` if the server's current seal key cannot decrypt this data key and a previous
+    /// seal key is configured.
     pub fn needs_previous_seal_key(&self, keys: &OwnKeys, own: &WrapContext<'_>, epoch: u32) -> bool {
         match self {
             Self::Wrapped(wrapped) => {

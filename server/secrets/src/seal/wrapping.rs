@@ -13,8 +13,8 @@ use super::sealer::SealError;
 const FORMAT: u8 = 1;
 const DOMAIN: &str = "muster/kept/v1";
 
-/// Encrypts `secret` with a seal key. `aad` builds the associated data from the header that
-/// precedes the ciphertext.
+/// Encrypts `secret` with a seal key, and returns a header followed by the ciphertext. The `aad`
+/// callback receives that header and returns the AEAD associated data.
 pub(super) fn wrap(
     seal_key: &SealKey,
     aad: impl FnOnce(&[u8]) -> Vec<u8>,

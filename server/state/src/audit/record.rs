@@ -39,16 +39,17 @@ impl AuditRecord {
     }
 }
 
-/// Converts stored audit records into readable records for export.
+/// Converts stored audit records, which hold message codes, into readable text for export.
 ///
-/// Stored records hold message codes instead of text, so their hash chain does not depend on
-/// wording. An export has its own hash chain over the rendered lines, so that its signature covers
-/// the text that users read.
+/// The exported lines get their own hash chain, so that the export's signature covers the text that
+/// users read.
 #[derive(Clone, Debug)]
 pub struct AuditExport {
-    /// The digest of the last record in its stored form.
+    /// The digest of the last exported audit record, before its message codes were converted to
+    /// text.
     stored: Digest,
-    /// The sequence number and digest of the last record in its rendered form.
+    /// The sequence number and digest of the last exported audit record, after its message codes
+    /// were converted to text.
     head: (u64, Digest),
 }
 

@@ -9,16 +9,16 @@ use crate::{
     state::Context,
 };
 
-/// Requests certificate renewal on all joined control planes of a cluster, and resets any backoff.
-/// The controller then runs the renewals one at a time.
+/// Requests certificate renewal on all joined control-plane nodes of a cluster, and resets any
+/// backoff. The controller then runs the renewals one at a time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewCertificates {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Whether renewals may run during the next hour even if other control planes are down or
-    /// joining. If a control plane disconnected during its renewal, that renewal is cancelled and
-    /// runs again when the control plane reconnects.
+    /// Whether to allow certificate renewals for the next hour even if other control-plane nodes
+    /// are down or joining. A renewal in progress on a disconnected node is cancelled, and runs
+    /// again when that node reconnects.
     pub force: bool,
 }
 

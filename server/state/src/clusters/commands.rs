@@ -69,8 +69,8 @@ impl DeleteCluster {
     }
 }
 
-/// Records the condition of the leader's connection to a cluster's Kubernetes API. Reporting the
-/// same condition again has no effect, so that a varying error message does not fill the log.
+/// Records the condition of the Raft leader's connection to a cluster's Kubernetes API. Reporting
+/// the same condition again has no effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordApiAccess {
@@ -157,8 +157,8 @@ pub enum Applied {
     UserBindings,
     /// One revision of the cluster's manifests.
     Manifests {
-        /// The revision of the manifests. The command is ignored unless this revision is waiting to
-        /// be applied.
+        /// The revision of the manifests that Muster tried to apply. A result for an outdated or
+        /// already applied revision is ignored.
         revision: u64,
         /// The error if the manifests could not be applied, or `None` on success.
         problem: Option<String>,
@@ -297,8 +297,8 @@ impl RenewCaCertificates {
 pub struct SetCredentials {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The new API credentials. `credentials.secret` must have the revision of the stored secret
-    /// plus one.
+    /// The new API credentials. The revision of `credentials.secret` must be one higher than that
+    /// of the cluster's current credentials.
     pub credentials: Credentials,
 }
 
@@ -348,8 +348,8 @@ pub struct SetManifests {
     pub files: Vec<String>,
     /// The number of objects in the files.
     pub objects: u32,
-    /// The encrypted Kubernetes objects from the manifest files. The secret must have the revision
-    /// of the stored manifests plus one.
+    /// The encrypted Kubernetes objects from the manifest files. The revision of this secret must
+    /// be one higher than that of the cluster's current manifests.
     pub secret: SealedSecret,
 }
 

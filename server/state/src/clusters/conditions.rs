@@ -32,12 +32,10 @@ impl Cluster {
         self.link.as_ref().is_some_and(|link| link.condition == LinkCondition::Connected)
     }
 
-    /// Returns the unhealthy cluster condition that blocks maintenance on the node called `name`,
-    /// if any.
+    /// Returns the unhealthy cluster condition that blocks maintenance on the node `name`, if any.
     ///
-    /// A node that causes an unhealthy control plane condition is not blocked, because its
-    /// maintenance may be the repair. Unhealthy DNS blocks maintenance only if `evicts` is set (the
-    /// work evicts Pods) and the node is not itself a cause of the DNS failure.
+    /// A node that causes such a condition is not blocked, because its maintenance may fix the
+    /// problem. Unhealthy DNS counts only if the maintenance evicts Pods (`evicts`).
     pub fn blocking_condition(&self, name: &str, evicts: bool) -> Option<ClusterCondition> {
         let recorded = |kind: &ClusterCondition| self.health.conditions.get(kind);
         let is_named = |kind: ClusterCondition| recorded(&kind).is_some_and(|it| it.nodes.contains(name));
@@ -122,7 +120,8 @@ fn static_pods_condition(node: &Node) -> Condition {
     }
 }
 
-/// Derives one control plane's condition from the corresponding cluster condition.
+/// Derives a condition of the control-plane node `name` from the cluster-wide condition of the same
+/// kind.
 fn condition_for_node(cluster: &Cluster, kind: ClusterCondition, name: &str, is_observed: bool) -> Condition {
     let whole = cluster.condition(kind);
     match whole.status {

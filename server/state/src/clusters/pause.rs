@@ -21,8 +21,8 @@ pub const CLOCK_TOLERANCE_MS: u64 = muster_cluster::certificates::BACKDATED_MS;
 /// pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display)]
 pub enum PauseReason {
-    /// `kubeadm init` may already have run, although Muster has no record of it. The pause ends
-    /// when a control plane is adopted or reports a successful init.
+    /// `kubeadm init` may already have run, although Muster has no record of it. The cluster stays
+    /// paused until a control-plane node is adopted or reports a successful init.
     MayExist,
     /// Muster's replicated state has reverted to an older copy, so the cluster's records may be
     /// outdated.
@@ -30,8 +30,8 @@ pub enum PauseReason {
     /// The cluster's records were restored from a backup. The pause ends when a user applies the
     /// cluster file.
     Restored,
-    /// The clocks of most connected control planes differ from the servers' clock. The pause ends
-    /// when the clocks agree.
+    /// The clocks of most connected control-plane nodes differ from the Muster servers' clock. The
+    /// cluster stays paused until the clocks agree.
     ClockMismatch,
     /// The servers' clock is behind the latest timestamp in the replicated state. The pause ends
     /// when the clock has caught up.
@@ -132,8 +132,8 @@ impl State {
         }
     }
 
-    /// Starts or ends safety pauses according to a node's new preflight report. `before` is the
-    /// previous report.
+    /// Pauses a node's cluster if the node's new preflight report shows a clock mismatch, or that
+    /// `kubeadm init` may already have run. `before` is the node's previous report.
     pub(crate) fn pause_on_report(&mut self, id: &NodeId, before: Option<&Preflight>) {
         let Some(node) = self.nodes.get(id) else { return };
         let (Some(place), Some(report)) = (node.placement(), &node.preflight) else { return };
@@ -149,7 +149,8 @@ impl State {
         }
     }
 
-    /// Ends the pause for a clock mismatch if this node is a control plane and the clocks agree.
+    /// Resumes a cluster that was paused for a clock mismatch, if the clocks agree again. Does
+    /// nothing unless `id` is a control-plane node.
     pub(crate) fn end_clock_mismatch(&mut self, id: &NodeId) {
         let place = self.nodes.get(id).filter(|node| node.is_control_plane()).and_then(Node::placement);
         if let Some(cluster) = place.map(|place| place.cluster.clone())
@@ -159,8 +160,8 @@ impl State {
         }
     }
 
-    /// Checks whether at least half of the connected control planes agree with the servers' clock.
-    /// Returns `None` if none is connected. Workers are less trusted and are ignored.
+    /// Checks whether at least half of the connected control-plane nodes have the same time as the
+    /// Muster servers, within a tolerance. Returns `None` if no such node is connected.
     fn clocks_agree(&self, cluster: &ClusterId) -> Option<bool> {
         let reports =
             self.joined_control_planes(cluster).filter(|node| node.attached.is_some()).flat_map(|node| &node.preflight);
@@ -195,8 +196,8 @@ impl State {
         Err(Refusal::invalid("cluster", msg::cluster_may_exist(&problem, &fix)))
     }
 
-    /// Marks a cluster as initialised because Muster has adopted one of its running control planes,
-    /// which shows that `kubeadm init` has already run.
+    /// Marks a cluster as initialised because Muster has adopted one of its running control-plane
+    /// nodes, which shows that `kubeadm init` has already run.
     pub(crate) fn note_adopted(&mut self, id: &ClusterId) {
         let Some(cluster) = self.clusters.get_mut(id).filter(|cluster| !cluster.initialised) else { return };
         cluster.initialised = true;

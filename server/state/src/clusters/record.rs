@@ -36,15 +36,14 @@ pub struct ClusterLock {
     pub since_ms: u64,
     /// The number of times that the lock has been granted.
     pub grants: u64,
-    /// Whether the lock holder's join ended before its etcd member became a voter. If so, the lock
-    /// is released only after a new etcd member list shows no learner.
+    /// Whether Muster must check etcd for a leftover learner before it releases this lock. Set if
+    /// the holder's join ended before its etcd member became a voter.
     pub etcd_check_requested: bool,
-    /// The sequence number of Muster's latest event at the time when `etcd_check_requested` was
-    /// set. An etcd member list that was requested before that event is too old to justify
-    /// releasing the lock.
+    /// The sequence number of the latest event when `etcd_check_requested` was set. It serves as a
+    /// logical timestamp: only etcd member lists fetched after it are used to release the lock.
     pub evidence_after: u64,
-    /// Whether the holder's machine was reset or its node was removed. If so, Muster may remove an
-    /// etcd member that the holder added but never started.
+    /// Whether the lock holder was reset or removed. If so, Muster may remove its unstarted etcd
+    /// learner.
     pub abandoned: bool,
     /// The addresses on which the holder's etcd would listen. They are copied here when the lock is
     /// granted, because the holder's node record may be removed later.
@@ -86,14 +85,14 @@ pub struct Cluster {
     /// The cluster's encrypted private keys, by kubeadm file name. If `ca.key` is absent, the
     /// cluster uses an external CA.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// The 32-byte key with which kubeadm encrypts the `kubeadm-certs` Secret for joining control
-    /// planes (`--certificate-key`). Stored encrypted.
+    /// The 32-byte key with which kubeadm encrypts the `kubeadm-certs` Secret for joining
+    /// control-plane nodes (`--certificate-key`). Stored encrypted.
     pub certificate_key: SealedSecret,
-    /// When `kubeadm-certs` was last uploaded with the current certificate key, in Unix
-    /// milliseconds. 0 if the Secret was not uploaded with that key, or is due to be deleted.
+    /// When the `kubeadm-certs` Secret was last uploaded, in Unix milliseconds. 0 if it has not
+    /// been uploaded since kubeadm's certificate key changed, or is about to be deleted.
     pub certificates_uploaded_ms: u64,
-    /// Whether the leader must still delete the `kubeadm-certs` Secret, which no joining control
-    /// plane needs any more.
+    /// Whether the leader must still delete the `kubeadm-certs` Secret, which no joining
+    /// control-plane node needs any more.
     pub certificates_ending: bool,
     /// The bootstrap token that was generated with the cluster. `kubeadm init` creates the token's
     /// Secret.
@@ -114,7 +113,8 @@ pub struct Cluster {
     pub requests_told: Option<CsrEventCounter>,
     /// The API credentials of a cluster that was imported with a kubeconfig.
     pub credentials: Option<Credentials>,
-    /// The reason why no control plane can be added. Empty if control planes can be added.
+    /// The reason why no control-plane node can be added. Empty if control-plane nodes can be
+    /// added.
     pub workers_only: String,
     /// The objects that Muster applies to the cluster. Read them with [`Cluster::manifests`].
     #[serde(default, skip_serializing_if = "crate::is_default")]
@@ -137,7 +137,7 @@ pub struct Cluster {
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub snapshots: Snapshots,
     /// The certificate renewals that were requested or started and have not succeeded yet, by
-    /// control plane.
+    /// control-plane node.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub renewals: BTreeMap<NodeId, Renewal>,
 }
@@ -152,9 +152,8 @@ pub struct CsrEventCounter {
     pub count: u32,
 }
 
-/// A certificate renewal that a control plane must still complete. It is tracked separately from
-/// expiry dates, because an interrupted renewal may have written new certificates while components
-/// still use the old ones.
+/// A pending certificate renewal of a control-plane node. Expiry dates alone cannot show that a
+/// renewal is complete, because components may still be using the old certificates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Renewal {
@@ -162,7 +161,7 @@ pub struct Renewal {
     /// cluster is paused.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub requested: bool,
-    /// The time until which the renewal may run while other control planes are down, in Unix
+    /// The time until which the renewal may run while other control-plane nodes are down, in Unix
     /// milliseconds.
     pub forced_until_ms: u64,
     /// The number of consecutive failures.
@@ -194,9 +193,8 @@ impl Cluster {
         now_ms.saturating_sub(self.certificates_uploaded_ms) < crate::limits::CERTIFICATES_FRESH_MS
     }
 
-    /// Checks whether Muster has disabled the cluster's built-in approval of kubelet certificate
-    /// renewals. If so, kubelet certificates are renewed only while Muster is there to approve the
-    /// CSRs.
+    /// Checks whether kubelet certificate renewals depend on Muster to approve their CSRs, because
+    /// Kubernetes' automatic approval is disabled.
     pub fn needs_muster_for_renewals(&self) -> bool {
         self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_handled_by_muster()
     }

@@ -16,9 +16,9 @@ use crate::{
     nodes::commands::detach,
 };
 
-/// The periodic cleanup command, which removes expired records. It also re-admits a re-enrolled
-/// machine in place of its former node, once that node has been disconnected long enough. Uses the
-/// command's timestamp, so that all replicas agree.
+/// The periodic cleanup command. It removes expired records, and approves re-enrolled machines
+/// whose former nodes have been disconnected long enough. Expiry is based on the command's
+/// timestamp, so that all replicas agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sweep {}
@@ -137,9 +137,8 @@ fn is_stale_server_request(server: &ServerRecord, now_ms: u64) -> bool {
     server.approval_status == ServerStatus::Pending && now_ms.saturating_sub(server.seen_ms) >= limits::PENDING_TTL_MS
 }
 
-/// Checks whether a bootstrap token has expired, in which case Kubernetes' token cleaner deletes
-/// its Secret within a second. A token's lifetime starts when its Secret is created, so a token
-/// without a Secret has not expired.
+/// Checks whether a bootstrap token has expired. A token does not expire before its Secret has been
+/// created.
 fn has_token_expired(token: &BootstrapToken, now_ms: u64) -> bool {
     match token.state {
         BootstrapTokenState::Present | BootstrapTokenState::Ending => {

@@ -130,8 +130,8 @@ impl State {
         }
     }
 
-    /// Returns the node name that the requester's join command is bound to, if any. The caller must
-    /// then check whether that Node is Ready before evaluating the CSR.
+    /// Returns the node name for which the CSR's bootstrap token was issued, if the token belongs
+    /// to a join command for a specific name.
     #[must_use]
     pub fn join_command_node_name(&self, cluster: &ClusterId, claim: &CsrClaim) -> Option<&NodeName> {
         let token = self.bootstrap_tokens.get(&TokenId(claim.user.strip_prefix(TOKEN_USER)?.to_owned()))?;
@@ -139,8 +139,7 @@ impl State {
     }
 
     /// Evaluates a CSR that renews a kubelet's client certificate. A kubelet may request only its
-    /// own name. A removed node may not renew. A kubelet that joined manually and is unknown to
-    /// Muster may renew, because that gives it no new access.
+    /// own name, even if Muster does not manage its node. Removed nodes may not renew.
     fn judge_renewal(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let decision = if node.is_some_and(|node| node.locked.is_some()) {
@@ -186,8 +185,8 @@ fn bootstrap_request_mismatch(claim: &CsrClaim, cluster: &Cluster, (role, name):
     client_request_mismatch(claim, name.as_str(), &["system:bootstrappers", &group])
 }
 
-/// Returns how the CSR differs from a request for the node's kubelet client certificate by a member
-/// of `groups`, or `None` if it matches.
+/// Checks that the CSR is a valid kubelet client certificate request for node `name`, from a user
+/// in `groups`. Returns the first mismatch, or `None` if there is none.
 fn client_request_mismatch(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<Message> {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
         return Some(msg::csr_unreadable());

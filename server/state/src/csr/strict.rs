@@ -60,8 +60,8 @@ impl Request<'_> {
         }
     }
 
-    /// Returns the decision `approved`, or a decision to wait if the cluster uses strict CSR
-    /// approval and the approval delay is not over.
+    /// Returns `approved` unchanged if the CSR can be approved now. Returns a decision to wait if
+    /// strict CSR approval still delays it.
     pub(super) fn approve_or_hold(&self, cluster: &Cluster, approved: Judgement) -> Judgement {
         let hold = self.next_state(cluster.spec.csr_approval() == CsrApproval::Strict);
         let why = match hold {
@@ -94,7 +94,8 @@ impl Request<'_> {
         self.seen.is_some_and(|seen| self.now_ms >= seen.at_ms.saturating_add(limits::CSR_GRACE_PERIOD_MS))
     }
 
-    /// Checks whether the token has expired from the caches of all API servers.
+    /// Checks whether the CSR's deleted bootstrap token has expired from the authentication caches
+    /// of all API servers.
     fn token_is_forgotten(&self) -> bool {
         self.token.forgotten_at_ms().is_some_and(|at_ms| self.now_ms >= at_ms)
     }
@@ -115,8 +116,8 @@ pub enum NextAction {
 }
 
 impl State {
-    /// Returns the action to take on a CSR at `now_ms`. This is advisory: the command that follows
-    /// makes the decision, using its own timestamp.
+    /// Returns the action to take on a CSR at `now_ms`. The result is only a hint:
+    /// [`crate::command::DecideCsr`] makes the final decision.
     #[must_use]
     pub fn next_csr_action(&self, cluster: &ClusterId, uid: &str, claim: &CsrClaim, now_ms: u64) -> NextAction {
         self.next_action_at(cluster, uid, claim, now_ms.max(self.now_ms))
@@ -178,8 +179,8 @@ impl State {
 }
 
 impl BootstrapToken {
-    /// Returns the time from which no API server accepts the token, in Unix milliseconds. Returns
-    /// `None` while its Secret may still exist.
+    /// Returns the time from which no API server accepts this bootstrap token, in Unix
+    /// milliseconds. Returns `None` while the token's Secret may still exist.
     #[must_use]
     pub fn forgotten_at_ms(&self) -> Option<u64> {
         let is_gone = self.state == BootstrapTokenState::Deleted && self.deleted_ms != 0;

@@ -10,9 +10,8 @@ use crate::{
     state::Context,
 };
 
-/// Creates an agent task that reapplies Muster's settings on a machine, after an upgrade or a
-/// certificate renewal may have reverted them. Replies with the job number. The task cannot be
-/// reassigned to another machine.
+/// Creates a job that reapplies Muster's settings on a node, after an upgrade or a certificate
+/// renewal may have reverted them. Replies with the job number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReconcileMachine {

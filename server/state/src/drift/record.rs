@@ -14,7 +14,8 @@ pub struct DriftCheck {
 }
 
 impl DriftCheck {
-    /// Checks whether a change has occurred since the last successful check started.
+    /// Checks whether a new drift check is needed, because something changed after the last
+    /// successful one started.
     pub fn is_outdated(&self) -> bool {
         self.changed_ms != 0 && self.changed_ms >= self.checked_ms
     }
@@ -25,13 +26,13 @@ impl DriftCheck {
 #[serde(deny_unknown_fields)]
 pub struct ClusterDrift {
     /// The timestamps of the drift check for role bindings and add-ons. The check is triggered when
-    /// a control plane reports a new version.
+    /// a control-plane node reports a new version.
     pub settings: DriftCheck,
     /// When one of the cluster's API servers last reported a new version, in Unix milliseconds. 0
     /// means never.
     pub upgraded_ms: u64,
-    /// Whether Muster changed the spec's Kubernetes version to match the control planes. If so, a
-    /// user's cluster file may still have the old version.
+    /// Whether Muster changed the spec's Kubernetes version to match the control-plane nodes. If
+    /// so, a user's cluster file may still have the old version.
     pub has_followed: bool,
 }
 

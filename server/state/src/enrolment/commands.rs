@@ -254,8 +254,8 @@ impl RenewEnrolmentToken {
 
 /// Registers a new identity key for a node, and replies with the key's generation number.
 ///
-/// If a different new key is already registered, two machines must hold the current key. The node
-/// is then locked (quarantined), and the reply is 0.
+/// If a renewal with a different key is already pending, the node is locked (quarantined) as a
+/// suspected clone, and the reply is 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewIdentity {
@@ -270,8 +270,7 @@ pub struct RenewIdentity {
     /// The PKCS#10 request for the new key, as DER.
     pub csr: Bytes,
     /// The machine's device key (a key in its TPM or firmware), if it signed the new identity key.
-    /// A key in firmware is first registered by this command, because the agent creates it only
-    /// after enrolment, when it knows the node's pool.
+    /// This is also how a node first registers a device key that is stored in firmware.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub device_key: Option<VerifiedDeviceKey>,
 }

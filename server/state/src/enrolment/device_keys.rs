@@ -22,8 +22,9 @@ pub enum DeviceKeyOutcome {
     /// The pending machine is not approved automatically, because its device key is stored in
     /// firmware and the pool no longer allows such keys.
     NotAllowed,
-    /// Muster cannot tell whether the node is still running: its agent exited after the join, and
-    /// the cluster's API is unreachable.
+    /// The pending machine is not approved automatically, because Muster cannot tell whether the
+    /// existing node is still running. That node's agent exited after its join, and the cluster's
+    /// API is unreachable.
     NobodyToAsk,
 }
 
@@ -38,14 +39,14 @@ impl State {
         self.pool_of_worker(node).is_some_and(|pool| pool.firmware_keys || !key.in_firmware)
     }
 
-    /// Returns the node's device key if it is trusted: it was not copied, and the pool allows its
-    /// kind.
+    /// Returns the node's device key (a key in a TPM or firmware). Returns `None` if the key was
+    /// seen on another machine, or if the node's pool does not allow that kind of key.
     pub fn device_key_of(&self, node: &Node) -> Option<Digest> {
         let device = node.identity.device_key.filter(|it| !it.copied && self.allows(node, it.proved))?;
         Some(device.proved.key)
     }
 
-    /// Checks whether a node's machine should create a device key in its firmware if it has no TPM.
+    /// Checks whether a node without a TPM should create a device key in its firmware instead.
     pub fn wants_firmware_key(&self, node: &Node) -> bool {
         node.identity.device_key.is_none()
             && node.facts.ephemeral_state
@@ -66,7 +67,8 @@ impl State {
         self.with_device_key(key).filter(|node| node.pending_from().is_some())
     }
 
-    /// Returns the worker that has this device key, if the key is trusted and the hardware matches.
+    /// Returns the worker whose device key (a key in a TPM or firmware) is `key`. Returns `None` if
+    /// the key is no longer trusted, or if `facts` describes different hardware.
     pub fn worker_of(&self, key: &Digest, facts: &Facts) -> Option<&Node> {
         let node = self.holder_of(key).filter(|node| self.device_key_of(node).is_some())?;
         other_hardware(&node.facts, facts).is_none().then_some(node)
@@ -121,9 +123,9 @@ impl State {
         self.device_key_of(node).is_some_and(|key| proved != Some(key))
     }
 
-    /// Checks that `proved`, the device key that signed a certificate request, is the node's
-    /// registered device key, if the node has one. The check applies even if that key is marked as
-    /// copied, because an attacker who stole only the node's identity key can cause that mark.
+    /// Checks that a CSR was signed with the node's device key (a key in a TPM or firmware), if the
+    /// node has one. `proved` is the device key that signed the CSR. The signature is required even
+    /// if the node's device key is marked as copied.
     pub(crate) fn check_device_key(&self, node: &Node, proved: Option<VerifiedDeviceKey>) -> Result<(), Refusal> {
         let bound = node.identity.device_key.map(|it| it.proved).filter(|bound| self.allows(node, *bound));
         if bound.is_none_or(|bound| proved.is_some_and(|proved| proved.key == bound.key)) {
@@ -155,8 +157,9 @@ impl State {
         }
     }
 
-    /// Marks a node's device key as copied if a pending machine has the same key. Call this after
-    /// the node's agent has responded, which shows that they are two machines.
+    /// Marks a node's device key as copied if a pending machine has the same key. Call this only
+    /// after the node's agent has responded, which proves that the pending machine is a different
+    /// one.
     pub(crate) fn detect_pending_clone(&mut self, id: &NodeId) {
         let Some(device) = self.nodes.get(id).and_then(|node| node.identity.device_key) else { return };
         // A pending entry that is being probed may be this same machine before its last boot.

@@ -105,9 +105,11 @@ pub(crate) fn are_alike(one: &Facts, other: &Facts) -> bool {
 }
 
 impl State {
-    /// Returns each node that shares a hardware identifier with `facts`, and the kind of that
-    /// identifier, ordered by node ID. An identifier that several nodes have is ignored, unless one
-    /// of them was restored from a backup and the machine reports that it was that node.
+    /// Returns the nodes that share a hardware identifier with `facts`, ordered by ID, each with
+    /// the kind of identifier.
+    ///
+    /// Identifiers that several nodes have are ignored. As an exception, they still match a node
+    /// restored from a backup if `facts.was_node` names that node.
     pub(crate) fn hardware_matches(&self, facts: &Facts) -> Vec<(IdentifierKind, &Node)> {
         let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.has_verified_key());
         let mut found = BTreeMap::new();
@@ -131,9 +133,9 @@ impl State {
         ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !are_two_machines(&node.facts, facts))
     }
 
-    /// Returns the existing node that shares a hardware identifier with the pending `machine`, or
-    /// else a node restored from a backup that has the name suggested for it. Returns `None` if
-    /// there is none or the machine is not pending.
+    /// Returns the existing node that shares a hardware identifier with the pending `machine`. If
+    /// there is none, falls back to a node that was restored from a backup and has the machine's
+    /// suggested name. Returns `None` if the machine is not pending.
     pub fn hardware_match_of(&self, machine: &Node) -> Option<HardwareMatch<'_>> {
         let ApprovalStatus::Pending { suggested, .. } = &machine.approval_status else { return None };
         let duplicates = self.hardware_matches(&machine.facts);
@@ -159,9 +161,8 @@ impl State {
         Some(HardwareMatch { node, what, likeness })
     }
 
-    /// Checks whether the node is a joined worker whose Node is Ready in a cluster whose API is
-    /// currently reachable. Control planes are excluded, because their etcd membership already
-    /// prevents their replacement.
+    /// Checks whether the node is a joined worker whose Node object is Ready. Returns `false` for
+    /// control-plane nodes, and while the cluster's API is unreachable.
     pub(crate) fn is_ready_in_cluster(&self, node: &Node) -> bool {
         let link = node.placement().and_then(|place| self.clusters.get(&place.cluster)?.link.as_ref());
         let seen = node.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
@@ -169,9 +170,9 @@ impl State {
         is_ready && !node.is_control_plane() && link.is_some_and(|link| link.condition == LinkCondition::Connected)
     }
 
-    /// Checks whether `machine` and `node` are the same hardware: all their identifiers are equal,
-    /// or more kinds of identifier (UUID, serial number, MAC address) match than differ. An
-    /// identifier that a third machine also has does not count as a match.
+    /// Checks whether `machine` and `node` are the same hardware, by comparing their UUIDs, serial
+    /// numbers and MAC addresses. All must be equal, or more of them must match than differ. A
+    /// value that a third machine also reports does not count as a match.
     fn identifies(&self, machine: &Node, node: &Node) -> bool {
         let (own, known) = (hardware_ids(&machine.facts), hardware_ids(&node.facts));
         let is_theirs =
@@ -182,18 +183,17 @@ impl State {
         own == known || kinds(&mut own.intersection(&known).filter(is_theirs)).len() > different
     }
 
-    /// Returns the worker that a pending machine was before it lost its keys, as a diskless machine
-    /// does at each reboot. If approved, the machine would resume as that worker.
+    /// Returns the existing worker that a pending machine appears to be, for example after a
+    /// diskless machine has rebooted and lost its keys.
     ///
-    /// Never returns a control plane, whose etcd member needs a user's attention, or a node whose
-    /// device key the machine lacks.
+    /// Never returns a control-plane node, or a node whose device key the machine lacks.
     pub fn previous_name(&self, machine: &Node) -> Option<&Node> {
         let HardwareMatch { node, likeness, .. } = self.hardware_match_of(machine)?;
         (likeness == Likeness::Same && node.may_return() && !self.lacks_device_key(machine, node)).then_some(node)
     }
 
-    /// Returns a warning, with the fix, if the node has the same machine-id as another. This blocks
-    /// nothing, because Kubernetes does not need the ID to be unique.
+    /// Returns a warning if another node has the same `/etc/machine-id`. A duplicate machine-id
+    /// does not block the join.
     pub fn shared_machine_id(&self, node: &Node) -> Option<Message> {
         let all = self.index.with_machine_id(&node.facts.machine_id).filter_map(|id| self.nodes.get(id));
         let other = all.filter(|other| other.has_verified_key()).find(|other| other.id != node.id)?;

@@ -1,9 +1,9 @@
 //! Derives node names from the unverified facts that a machine reports
 //! (docs/provisioning/node-names.md).
 //!
-//! A machine with a node's name gets access to that node's Secrets and volumes. A derived name is
-//! therefore assigned without a user's approval only if the pool has a `names:` pattern and the
-//! name is known never to have belonged to another node.
+//! A machine with a node's name gets access to that node's Secrets and volumes. A derived name
+//! therefore needs a user's approval, unless the pool has a `names:` pattern and no other node has
+//! ever had that name.
 
 use muster_cluster::naming::{HOSTNAME, NAME_MAX, NameError, NamePattern, Source};
 

@@ -1,10 +1,8 @@
-//! Bounds the cost of the approval queue by removing unreachable machines and rate-limiting events
-//! about pending machines.
+//! Limits the size of the approval queue and the rate of events about pending machines.
 //!
-//! A probe checks whether a machine is still alive. The probe is recorded in the state and sent by
-//! the server that the machine is connected to. The machine answers by resending its connect
-//! message or its enrolment request. If a connected node does not answer, its server closes the
-//! stream. [`crate::command::Sweep`] handles all other unanswered probes.
+//! Liveness probes find the machines that can be dropped from the queue. A probe is recorded in the
+//! state, and sent by the server that the machine is connected to. [`crate::command::Sweep`] cleans
+//! up after unanswered probes.
 
 use std::cmp::Reverse;
 
@@ -52,7 +50,7 @@ impl State {
     }
 
     /// Sends liveness probes to the nodes and pending machines that share a new machine's hardware
-    /// identifiers, to find out whether it is one of them after a reboot.
+    /// identifiers. If one does not answer, the new machine may be that machine after a reboot.
     pub(crate) fn probe_duplicates(&mut self, id: &NodeId) {
         let Some(machine) = self.nodes.get(id) else { return };
         let is_same = |other: &Node| super::duplicate_hardware::same_hardware_ids(&other.facts, &machine.facts);

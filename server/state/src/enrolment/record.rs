@@ -187,11 +187,12 @@ pub struct BootstrapToken {
     /// The token's new expiry while a renewal is being written to its Secret, in Unix milliseconds,
     /// or 0 if there is no renewal. It becomes `expires_ms` once the write succeeds.
     pub renewal_ms: u64,
-    /// For a join command that is bound to a node name: the CSRs made with the token, oldest first.
+    /// The CSRs that were submitted with this token, oldest first. Recorded only if the token
+    /// belongs to a join command for a specific node name.
     pub requests: Vec<CsrRecord>,
-    /// The number of kubelet client certificates that Muster has issued without a CSR, in the join
-    /// attempt that uses this token. `None` if the kubelet submits a CSR instead. If set, every CSR
-    /// made with the token is denied.
+    /// The number of kubelet client certificates that Muster has issued directly to this token's
+    /// node, or `None` if the kubelet uses TLS bootstrapping. If set, every CSR submitted with this
+    /// token is denied.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub kubelet_certificates: Option<u32>,
 }

@@ -82,9 +82,9 @@ impl State {
         }
     }
 
-    /// Returns the removed node whose removal can be undone for this pending machine, so that the
-    /// machine need not join again. The machine must still have that node's keys and agent state,
-    /// and the node's pool and name must still be available.
+    /// Returns the record of the removed node that this pending machine used to be, if the removal
+    /// can be undone. The machine must still have that node's keys and agent state, and the node's
+    /// pool and name must still be available.
     pub fn undoable(&self, machine: &Node) -> Option<&Node> {
         machine.pending_from()?;
         let was = self.removed_nodes.get(&machine.facts.was_node.as_str().into())?.record.as_deref()?;
@@ -95,8 +95,8 @@ impl State {
         (is_free && has_keys).then_some(was)
     }
 
-    /// Checks whether the node is the only joined control plane of a cluster that Muster created,
-    /// and so holds the only copy of etcd's data.
+    /// Checks whether the node is the only joined control-plane node of a cluster that Muster
+    /// created, and so holds the only copy of etcd's data.
     pub fn is_only_control_plane(&self, node: &Node) -> bool {
         let runs_api = |node: &Node| node.steps.iter().any(|it| it.kind.ends_join() && it.state == JobState::Done);
         let Some(place) = node.placement().filter(|_| node.is_control_plane() && runs_api(node)) else { return false };

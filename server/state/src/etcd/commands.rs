@@ -12,9 +12,9 @@ use crate::{
     state::Context,
 };
 
-/// Schedules the automatic removal of an etcd learner that a failed join left behind. The learner
-/// must never have started, and must have the address of the `etcd-join` lock's holder. That holder
-/// must have been reset or removed. Only a user can remove any other member.
+/// Schedules the automatic removal of an unstarted etcd learner that a failed join left behind. The
+/// learner must have an address of the node that holds the `etcd-join` lock, and that node must
+/// have been reset or removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DropEtcdLearner {
@@ -46,8 +46,7 @@ impl DropEtcdLearner {
 }
 
 /// Records that an etcd member could not be removed, because etcd rejected the request or was
-/// unreachable. The removal must then be requested again. A successful removal needs no command,
-/// because the next member list shows it.
+/// unreachable. The removal must then be requested again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndEtcdRemoval {

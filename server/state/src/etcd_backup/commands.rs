@@ -13,14 +13,14 @@ use crate::{
     state::Context,
 };
 
-/// Requests an etcd snapshot from a control plane. An earlier request that is no longer in progress
-/// counts as failed.
+/// Requests an etcd snapshot from a control-plane node. If an earlier snapshot was requested but
+/// never arrived, it is recorded as failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BeginSnapshot {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The control plane that takes the snapshot.
+    /// The control-plane node that takes the snapshot.
     pub node: NodeId,
     /// A new key pair that is used only for this snapshot.
     pub key: SnapshotKey,
@@ -62,9 +62,9 @@ impl BeginSnapshot {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSnapshot {
-    /// The control plane that took the snapshot.
+    /// The control-plane node that took the snapshot.
     pub node: NodeId,
-    /// The ID of the snapshot's key.
+    /// The snapshot's ID, which is its public encryption key in hex.
     pub id: String,
     /// The size, checksum and etcd revision of the snapshot.
     pub content: SnapshotContent,
@@ -96,7 +96,7 @@ impl RecordSnapshot {
 pub struct RecordSnapshotCopies {
     /// The ID of the server.
     pub server: u64,
-    /// Whether the server has a copy, by the ID of the snapshot's key. Unknown IDs are ignored.
+    /// Whether the server has a copy of each snapshot, by snapshot key ID. Unknown IDs are ignored.
     pub copies: BTreeMap<String, bool>,
 }
 

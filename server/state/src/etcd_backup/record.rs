@@ -14,7 +14,7 @@ use crate::{Digest, NodeName, message::Message};
 pub struct Snapshots {
     /// The retained snapshots, oldest first.
     pub kept: Vec<Snapshot>,
-    /// The key of the snapshot that was requested and has neither arrived nor failed yet.
+    /// The encryption key pair of the etcd snapshot that is in progress, if any.
     pub pending: Option<SnapshotKey>,
     /// When a snapshot was last requested, or 0 if never.
     pub asked_ms: u64,
@@ -24,7 +24,7 @@ pub struct Snapshots {
     pub problem: Message,
 }
 
-/// The key pair of one snapshot.
+/// The key pair that encrypts one etcd snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SnapshotKey {
@@ -45,7 +45,7 @@ pub struct Snapshot {
     /// When the snapshot was requested, in Unix milliseconds. It contains everything that was
     /// written before that.
     pub taken_ms: u64,
-    /// The control plane that took the snapshot.
+    /// The control-plane node that took the snapshot.
     pub node: NodeName,
     /// The snapshot's size, checksum and etcd revision.
     pub content: SnapshotContent,
@@ -54,7 +54,7 @@ pub struct Snapshot {
     pub servers: BTreeSet<u64>,
 }
 
-/// The snapshot metadata that a control plane has sent and signed.
+/// The snapshot metadata that a control-plane node has sent and signed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SnapshotContent {
@@ -66,8 +66,8 @@ pub struct SnapshotContent {
     pub revision: u64,
     /// Whether the snapshot is a fake one from a simulated machine.
     pub simulated: bool,
-    /// The names of the PKI files, such as `ca.crt`, for which Muster stores a different key than
-    /// the control plane uses. An exported snapshot comes with Muster's versions of these files.
+    /// The names of the PKI files, such as `ca.crt`, whose keys differ between Muster and the node
+    /// that took the snapshot. A snapshot export contains Muster's copies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale_pki: Vec<String>,
 }

@@ -166,13 +166,11 @@ impl FinishCaRotation {
 }
 
 /// The precision, in milliseconds, with which Muster records how far the latest command timestamp
-/// is ahead of the servers' clock. It is coarse because each update is a log entry. The difference
-/// shrinks by this much every 2 minutes.
+/// is ahead of the servers' clock. It is coarse because each update adds a Raft log entry.
 const PRECISION_MS: u64 = 60_000;
 
-/// Records how far the state's time (its latest command timestamp) is ahead of the servers' clock.
-/// If the difference has grown, the clock went backwards, and all clusters are paused until it
-/// catches up.
+/// Records how far the latest command timestamp is ahead of the Muster servers' clock. An increase
+/// means that the clock moved backwards, so all clusters are paused until it catches up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordClock {
@@ -182,9 +180,9 @@ pub struct RecordClock {
 }
 
 impl RecordClock {
-    /// Returns a `RecordClock` command if the state does not yet record how far `now_ms` (the
-    /// latest command timestamp) is ahead of `clock_ms` (the servers' clock), to within
-    /// `PRECISION_MS`. Both are in Unix milliseconds.
+    /// Returns a `RecordClock` command if the gap between `now_ms` (the latest command timestamp)
+    /// and `clock_ms` (the servers' clock) differs from the recorded gap by at least
+    /// `PRECISION_MS`. Both times are in Unix milliseconds.
     pub fn due(state: &State, now_ms: u64, clock_ms: u64) -> Option<Self> {
         let lead_ms = Some(now_ms.saturating_sub(clock_ms)).filter(|lead| *lead >= PRECISION_MS).unwrap_or(0);
         (lead_ms.abs_diff(state.clock_lead_ms) >= PRECISION_MS).then_some(Self { lead_ms })
@@ -205,23 +203,22 @@ impl RecordClock {
     }
 }
 
-/// Records that the servers' data was rolled back. The proof is a Raft log position that the
-/// servers once sent to a machine, but that is no longer in their log. The server that submits this
-/// command has verified the position.
+/// Records that the Muster servers' data was rolled back, because a node presented a Raft log
+/// position that the log no longer contains. The caller must have verified that the servers issued
+/// this position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordLostEntries {
     /// The node that presented the Raft log position.
     pub node: NodeId,
-    /// When the servers sent the Raft log position to the node, in Unix milliseconds. It is a
-    /// command timestamp, not a reading of the servers' clock.
+    /// The command timestamp at which the Muster servers sent their Raft log position to the node,
+    /// in Unix milliseconds.
     pub issued_ms: u64,
 }
 
 impl RecordLostEntries {
-    /// Checks whether the lost Raft log entries reveal a rollback of the servers' data that is not
-    /// recorded yet. An already recorded rollback is ignored, so that it does not pause clusters
-    /// that a user has resumed.
+    /// Checks whether this command reports a rollback of the Muster servers' data that is not
+    /// recorded yet.
     pub fn is_new(&self, state: &State) -> bool {
         state.rollback.as_ref().is_none_or(|rollback| self.issued_ms > rollback.proved_ms)
     }
@@ -235,16 +232,16 @@ impl RecordLostEntries {
     }
 }
 
-/// How long a rollback warning is shown, in milliseconds. The warning stays longer while a machine
-/// that revealed the rollback is pending approval.
+/// How long users are warned after a rollback of the Muster servers' data, in milliseconds. The
+/// warning stays longer while a machine that revealed the rollback is pending approval.
 const WARNING_SHOWN_MS: u64 = 24 * 3600 * 1000;
 
-/// Records that the servers' data was rolled back. The proof is a machine's certificate that this
-/// fleet issued but has no record of. The server that submits this command has verified the
-/// certificate, and that the machine holds its key.
+/// Records that the Muster servers' data was rolled back, because a machine presented a certificate
+/// that they issued but have no record of. The caller must have verified the certificate, and that
+/// the machine holds its key.
 ///
-/// If the node is on record with older keys, a user must approve its machine again, as after a
-/// restore. The node then resumes without a new join.
+/// If the machine's node record has older keys, a user must approve the machine again. It need not
+/// rejoin its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordRollback {
@@ -257,9 +254,9 @@ pub struct RecordRollback {
 }
 
 impl RecordRollback {
-    /// Checks whether the certificate is new proof that the servers' data was rolled back. It must
-    /// expire later than all recorded certificates of its node and of removed nodes, which shows
-    /// that the record of issuing it was lost.
+    /// Checks whether the presented certificate is new proof that the Muster servers' data was
+    /// rolled back. It must expire later than every certificate recorded for its node or for any
+    /// removed node.
     pub fn is_proof(&self, state: &State) -> bool {
         let own_ms = state.nodes.get(&self.node).map_or(0, |node| node.identity.certified_until_ms());
         self.not_after_ms > own_ms.max(state.left_certified_until_ms)
@@ -341,9 +338,8 @@ impl ReleaseBackup {
     }
 }
 
-/// Replaces a server's own copies of the data keys, which only that server can decrypt. This
-/// prepares for a change of the server's seal: the new copies are encrypted to the server's public
-/// key (`sealing_key`), so they do not depend on the seal.
+/// Replaces a server's stored copies of the data keys with copies encrypted to its public key
+/// (`sealing_key`). The new copies stay readable when the server changes its seal key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceDataKeyCopies {
@@ -375,8 +371,8 @@ impl ReplaceDataKeyCopies {
     }
 }
 
-/// Replaces old ciphertexts with the same secrets encrypted under the current data key. A secret
-/// that has changed since it was decrypted is skipped. Replies with the number replaced.
+/// Replaces stored secrets with copies that are encrypted with the current data key. Skips secrets
+/// that changed after the caller read them. Replies with the number replaced.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ResealSecrets {
@@ -390,7 +386,7 @@ pub struct ResealSecrets {
 pub struct Resealed {
     /// The name of the secret.
     pub name: SecretName,
-    /// The SHA-256 of the ciphertext that was decrypted.
+    /// The SHA-256 of the secret's old ciphertext, used to detect a concurrent change.
     pub seen: Digest,
     /// The same secret at the same revision, under the current data key.
     pub secret: SealedSecret,

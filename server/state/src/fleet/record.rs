@@ -59,7 +59,7 @@ pub struct PreviousCas {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rollback {
-    /// When the rollback was last proved, in Unix milliseconds.
+    /// When a machine last presented evidence of the rollback, in Unix milliseconds.
     pub proved_ms: u64,
     /// The keys of the machines that revealed the rollback. The fleet issued certificates for these
     /// keys but has no record of doing so.

@@ -1,9 +1,8 @@
-//! Converts a state from a backup into the state of a new fleet with a new ID. The conversion is
-//! pure: the caller supplies keys, certificates and sealing.
+//! Converts a backup into the state of a new fleet with a new ID. The caller supplies the new keys
+//! and certificates.
 //!
-//! A backup lacks everything that happened after it was taken, such as token uses, node locks and
-//! user revocations. Records that grant access are therefore not trusted, and only those that deny
-//! access are kept.
+//! A backup may be missing later revocations, so its tokens and node keys are no longer trusted.
+//! Records that deny access are kept.
 
 use std::collections::BTreeMap;
 
@@ -119,8 +118,8 @@ impl State {
         Ok(self)
     }
 
-    /// Revokes the tokens that were live when the backup was made, even if they have expired since:
-    /// an expired token could be renewed.
+    /// Revokes the tokens that were valid when the backup was made. This includes tokens that have
+    /// expired since, because they could otherwise be renewed.
     fn void_tokens(&mut self, alive_ms: u64) {
         let now_ms = self.now_ms;
         let live =
@@ -160,8 +159,8 @@ impl State {
     }
 }
 
-/// Returns the identity with all keys invalidated. The old keys are only remembered, so that an
-/// approver can see whether a machine still has one of them.
+/// Returns a copy of a node's identity with all keys invalidated. The old keys are kept only so
+/// that an approver can recognise the machine.
 pub(crate) fn invalidated_identity(identity: &Identity) -> Identity {
     let next = identity.next.as_ref().map(|next| next.key);
     Identity {

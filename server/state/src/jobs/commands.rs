@@ -51,9 +51,9 @@ impl CancelJob {
     }
 }
 
-/// Grants a free cluster lock to a node for one try at joining the cluster (a join attempt). The
-/// `init` lock is granted for the node's next attempt, and the `etcd-join` lock for its current
-/// one. The holder can be granted the lock again for a later attempt.
+/// Grants a free cluster lock to a node for one join attempt. The `init` lock is granted for the
+/// node's next attempt, and the `etcd-join` lock for its current one. A node that already holds the
+/// lock can be granted it again for a later attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GrantLock {
@@ -130,8 +130,8 @@ impl GrantLock {
     }
 }
 
-/// Returns the addresses on which the node's etcd would listen. They are stored in the lock in
-/// case the node is removed.
+/// Returns the addresses on which the node's etcd would listen. They are copied into the
+/// `etcd-join` lock, so that they stay known if the node is removed.
 fn etcd_addresses(state: &State, cluster: &ClusterId, node: &Node) -> Vec<String> {
     let addresses = state.clusters.get(cluster).map(|cluster| etcd::addresses(cluster, node)).unwrap_or_default();
     addresses.into_iter().take(limits::ETCD_ADDRESSES_MAX).collect()

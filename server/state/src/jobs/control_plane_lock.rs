@@ -1,9 +1,8 @@
-//! Ensures that jobs that may briefly stop a control plane run on only one control plane at a time.
-//! A job kind opts in by requiring [`LockKind::ControlPlane`].
+//! The control plane lock, which lets only one control-plane node at a time run a disruptive job. A
+//! job kind opts in by requiring [`LockKind::ControlPlane`].
 //!
-//! The lock has no record of its own: a node holds it while it has an unfinished job of such a
-//! kind. The lock is therefore released when that job ends or is cancelled, or when the node is
-//! quarantined (`LockNode`) or removed.
+//! The lock is not stored: a node holds it while it has an unfinished job of such a kind.
+//! Quarantining (`LockNode`) or removing the node also releases the lock.
 
 use std::fmt;
 
@@ -16,18 +15,18 @@ use crate::{
     record::{Cluster, ClusterLock, Job, JobKind, LockKind, Node},
 };
 
-/// The reason why a control plane cannot start an exclusive job (one that needs the control plane
-/// lock) now. Each variant holds the name of the node concerned.
+/// The reason why a control-plane node cannot start an exclusive job (one that needs the control
+/// plane lock) now. Each variant holds the name of the node concerned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Blocker {
-    /// A control plane is running a job that needs the control plane lock. This resolves without
-    /// intervention.
+    /// A control-plane node is running a job that needs the control plane lock. This resolves
+    /// without intervention.
     Busy(String, JobKind),
-    /// Another control plane is joining.
+    /// Another control-plane node is joining.
     Joining(String),
-    /// Another control plane is down, for the given reason.
+    /// Another control-plane node is down, for the given reason.
     Down(String, Message),
-    /// This control plane cannot run the job, for the given reason.
+    /// This control-plane node cannot run the job, for the given reason.
     Unable(String, Message),
 }
 
@@ -49,7 +48,7 @@ impl ToMessage for Blocker {
 }
 
 impl State {
-    /// Returns all nodes of a cluster that were approved as control planes.
+    /// Returns all nodes of a cluster that were approved as control-plane nodes.
     pub fn control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
         self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id))
     }
@@ -71,9 +70,9 @@ impl State {
         }
     }
 
-    /// Returns what blocks this control plane from starting a job that needs the control plane
-    /// lock, if anything. If `is_urgent` is set, other control planes block the job only while they
-    /// run such a job, join etcd or reboot, and not merely because they are down.
+    /// Returns what prevents this node from starting a job that needs the control plane lock, if
+    /// anything. If `is_urgent` is set, the job may start even while other control-plane nodes are
+    /// down.
     pub fn blocker(&self, node: &Node, kind: JobKind, is_urgent: bool) -> Option<Blocker> {
         let unable = |why| Some(Blocker::Unable(node.label(), why));
         let place = node.placement().filter(|_| node.is_control_plane());
@@ -118,9 +117,8 @@ impl State {
         of_nodes.or(joiner.map(Blocker::Joining)).or_else(|| self.unhealthy_etcd_member(cluster, node))
     }
 
-    /// Recomputes the status of the node's cluster, and of the nodes waiting to join etcd, if the
-    /// node is a control plane and this kind of job needs a lock. Call this after a job has started
-    /// or ended.
+    /// Recomputes the status of all nodes in a cluster after a job has started or ended on `node`.
+    /// Does nothing unless `node` is a control-plane node and the job needs a lock.
     pub(crate) fn refresh_if_exclusive(&mut self, kind: JobKind, node: &NodeId) {
         let node = self.nodes.get(node).filter(|node| node.is_control_plane());
         let place = node.and_then(Node::placement).filter(|_| kind.lock().is_some());
@@ -151,8 +149,8 @@ pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<Message> {
     (!node.job_kinds.contains(kind)).then(msg::agent_too_old)
 }
 
-/// Returns why a joined control plane counts as down, or `None` if it is up. A NotReady Node alone
-/// does not mean down, because static Pods run without a network plugin.
+/// Returns why a joined control-plane node counts as down, or `None` if it is up. A NotReady Node
+/// alone does not mean down, because static Pods run without a network plugin.
 pub(crate) fn why_down(node: &Node) -> Option<Message> {
     if node.locked.is_some() || !node.has_verified_key() {
         return Some(msg::locked_or_unverified());

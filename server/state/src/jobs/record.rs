@@ -29,8 +29,8 @@ pub enum JobInput {
 /// The lifecycle state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobState {
-    /// The agent has not reported that the job has started. A job that the leader planned stays in
-    /// this state until it ends, to save a Raft log entry.
+    /// The agent has not reported that the job has started. Background tasks, such as etcd
+    /// snapshots, never report their start, so they stay in this state until they end.
     Waiting,
     /// The agent has reported that the job has started.
     Running,
@@ -84,11 +84,13 @@ pub struct Job {
     /// The result that the machine reported, or the reason why the job was cancelled.
     #[serde(default, skip_serializing_if = "is_default")]
     pub evidence: Evidence,
-    /// For a job that the leader planned: the number of consecutive failures of equivalent jobs,
-    /// including this one. For a join step: its failures since the join began.
+    /// The number of failures. For a background task, this counts consecutive failures of
+    /// equivalent jobs, including this one. For a join step, it counts that step's failures since
+    /// the join began.
     #[serde(default, skip_serializing_if = "is_default")]
     pub failures: u32,
-    /// The fingerprint of the node key for which the job's secrets were disclosed, if they were.
+    /// The fingerprint of the identity key with which the node fetched this job's secrets. `None`
+    /// if it has not fetched them.
     pub released_to: Option<Digest>,
 }
 
@@ -209,8 +211,8 @@ impl Node {
     }
 }
 
-/// The input of a job that the leader planned, as opposed to a join step, a user-requested job or
-/// maintenance. Every task is idempotent.
+/// The input of a background job that the leader schedules on its own, such as an etcd snapshot.
+/// Every such job is idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Task {

@@ -19,8 +19,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Adopts an approved machine that already runs a control plane of its cluster, for example after a
-/// manual restore. The agent verifies this, and the node then counts as joined.
+/// Adopts an approved machine that already runs its cluster's control plane components, for example
+/// after a manual restore. The agent verifies this, and the node then counts as joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdoptNode {
@@ -108,9 +108,8 @@ impl AdvanceCertsSecret {
     }
 }
 
-/// Records a lifecycle step of bootstrap tokens in a cluster. The leader commits this before it
-/// creates a Secret, after it creates one, and after it deletes one. Tokens that have since moved
-/// to another state are skipped.
+/// Records progress in creating, renewing or deleting the Secrets of bootstrap tokens. Tokens whose
+/// state has changed in the meantime are skipped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdvanceTokens {
@@ -184,9 +183,8 @@ fn update_each(state: &mut State, tokens: &[TokenId], change: impl Fn(&mut Boots
     }
 }
 
-/// Records drift between a cluster's bootstrap token Secrets and Muster's records. Only new
-/// differences cause an event. A difference that is inconsistent with the token's current state is
-/// ignored.
+/// Records differences between a cluster's bootstrap token Secrets and Muster's token records.
+/// Emits an event for each new difference.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CompareTokens {
@@ -226,8 +224,8 @@ impl CompareTokens {
     }
 }
 
-/// Checks whether the observed difference between a bootstrap token's Secret and its record is
-/// consistent with the token's current state.
+/// Checks whether an observation of a bootstrap token's Secret (`differs`) is still relevant. For
+/// example, a missing Secret is irrelevant once the token has been revoked.
 fn is_possible(token: &BootstrapToken, differs: Option<TokenDifference>, now_ms: u64) -> bool {
     match differs {
         None => token.state == BootstrapTokenState::Present,
@@ -255,7 +253,8 @@ fn discard_unusable_token(state: &mut State, node: Option<&NodeId>, id: &TokenId
     }
 }
 
-/// The check name used for the finding that the server adds to an agent's preflight report.
+/// The name of the preflight check under which a Muster server reports the problems that it finds
+/// itself.
 pub(crate) const SERVER_CHECK: &str = "Server";
 
 /// Records whether a node's preflight report passes. No secret is sent to a node before it passes.
@@ -302,8 +301,8 @@ impl EvaluatePreflight {
     }
 }
 
-/// Replaces the finding that the server adds to an agent's preflight report with `problem`, or
-/// removes it if `problem` is empty. Returns `true` if no finding is fatal.
+/// Records `problem`, which a Muster server found, in a node's preflight findings. An empty
+/// `problem` clears the server's previous finding. Returns `true` if no finding is fatal.
 fn apply_server_finding(findings: &mut Vec<Finding>, problem: &str) -> bool {
     findings.retain(|finding| finding.check != SERVER_CHECK);
     let is_fit = !findings.iter().any(|finding| finding.fatal);
@@ -559,9 +558,8 @@ impl Release {
     }
 }
 
-/// Authorises and audits giving a user a join command with this token and, for control planes, the
-/// certificate key. A voter decrypts them only after this command is committed. Downloads of a
-/// discovery file with such a token are recorded in the same way.
+/// Authorises and audits giving a user a join command or a discovery file. A server decrypts the
+/// bootstrap token, and any kubeadm certificate key, only after this command is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseJoinCommand {
@@ -590,8 +588,8 @@ impl ReleaseJoinCommand {
 }
 
 /// Sets a new kubeadm certificate key, after which the leader deletes the `kubeadm-certs` Secret.
-/// Rejected while a control plane is joining with the current key, or a control plane join command
-/// is still valid.
+/// Rejected while a control-plane node is joining with the current key, or a control plane join
+/// command is still valid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceCertificateKey {

@@ -67,8 +67,9 @@ fn rule_of(cause: Cause) -> Rule {
     }
 }
 
-/// Returns the retry policy for a failure cause. `clean` means that the machine is in its original
-/// state. If it is not, the join is never retried automatically, because kubeadm is not idempotent.
+/// Returns the retry policy for a failure cause. `clean` means that the failed join left the
+/// machine unchanged. Otherwise the join is never retried automatically, because kubeadm is not
+/// idempotent.
 pub fn rule_for(cause: &str, clean: bool) -> Rule {
     // An unknown cause comes from an agent of another version.
     if clean { rule_of(cause.parse().unwrap_or(Cause::Unknown)) } else { Rule::StopAndAsk }

@@ -1,5 +1,5 @@
-//! Join windows: the periods in which a cluster's joining control planes may read `kubeadm-certs`
-//! under one certificate key.
+//! Decides when a cluster needs its `kubeadm-certs` Secret, and which bootstrap token Secrets to
+//! create or delete.
 
 use crate::{
     ClusterId, State, TokenId,
@@ -7,9 +7,9 @@ use crate::{
 };
 
 impl State {
-    /// Checks whether the cluster's `kubeadm-certs` Secret is needed now or soon: by a control
-    /// plane that is joining or about to (unless it receives its certificates directly), or by a
-    /// control plane join command.
+    /// Checks whether the cluster's `kubeadm-certs` Secret is needed. It is needed while a joining
+    /// control-plane node still has to download it, and while a join command for a control-plane
+    /// node is valid.
     #[must_use]
     pub fn is_join_window_open(&self, cluster: &ClusterId, now_ms: u64) -> bool {
         self.nodes_of(cluster).any(|node| self.reads_certificates(node))
@@ -27,9 +27,9 @@ impl State {
         })
     }
 
-    /// Returns the bootstrap tokens whose Secrets must be created, except the one that `kubeadm
-    /// init` creates. Tokens of control plane join commands are left out until the `kubeadm-certs`
-    /// Secret exists, because kubeadm reads that Secret as soon as its token works.
+    /// Returns the bootstrap tokens whose Secrets the leader must create now. Excludes the token
+    /// that `kubeadm init` creates. Tokens of join commands for control-plane nodes are excluded
+    /// until the `kubeadm-certs` Secret exists.
     pub fn tokens_to_create<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> impl Iterator<Item = &'a TokenId> {
         let minted = self.tokens_in(cluster, BootstrapTokenState::Minted);
         let may_be_known = move |token: &&BootstrapToken| {

@@ -99,7 +99,7 @@ impl ControlMaintenance {
     }
 }
 
-/// Sets the Kubernetes version in a cluster's spec to the version that its control planes run.
+/// Sets the Kubernetes version in a cluster's spec to the version that its control-plane nodes run.
 /// Nodes that failed preflight are evaluated again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -144,8 +144,8 @@ pub struct RecordDrain {
     pub cluster: ClusterId,
     /// The Nodes that were to be drained or uncordoned, from [`State::drain_round`].
     pub round: Drain,
-    /// When the drain round started, in Unix milliseconds. The result is ignored for nodes whose
-    /// current maintenance step began later.
+    /// When the leader started this pass of draining Nodes, in Unix milliseconds. Used to discard
+    /// outdated results.
     pub started_ms: u64,
     /// The result of the round, or the error.
     pub result: Result<Drained, String>,
@@ -183,8 +183,8 @@ impl RecordSurvey {
     }
 }
 
-/// The maximum age, in milliseconds, at which the cluster inspection that was made to plan an
-/// upgrade is reused for the upgrade's first stage.
+/// How long a cluster inspection stays recent enough to be reused when an upgrade starts, in
+/// milliseconds.
 const SURVEY_AGE_MAX_MS: u64 = 120_000;
 
 /// Starts a Kubernetes upgrade. The server that submits this command has validated the versions

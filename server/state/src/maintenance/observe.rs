@@ -1,4 +1,4 @@
-//! Builds the planner's view of a cluster from the records.
+//! Builds the maintenance planner's input from the records of a cluster and its nodes.
 
 use muster_cluster::{
     enums::Reboot,

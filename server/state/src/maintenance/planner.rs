@@ -1,11 +1,11 @@
-//! The maintenance planner: a pure function that decides what may start now in a cluster, and what
-//! the rest is waiting for.
+//! The maintenance planner: a pure function that decides which upgrade, drain and reboot actions
+//! may start now in a cluster.
 //!
 //! It enforces three rules:
 //!
-//! - Only one control plane is stopped at a time.
-//! - No worker is taken down while its pool's budget of unavailable nodes is used up.
-//! - No kubelet is upgraded before all API servers.
+//! - Only one control-plane node is stopped at a time.
+//! - No worker is taken down while its pool is at its limit of unavailable nodes.
+//! - No kubelet is upgraded until all API servers have been upgraded.
 
 use super::record::{Purpose, Stage, Step};
 use super::{Etcd, Machine, Move, Needs, Plan, View, Wait};
@@ -21,8 +21,8 @@ struct PoolCounts {
     /// Whether the pool's canary (its first machine) has been upgraded, so that the others can
     /// follow in batches.
     proved: bool,
-    /// Whether one of the pool's machines is already in maintenance for the upgrade, not counting
-    /// machines whose drain is slow.
+    /// Whether one of the pool's machines has already started its upgrade. Machines whose drain is
+    /// slow do not count.
     has_first: bool,
     /// Whether one of the pool's machines has been given its upgrade job.
     first_works: bool,
@@ -33,9 +33,9 @@ struct Planner<'a> {
     plan: Plan,
     pools: Vec<PoolCounts>,
     has_failure: bool,
-    /// The control planes that are stopped, or not yet known to be healthy again.
+    /// The control-plane nodes that are stopped, or not yet known to be healthy again.
     stopped: Vec<usize>,
-    /// Whether a control plane is in maintenance that will finish without user action.
+    /// Whether a control-plane node is in maintenance that will finish without user action.
     has_plane_turn: bool,
     /// For each machine, by index: whether this plan already starts a job or a drain on it.
     moved: Vec<bool>,
@@ -191,9 +191,9 @@ impl<'a> Planner<'a> {
         self.plan.moves.extend(next.map(Move::Enter));
     }
 
-    /// Returns the next upgrade stage: `if_fit` if etcd's version is compatible, or `if_old` if
-    /// etcd must first be upgraded to an intermediate version. Returns `None` and requests an
-    /// inspection of etcd if the upgrade must wait.
+    /// Chooses the next upgrade stage by etcd's version: `if_fit` if it is compatible, or `if_old`
+    /// if etcd must be upgraded first. If the upgrade cannot proceed, requests an inspection of
+    /// etcd and returns `None`.
     fn etcd(&mut self, if_fit: Stage, if_old: Option<Stage>) -> Option<Stage> {
         match self.view.etcd {
             Etcd::Fit => return Some(if_fit),
@@ -205,8 +205,8 @@ impl<'a> Planner<'a> {
         None
     }
 
-    /// Plans an upgrade job of this kind for the next control plane that needs one. Returns `true`
-    /// if no control plane still needs one.
+    /// Plans an upgrade job of this kind for the next control-plane node that needs one. Returns
+    /// `true` if no control-plane node still needs one.
     fn control_planes(&mut self, kind: JobKind) -> bool {
         let needs = |it: &Machine| if kind == JobKind::UpgradeEtcd { it.needs.etcd } else { it.needs.control_plane };
         // The order is stable, so an interrupted control plane is picked again.
@@ -218,7 +218,7 @@ impl<'a> Planner<'a> {
         false
     }
 
-    /// Starts maintenance on further machines, beginning with those that a user requested.
+    /// Plans new drains, reboots and kubelet upgrades. User requests come first.
     fn begin_turns(&mut self) {
         let view = self.view;
         let is_free = |it: &Machine| !it.is_in_turn() && it.job.is_none() && !it.failed;
@@ -237,9 +237,9 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Starts maintenance on the machine at index `at` if its pool's budget of unavailable machines
-    /// allows it, and otherwise records the reason for waiting. If `now` is set, the budget and the
-    /// cluster's health are ignored.
+    /// Starts maintenance on the machine at index `at`, unless its pool has too many unavailable
+    /// machines. In that case, records the reason for waiting. If `now` is set, pool limits and
+    /// cluster health are ignored.
     fn begin(&mut self, at: usize, purpose: Purpose, now: bool) {
         let machine = &self.view.machines[at];
         let (pool, budget) = (self.pools[machine.pool], self.view.budgets[machine.pool]);

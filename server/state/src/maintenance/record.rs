@@ -26,11 +26,10 @@ pub struct ClusterMaintenance {
     pub survey: String,
     /// When the last inspection of the cluster started.
     pub survey_ms: u64,
-    /// The nodes that the leader found unavailable in its last pass of draining Nodes: those that
-    /// were not Ready, and those that were cordoned outside a maintenance operation ([`Turn`]).
+    /// The nodes that were NotReady, or cordoned by someone other than Muster, when the leader last
+    /// drained Nodes.
     pub unavailable: BTreeSet<NodeName>,
-    /// When the leader's last pass of draining Nodes started. Its result is ignored for nodes whose
-    /// current maintenance step began later.
+    /// When the leader last started a pass of draining Nodes, in Unix milliseconds.
     pub round_started_ms: u64,
     /// When the leader's last pass of draining Nodes ended.
     pub round_ms: u64,
@@ -40,8 +39,8 @@ pub struct ClusterMaintenance {
     pub failures: u32,
     /// The earliest time at which the leader may again inspect the cluster or drain Nodes.
     pub retry_at_ms: u64,
-    /// When maintenance last progressed: a user acted, or a job or a node's maintenance began or
-    /// ended.
+    /// When the cluster's maintenance last made progress, in Unix milliseconds. User actions count
+    /// as progress.
     pub moved_ms: u64,
     /// The unfinished maintenance operations of removed nodes, by node name. Their Node objects are
     /// still cordoned, so the next node with the same name completes the operation.
@@ -68,8 +67,8 @@ impl ClusterMaintenance {
         self.running().and_then(|upgrade| upgrade.stages.last()).map_or(0, |entry| entry.at_ms)
     }
 
-    /// Checks whether the control planes are being upgraded. No control plane joins or renews its
-    /// certificates during that time.
+    /// Checks whether the control-plane nodes are being upgraded. No control-plane node joins or
+    /// renews its certificates during that time.
     pub fn changes_control_planes(&self) -> bool {
         !self.paused && matches!(self.stage(), Some(Stage::Etcd | Stage::ControlPlanes))
     }
@@ -87,8 +86,8 @@ pub struct ClusterUpgrade {
     pub at: usize,
     /// The ID of this upgrade: the sequence number of its first event.
     pub number: u64,
-    /// Identifies the rollout of the current Kubernetes version within this upgrade: the sequence
-    /// number of that rollout's first event.
+    /// The ID of the current version's rollout. An upgrade has one rollout for each Kubernetes
+    /// version that it passes through. The ID is the sequence number of the rollout's first event.
     pub run: u64,
     /// The stages that have begun, oldest first.
     pub stages: Vec<StageEntry>,
@@ -99,8 +98,7 @@ pub struct ClusterUpgrade {
     /// The names of the etcd members that must be upgraded to an intermediate etcd version before
     /// the current Kubernetes version is rolled out.
     pub old_members: Vec<String>,
-    /// The earliest start time of a cluster inspection whose result the upgrade may use, in Unix
-    /// milliseconds.
+    /// The upgrade ignores cluster inspections that started before this time, in Unix milliseconds.
     pub survey_from_ms: u64,
     /// When the upgrade began.
     pub began_ms: u64,
@@ -134,7 +132,7 @@ pub enum Stage {
     Snapshot,
     /// Old etcd members are upgraded to an intermediate version, and all members must be healthy.
     Etcd,
-    /// The static Pods of the control planes are upgraded, one control plane at a time.
+    /// The static Pods of the control-plane nodes are upgraded, one control-plane node at a time.
     ControlPlanes,
     /// Cluster settings that kubeadm has reverted are restored.
     Settings,
@@ -165,11 +163,11 @@ pub struct NodeMaintenance {
     /// The error of the last maintenance job, if it failed. No new maintenance starts in the
     /// cluster until a user intervenes.
     pub failure: Option<Message>,
-    /// The rollout of one Kubernetes version ([`ClusterUpgrade::run`]) in which the jobs listed in
-    /// `done` succeeded.
+    /// The ID of the Kubernetes version rollout that `done` refers to (see
+    /// [`ClusterUpgrade::run`]).
     pub run: u64,
-    /// The upgrade jobs that have succeeded on the machine during the rollout of one Kubernetes
-    /// version, which the field `run` identifies.
+    /// The upgrade jobs that have succeeded on this machine. Valid only for the Kubernetes version
+    /// rollout whose ID is in `run`.
     pub done: Vec<JobKind>,
     /// The [`ClusterUpgrade::number`] of the upgrade from which a user has excluded the machine.
     pub skipped_in: u64,
@@ -189,8 +187,8 @@ pub struct MaintenanceRequest {
     pub purpose: Purpose,
     /// Whether to also evict Pods that have no controller.
     pub force: bool,
-    /// Whether to start immediately, ignoring the pool's budget, pauses and failures of other
-    /// machines.
+    /// Whether to start immediately, even if the cluster is paused, another machine has failed, or
+    /// the pool's limit of unavailable nodes is reached.
     pub now: bool,
 }
 
@@ -226,8 +224,8 @@ pub struct Turn {
     pub drained_ms: u64,
     /// When the current maintenance step began.
     pub step_ms: u64,
-    /// When the leader last finished a drain or uncordon pass that included this machine, during
-    /// the current maintenance step.
+    /// When the leader last tried to drain or uncordon this machine, in Unix milliseconds. Only
+    /// tries during the current maintenance step count.
     pub round_ms: u64,
     /// A description of the Pod that blocks the drain, and why.
     pub waits_for: Message,

@@ -18,10 +18,10 @@ use crate::{
 /// The maximum number of items kept in each list of a stored cluster inspection result.
 const LISTED_MAX: usize = 64;
 /// The maximum number of unfinished maintenance operations that a cluster keeps for its removed
-/// nodes. This is enough for all nodes of a large pool that can be in maintenance at once.
+/// nodes.
 const LEFT_TURNS_MAX: usize = 1_000;
-/// The backoff that is added for each consecutive failure to inspect a cluster or drain Nodes, and
-/// the maximum backoff.
+/// The retry backoff after a failed cluster inspection or drain, in milliseconds: `(increase per
+/// failure, maximum)`.
 const BACKOFF_MS: (u64, u64) = (1_000, 30_000);
 
 impl State {
@@ -61,8 +61,8 @@ impl State {
         }
     }
 
-    /// Records that this node's maintenance failed, which halts the cluster's maintenance. If the
-    /// failure belongs to an upgrade that was already cancelled, the node only stays cordoned.
+    /// Records that this node's maintenance failed, which halts maintenance in its cluster. If the
+    /// failed job belongs to a cancelled upgrade, nothing is halted, but the node stays cordoned.
     pub(crate) fn fail_maintenance(&mut self, id: &NodeId, why: Message) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
@@ -179,9 +179,8 @@ impl State {
         }
     }
 
-    /// Records the result of an uncordon. `lifted` is `None` if Muster's cordon was not removed,
-    /// `Some(true)` if it was removed but someone else's cordon remains, and `Some(false)`
-    /// otherwise.
+    /// Records the result of uncordoning a Node. `lifted` is `Some(false)` on success, `Some(true)`
+    /// if someone else has also cordoned the Node, and `None` if Muster's cordon is still in place.
     fn note_uncordon(&mut self, id: &NodeId, lifted: Option<bool>) {
         let now_ms = self.now_ms;
         let Some(own) = self.nodes.get_mut(id).map(|node| &mut node.maintenance) else { return };
@@ -262,8 +261,8 @@ impl Node {
         own.done.extend((!own.done.contains(&kind)).then_some(kind));
     }
 
-    /// Drops the node's maintenance job and failure. If the node is in maintenance, it stays
-    /// cordoned.
+    /// Cancels the node's maintenance job and clears any maintenance failure. A node that was
+    /// cordoned for maintenance stays cordoned.
     pub(crate) fn hold(&mut self, why: Message, now_ms: u64) {
         self.withdraw_jobs(Job::is_maintenance, why, now_ms);
         self.maintenance.failure = None;

@@ -4,7 +4,7 @@
 use super::record::{MaintenanceRequest, Purpose, Stage, Step};
 use crate::record::JobKind;
 
-/// The planner's input: a summary of one cluster.
+/// The maintenance planner's input: a summary of one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct View {
     /// The stage of the running upgrade, if any.
@@ -13,10 +13,10 @@ pub struct View {
     pub paused: bool,
     /// Whether the current time is within one of the cluster's maintenance windows.
     pub in_hours: bool,
-    /// The compatibility of etcd with the upgrade version.
+    /// Whether etcd is compatible with the Kubernetes version being rolled out.
     pub etcd: Etcd,
-    /// Whether the upgrade has already recorded all etcd members that must first be upgraded to an
-    /// intermediate etcd version, and the machines have pulled that version's image.
+    /// Whether the upgrade's `old_members` list already includes every etcd member that needs an
+    /// intermediate etcd version.
     pub has_etcd_step: bool,
     /// Whether an etcd member has joined or was upgraded since etcd was last inspected.
     pub etcd_has_changed: bool,
@@ -34,13 +34,13 @@ pub struct View {
     pub machines: Vec<Machine>,
 }
 
-/// The compatibility of etcd with the version of an upgrade.
+/// Whether etcd is compatible with the Kubernetes version being rolled out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Etcd {
     /// The members have not been queried yet, or one of them is unhealthy.
     #[default]
     Unknown,
-    /// A member is older than 3.5, so the job `upgrade-etcd` is not enough.
+    /// An etcd member is older than 3.5, which is too old for Muster to upgrade.
     TooOld,
     /// A member needs the job `upgrade-etcd` first.
     Old,
@@ -53,7 +53,7 @@ pub enum Etcd {
 pub struct Machine {
     /// The index of the machine's pool in [`View::budgets`].
     pub pool: usize,
-    /// Whether the machine is a control plane.
+    /// Whether the machine is a control-plane node.
     pub control_plane: bool,
     /// Whether the machine is upgraded by rebooting into a new image.
     pub diskless: bool,
@@ -63,14 +63,16 @@ pub struct Machine {
     pub able: bool,
     /// Whether the machine is unavailable for a reason other than its own maintenance.
     pub down: bool,
-    /// For a control plane: whether another control plane is down, is joining or holds a cluster
-    /// lock.
+    /// Whether this control-plane node must wait because another one is down, is joining or holds a
+    /// cluster lock.
     pub hindered: bool,
-    /// Whether an unhealthy cluster condition blocks the machine's control plane jobs.
+    /// Whether an unhealthy cluster condition blocks upgrading this node's control plane
+    /// components.
     pub degraded: bool,
     /// Whether an unhealthy cluster condition blocks draining the machine.
     pub unsafe_to_drain: bool,
-    /// Whether a user has excluded the machine from the upgrade and from its pool's budget.
+    /// Whether a user has excluded the machine from the upgrade. If so, it does not count towards
+    /// its pool's limit of unavailable nodes.
     pub skipped: bool,
     /// The jobs that the machine still needs to reach the Kubernetes version being rolled out.
     pub needs: Needs,
@@ -88,7 +90,7 @@ pub struct Machine {
     pub slow: bool,
     /// Whether the machine was drained so long ago that it may have Pods again.
     pub drained_long_ago: bool,
-    /// For a drained control plane: whether the other etcd members have responded since the drain.
+    /// Whether all other etcd members have responded since this control-plane node was drained.
     pub others_answer: bool,
     /// Whether the machine must be included in the leader's next pass of draining and uncordoning
     /// Nodes.
@@ -119,13 +121,14 @@ pub struct Needs {
 pub enum Move {
     /// The upgrade enters this stage.
     Enter(Stage),
-    /// All machines have the current version, so the upgrade moves to its next version or ends.
+    /// All machines run the Kubernetes version being rolled out, so the upgrade moves to its next
+    /// version or ends.
     EndVersion,
     /// The machine is given a job.
     Open(usize, JobKind),
     /// The machine's maintenance starts with a drain.
     Begin(usize, Purpose),
-    /// The machine is drained once more before its job.
+    /// The machine is drained again before its upgrade or reboot, because it may have new Pods.
     DrainAgain(usize),
     /// The machine is back from its reboot.
     Return(usize),
@@ -142,9 +145,9 @@ pub enum Wait {
     Paused,
     /// The current time is outside the cluster's maintenance windows.
     Hours,
-    /// The machine's agent cannot be given its job.
+    /// The machine's agent cannot run an upgrade or reboot job now.
     Unable(usize),
-    /// The control plane cannot be stopped while another one is down or busy.
+    /// The control-plane node cannot be stopped while another one is down or busy.
     Hindered(usize),
     /// An unhealthy cluster condition blocks the machine's maintenance.
     Unhealthy(usize),
@@ -173,7 +176,7 @@ pub enum Wait {
 /// The planner's output.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// The moves to apply, in order.
+    /// The maintenance actions to apply, in order.
     pub moves: Vec<Move>,
     /// The reasons for waiting, without duplicates, most important first.
     pub waits: Vec<Wait>,

@@ -47,9 +47,8 @@ pub(crate) fn lock(state: &mut State, id: &NodeId, reason: Message) {
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
 }
 
-/// Returns the node's cluster if the node is a control plane, because locking or unlocking a
-/// control plane can affect other nodes that wait for a cluster lock. Returns `None` for a worker,
-/// to avoid needlessly refreshing thousands of nodes.
+/// Returns the cluster of a control-plane node, or `None` for a worker. Used to refresh a cluster's
+/// nodes after a control-plane node is locked or unlocked.
 pub(crate) fn control_plane_cluster(node: &Node) -> Option<ClusterId> {
     let place = node.placement().filter(|place| place.role == Role::ControlPlane)?;
     Some(place.cluster.clone())
@@ -175,7 +174,7 @@ pub struct RemoveNode {
     pub node: NodeId,
     /// The reason, which is recorded in an event.
     pub reason: String,
-    /// Whether to remove the node even if it is its cluster's only control plane.
+    /// Whether to remove the node even if it is its cluster's only control-plane node.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub force: bool,
 }
@@ -267,9 +266,8 @@ impl RetryNode {
         Ok(())
     }
 
-    /// Extends the node's hold on the `init` lock to its new join attempt, so that it can resume
-    /// `kubeadm init`. If a user has released the lock, the node restarts its join instead, because
-    /// another node may have initialised the cluster.
+    /// Renews the node's `init` lock for its new join attempt, so that it can resume `kubeadm
+    /// init`. If the node no longer holds the lock, its join restarts from the beginning.
     fn carry_init_lock(&self, state: &mut State) {
         let Some(node) = state.nodes.get_mut(&self.node) else { return };
         if node.current_step().is_none_or(|step| step.kind != JobKind::Init) {

@@ -154,7 +154,7 @@ impl State {
     }
 
     /// Returns the message for a node whose cluster was created by Muster and has lost all its
-    /// control planes.
+    /// control-plane nodes.
     fn without_control_planes(&self, id: &ClusterId) -> Option<Message> {
         let has_begun = self.control_planes(id).any(|node| node.attempt > 0);
         let is_gone = |cluster: &&Cluster| cluster.origin == Origin::Created && !has_begun;
@@ -196,8 +196,8 @@ pub(crate) fn lost_membership(node: &Node) -> Option<(Phase, Message)> {
     Some((Phase::WaitingForNodeReady, msg::quote(&found.check, &found.message)))
 }
 
-/// Returns the phase of a node that its agent reported as Ready. An observation from the cluster's
-/// API takes precedence.
+/// Returns the phase of a node whose agent has reported it as Ready. The phase is `Ready` unless
+/// the Kubernetes API shows that the Node is NotReady or deleted.
 fn phase_from_api(node: &Node) -> (Phase, Message) {
     match node.api.as_ref().map(|witnessed| &witnessed.node) {
         None => (Phase::Ready, msg::node_ready()),

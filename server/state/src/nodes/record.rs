@@ -106,7 +106,8 @@ pub struct Identity {
     pub next: Option<NextIdentity>,
     /// The keys of earlier generations. A machine that presents one is treated as a clone.
     pub previous: Vec<Digest>,
-    /// The device key, which survives a power loss and signs the other keys.
+    /// The node's device key: a key in its TPM or firmware that survives a power loss and signs the
+    /// node's other keys.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub device_key: Option<crate::record::DeviceKey>,
 }
@@ -126,7 +127,7 @@ impl Identity {
     }
 }
 
-/// The identity of the next generation, which becomes current when the node first uses it.
+/// A node's renewed identity key, which replaces the current key when the node first uses it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NextIdentity {
@@ -299,8 +300,8 @@ pub struct Node {
     /// answered or counts as gone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub probed_ms: Option<u64>,
-    /// For a pending machine: the nodes that share its hardware identifiers but are known to be
-    /// different machines, because their agents have responded since it enrolled.
+    /// The nodes that share this pending machine's hardware identifiers but are known to be
+    /// different machines. Empty unless the machine is pending.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub other_than: BTreeSet<NodeId>,
     /// The Node object, as last observed in the cluster's API.
@@ -329,7 +330,7 @@ impl Node {
         }
     }
 
-    /// Checks whether the machine was approved as a control plane.
+    /// Checks whether the machine was approved as a control-plane node.
     pub fn is_control_plane(&self) -> bool {
         self.placement().is_some_and(|place| place.role == Role::ControlPlane)
     }
@@ -363,9 +364,9 @@ impl Node {
             && self.steps.iter().all(|step| step.state == JobState::Done || step.kind == JobKind::WaitReady)
     }
 
-    /// Checks whether Muster may reach the node's cluster through a tunnel over this node's agent.
-    /// The node must be a joined, unlocked control plane that has a verified key and is not
-    /// simulated.
+    /// Checks whether this node's agent may proxy connections from the Muster servers to its
+    /// cluster. The node must be a joined control-plane node with a verified key, and must not be
+    /// locked or simulated.
     pub fn may_tunnel(&self) -> bool {
         self.is_control_plane()
             && self.has_joined()
@@ -374,7 +375,8 @@ impl Node {
             && !self.simulated
     }
 
-    /// Checks whether the agent is connected and may tunnel connections from Muster to its cluster.
+    /// Checks whether the node's agent is connected and may proxy connections from the Muster
+    /// servers to its cluster.
     pub fn offers_tunnel(&self) -> bool {
         self.may_tunnel() && self.attached.is_some()
     }
@@ -396,8 +398,8 @@ impl Node {
             && self.failure.is_none()
     }
 
-    /// Checks whether the cluster already has a Ready Node with this node's name before the node
-    /// has joined. kubeadm would reject the join.
+    /// Checks whether this node has not joined yet and its name is already used by a Ready Node.
+    /// kubeadm would reject such a join.
     pub fn has_name_conflict(&self) -> bool {
         let seen = self.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
         self.steps.is_empty() && seen.is_some_and(|node| node.ready)

@@ -46,9 +46,9 @@ impl ApproveServer {
     }
 }
 
-/// Records a voter's hash of the state changes in one window (a fixed range of entries) of the Raft
-/// log. Once a quorum has reported the same hash, any server with a different hash has diverged and
-/// stops.
+/// Records a voter's hash of the state changes made by one range of Raft log entries. Once a quorum
+/// has reported the same hash, any server with a different hash stops, because its state has
+/// diverged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CompareState {

@@ -26,8 +26,8 @@ pub struct AddUser {
     pub key: Digest,
     /// The user's role.
     pub role: UserRole,
-    /// The ID of the voter that is registering its host's root account as the user
-    /// `server-<number>`, replacing any existing user of that name. `None` for other users.
+    /// The ID of the server whose host's root account is being registered, or `None` for an
+    /// ordinary user. The account is named `server-<number>` and replaces any user of that name.
     pub server: Option<u64>,
 }
 
@@ -152,9 +152,8 @@ impl RenewUser {
 pub struct RevokeUser {
     /// The user's name.
     pub name: String,
-    /// The name of the requesting user, if the revocation should cascade. The users, tokens and
-    /// join commands that the revoked user created (see [`State::grants_of`]) are then revoked in
-    /// the same atomic step, except for the requesting user.
+    /// If set, also revokes the users, tokens and join commands that the revoked user created (see
+    /// [`State::grants_of`]). The value is the name of the requesting user, who is exempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_all_but: Option<String>,
 }

@@ -76,10 +76,9 @@ impl State {
         self.users = users;
     }
 
-    /// Returns the valid credentials and accounts that user `name` created, each with its creator.
-    /// Includes, recursively, those created by the users that `name` added, even by revoked ones.
-    /// Excludes the requesting user `asker` and everything that `asker` created, unless `asker` is
-    /// `name`.
+    /// Returns the valid credentials and accounts that user `name` created, directly or through
+    /// users that `name` added. Each is paired with its creator. The search does not descend into
+    /// the user `asker`, who requested the list.
     pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name, asker]), vec![name], Vec::new());
         while let Some(maker) = open.pop() {
@@ -98,9 +97,9 @@ impl State {
         found
     }
 
-    /// Returns the unexpired cluster API certificates of `name` and of the revoked users that it
-    /// added, directly or indirectly. Each entry holds the user, the cluster and the expiry in Unix
-    /// milliseconds.
+    /// Returns the unexpired Kubernetes client certificates of user `name`, as `(user, cluster,
+    /// expiry in Unix milliseconds)`. Also includes those of revoked users that `name` added,
+    /// directly or indirectly.
     pub fn live_certificates<'a>(&'a self, name: &'a str, now_ms: u64) -> Vec<(&'a str, &'a ClusterId, u64)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name]), vec![name], Vec::new());
         while let Some(holder) = open.pop() {

@@ -76,8 +76,8 @@ impl<B: Backend> Writer<B> {
         self.backend.close()
     }
 
-    /// Writes all queued operations as one batch. A read ends the batch, because it must observe
-    /// everything queued before it.
+    /// Writes `first` and further queued operations as one batch. Stops at the first read, which
+    /// must see all earlier writes.
     fn begin(&mut self, first: Operation, pending: &mut PendingBatch) -> Result<(), Error> {
         let mut batch = Batch::default();
         let mut next = Some(first);
@@ -98,7 +98,8 @@ impl<B: Backend> Writer<B> {
         Ok(())
     }
 
-    /// Writes the batch with the next batch number, unless it is empty.
+    /// Writes `batch` to the backend under the next sequence number. Does nothing if `batch` is
+    /// empty.
     fn write(&mut self, mut batch: Batch) -> Result<(), Error> {
         if batch.is_empty() {
             return Ok(());
@@ -114,7 +115,7 @@ impl<B: Backend> Writer<B> {
         Ok(())
     }
 
-    /// Adds the operation's writes to the batch. Returns the callback for when they are durable.
+    /// Adds the writes of `operation` to `batch`. Returns a callback to run once they are durable.
     fn plan(&mut self, batch: &mut Batch, operation: Operation) -> Result<Done, Error> {
         match operation {
             Operation::Append(records, committed, done) => {
@@ -142,7 +143,7 @@ impl<B: Backend> Writer<B> {
         }
     }
 
-    /// Syncs and acknowledges the current batch, and then answers the pending read.
+    /// Syncs and acknowledges the writes in `pending`, and then answers its read request, if any.
     fn finish(&mut self, pending: &mut PendingBatch) -> Result<(), Error> {
         self.acknowledge(&mut pending.waiting)?;
         if let Some((range, bytes_max, reply)) = pending.read.take() {
@@ -180,9 +181,8 @@ impl<B: Backend> Writer<B> {
         Ok(())
     }
 
-    /// Returns the sync `error` without retrying, because a successful second fsync does not mean
-    /// that the data is durable. With the `planted-bug-fsync-retried` feature, retries the sync as
-    /// an injected bug.
+    /// Returns `error` instead of retrying a failed fsync, because a retry can succeed even though
+    /// data was lost. The test-only `planted-bug-fsync-retried` feature makes it retry.
     fn sync_again(&mut self, error: Error) -> Result<(), Error> {
         if cfg!(feature = "planted-bug-fsync-retried") { self.backend.sync() } else { Err(error) }
     }

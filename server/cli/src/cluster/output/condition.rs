@@ -29,8 +29,8 @@ pub(crate) fn condition_summary(condition: &Condition) -> String {
     plain(&format!("{} is {} ({})", condition.r#type, condition.status().as_str_name(), condition.reason))
 }
 
-/// Summarizes a cluster's conditions in one word: `Healthy`, or the first unhealthy condition, such
-/// as `EtcdQuorum=False`. Returns an empty string if there are no conditions yet.
+/// Summarizes a cluster's conditions as `Healthy`, or as the first unhealthy condition, such as
+/// `EtcdQuorum=False`. Returns an empty string if there are no conditions yet.
 pub(crate) fn health(cluster: &Cluster) -> String {
     match cluster.conditions.iter().filter(|it| !is_healthy(it)).min_by_key(|it| it.status() != Status::False) {
         Some(first) => plain(&format!("{}={}", first.r#type, first.status().as_str_name())),

@@ -19,7 +19,7 @@ pub(crate) struct PoolItem {
     cluster: String,
     #[serde(flatten)]
     pool: Pool,
-    /// The effective admission policy, inherited from the cluster if the pool sets none.
+    /// The pool's policy for admitting machines, or the cluster's policy if the pool sets none.
     #[serde(skip)]
     admission: Admission,
 }

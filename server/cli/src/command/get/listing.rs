@@ -18,8 +18,8 @@ const NEXT_SHOWN: usize = 8;
 
 /// A resource that `muster get` can list.
 pub(crate) trait Item: Serialize + Clone {
-    /// The `kind` in JSON and YAML output. Empty if the resource already has a field named `kind`;
-    /// such a resource is always printed inside a list.
+    /// The value of the `kind` field in JSON and YAML output. Empty for resources that have a
+    /// `kind` field of their own.
     const KIND: &'static str;
     /// The `kind` of a list of this resource in JSON and YAML output.
     const LIST: &'static str;
@@ -45,7 +45,7 @@ pub(crate) trait Item: Serialize + Clone {
 
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table;
 
-    /// Returns the suggested next command, or an empty string.
+    /// Returns a command that the user could run next for this resource, or an empty string.
     fn next(&self) -> &str {
         ""
     }
@@ -262,8 +262,8 @@ struct Items<'a, T> {
     items: &'a [T],
 }
 
-/// Prints a list of resources. If `single` is set, JSON and YAML output contains the item itself
-/// instead of a list.
+/// Prints a list of resources. If `single` is set and there is exactly one resource, JSON and YAML
+/// output omits the enclosing list.
 pub(crate) fn show<T: Item>(items: &[T], single: bool, console: &mut Console) -> Result<(), Failure> {
     match (console.format, items) {
         (Format::Json | Format::Yaml, [only]) if single && !T::KIND.is_empty() => {
@@ -284,7 +284,7 @@ pub(crate) fn show<T: Item>(items: &[T], single: bool, console: &mut Console) ->
     }
 }
 
-/// Prints the notes and next commands of the items that need user action.
+/// Prints a note or a suggested command for each resource that needs the user's attention.
 fn print_next_steps<T: Item>(items: &[T], console: &mut Console) {
     items.iter().filter_map(Item::note).take(NEXT_SHOWN).for_each(|note| console.info(&plain(&note)));
     let commands: Vec<&str> = items.iter().map(Item::next).filter(|next| !next.is_empty()).collect();

@@ -1,6 +1,5 @@
-//! Forms for approving machines, either after comparing key fingerprints or in bulk for machines
-//! that the fleet recognizes. Each approval request includes the values that the user saw, so that
-//! the server can reject it if they have changed.
+//! Forms for approving pending machines, individually or in bulk. Each form submits the values that
+//! it displayed, so that the server can reject the approval if they have changed.
 
 use std::collections::BTreeSet;
 
@@ -23,8 +22,7 @@ const SEPARATOR: char = '|';
 /// Maximum number of entries in the list of machines that cannot be approved in bulk.
 const INDIVIDUAL_MAX: usize = 100;
 
-/// Encodes an approval as a form value. The server rejects it if the machine's key or facts have
-/// changed.
+/// Encodes an approval request as a single form value, with its fields joined by `SEPARATOR`.
 fn encode_approval(request: &ApproveNodeRequest) -> String {
     let ApproveNodeRequest { node, key_fingerprint, facts_revision, cluster, pool, name, replace, .. } = request;
     let replace = if *replace { "replace" } else { "" };
@@ -47,11 +45,10 @@ fn decode_approval(text: &str) -> Option<ApproveNodeRequest> {
     })
 }
 
-/// Parses a submitted form into approval requests and the page to return to.
+/// Parses a submitted form into approval requests and the path to redirect to afterwards.
 ///
-/// The fields after a `machine` field apply to that machine. A `stranger` field holds a machine
-/// that the fleet does not recognize. Such a machine is included only if its checkbox is ticked, or
-/// if the user chose to approve without comparing key fingerprints.
+/// An unrecognized machine is included only if the user ticked its checkbox or chose to skip
+/// comparing key fingerprints.
 pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
     let fields: Vec<(String, String)> = serde_urlencoded::from_bytes(form).ok()?;
     let field = |wanted: &str| fields.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.as_str());
@@ -107,7 +104,7 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
     }
 }
 
-/// Renders the approval page: recognized machines with their differences from the recorded data,
+/// Renders the bulk approval page. It shows machines listed in a cluster file, then former workers,
 /// then the other pending machines.
 pub(super) fn page(view: &View<'_>) -> Markup {
     let (back, listed): (Vec<RecognisedMachine<'_>>, Vec<RecognisedMachine<'_>>) =

@@ -89,7 +89,8 @@ fn table(label: &str, columns: &[&str], rows: &Markup) -> Markup {
     }
 }
 
-/// Renders a table of texts, or a note if it has no rows. The first cell of a row is its heading.
+/// Renders `rows` as a plain-text table, or "none known" if `rows` is empty. The first cell of each
+/// row is a row header.
 fn text_table<const N: usize>(label: &str, columns: [&str; N], rows: &[[String; N]]) -> Markup {
     let cells = html! { @for row in rows { tr { @for (at, cell) in row.iter().enumerate() {
         @if at == 0 { th scope="row" { (plain(cell)) } } @else { td { (plain(cell)) } }

@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::dashboard::auth::Viewer;
 
-/// Maximum page size in bytes, enough for the tiles of the largest fleet.
+/// Maximum page size in bytes, large enough to show every machine of a very large fleet.
 const PAGE_MAX: usize = 64 * 1024 * 1024;
 
 /// Responds with 304 if the browser's copy of a page is up to date, and compresses other responses.

@@ -16,8 +16,8 @@ pub(super) fn sentence(records: &Records) -> Markup {
     }
 }
 
-/// Renders a red vertical line across the timeline chart at `x`, labelled with `words` below
-/// `bottom`.
+/// Renders a red vertical line across the timeline chart at position `x`. The label `words` is
+/// drawn just below the y coordinate `bottom`.
 pub(super) fn mark(x: u64, bottom: u64, words: &str) -> Markup {
     html! {
         line x1=(x) x2=(x) y1="18" y2=(bottom + 8) stroke="#d24a3f" stroke-width="2" {}

@@ -1,8 +1,7 @@
-//! Renders the fleet as an HTML grid of tiles, each of which links to a machine.
+//! Renders the fleet as an HTML grid with one tile per machine.
 //!
-//! Refreshes are incremental. The browser sends the name of the tile set that it is showing. The
-//! response contains the new tiles, references to the tiles that the browser already has, and one
-//! letter per tile that encodes the machine's state. `page.js` merges them into the page.
+//! Refreshes are incremental. The response includes the state of every machine, but the HTML of
+//! only those tiles that the browser lacks. `page.js` merges the response into the page.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
@@ -44,9 +43,11 @@ pub(crate) struct SentTileSets {
 type SentTileSet = (String, Vec<u64>);
 
 impl SentTileSets {
-    /// Records the tile hashes in `tiles` as a set sent to a browser, and compares them with the
-    /// set named `shown`, which the browser already has. Returns the new set's name and each tile's
-    /// index in the old set, or `None` for a new tile.
+    /// Stores the tile hashes in `tiles` as a new set, and compares it with the previously sent set
+    /// named `shown`.
+    ///
+    /// Returns the new set's name and, for each tile, its index in the previous set (`None` if the
+    /// tile is new).
     fn compare(&self, tiles: Vec<u64>, shown: &str) -> (String, Vec<Option<usize>>) {
         let name = format!("{:x}", self.hasher.hash_one(&tiles));
         let mut all = self.pictures.lock().unwrap_or_else(PoisonError::into_inner);
@@ -71,7 +72,8 @@ fn letter(state: MachineState) -> char {
     }
 }
 
-/// Returns the number of tiles per row of a group, or `None` for the full width.
+/// Returns the number of tiles per row for `group`, or `None` if the group is large enough to span
+/// the page's full width.
 fn columns(group: &Group) -> Option<usize> {
     [(64, 8), (160, 16)].into_iter().find(|(most, _)| group.tiles.len() <= *most).map(|(_, columns)| columns)
 }
@@ -90,8 +92,8 @@ fn height(groups: &[Group], size: usize) -> usize {
     above + line
 }
 
-/// Returns the largest tile size, in pixels, at which the grid fits in `PHONE_VIEWPORT`, or else
-/// the smallest size. Sizes above 12 pixels must fit in half the viewport's height.
+/// Chooses a tile size, in pixels, so that the grid fits on a phone screen. Falls back to the
+/// smallest size if none fits.
 fn size(groups: &[Group]) -> usize {
     let fits = |size: &usize| height(groups, *size) <= if *size > 12 { PHONE_VIEWPORT.1 / 2 } else { PHONE_VIEWPORT.1 };
     SIZES.into_iter().find(fits).unwrap_or(6)

@@ -7,7 +7,7 @@ use ratatui::widgets::{Block, Clear, Padding, Paragraph};
 
 use super::text::STRONG;
 
-/// The width of the box, in columns.
+/// The width of the help popup, in columns.
 const WIDTH: u16 = 76;
 
 const KEYS: &[(&str, &str)] = &[

@@ -72,7 +72,8 @@ impl List {
         self.step(0);
     }
 
-    /// Moves the selection by this many lines, skipping titles.
+    /// Moves the selection down by `lines`, or up if `lines` is negative. Section titles are
+    /// skipped.
     pub(super) fn step(&mut self, lines: isize) {
         let last = self.lines.len().saturating_sub(1);
         self.at = self.at.saturating_add_signed(lines).min(last);
@@ -181,7 +182,8 @@ fn after(all: &[String], current: &str) -> String {
     all.get(next).cloned().unwrap_or_default()
 }
 
-/// Writes the name, phase and remaining cells of a line. Only the phase is coloured.
+/// Draws one line of the machine list at row `y`. `cells` holds the machine's name, its phase and
+/// the rest of the line. The phase is drawn in the style `phase`.
 fn put(buffer: &mut Buffer, area: Rect, y: u16, cells: &[String; 3], phase: Style) {
     let mut x = area.x;
     for (cell, style) in cells.iter().zip([Style::new(), phase, Style::new()]) {

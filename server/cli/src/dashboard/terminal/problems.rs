@@ -8,8 +8,7 @@ use crate::verdict::{Problem, Verdict};
 
 /// Maximum number of lines for the health summary.
 const SUMMARY_LINES: usize = 2;
-/// Maximum number of lines for the first problem's reason, and likewise for its fix, below the
-/// health summary. The problems page shows both in full.
+/// Maximum number of lines for a problem's reason or fix when it is shown below the health summary.
 const BRIEF: usize = 2;
 
 /// Renders the health summary, followed by the first problem's reason and fix if `has_space_below` is

@@ -12,8 +12,8 @@ use crate::verdict::{MachineState, Verdict};
 
 /// Maximum width of a group title.
 const TITLE_MAX: usize = 14;
-/// Maximum number of machines per cell in a layout with group titles. If more would be needed to
-/// fit the screen, the titles are omitted.
+/// Maximum number of machines that one terminal cell may represent while group titles are shown.
+/// Beyond this, the titles are omitted to make room.
 const TITLED_MAX: usize = 8;
 
 /// The tile groups as of the last [`Tiles::refresh`], and the selected cell.
@@ -31,7 +31,8 @@ struct Cell {
     y: usize,
     /// The group title drawn before this cell.
     title: Option<String>,
-    /// The cell's machines, as a range of indices into all tiles.
+    /// The machines that this cell represents, as an index range into the concatenated tiles of all
+    /// groups.
     tiles: std::ops::Range<usize>,
 }
 
@@ -135,9 +136,8 @@ impl Tiles {
         true
     }
 
-    /// Renders the legend and the tiles in at most `height` lines. If `chooses` is set, also
-    /// highlights the selected cell and adds a line that names the machine with the worst state in
-    /// that cell.
+    /// Renders the legend and the machine tiles in at most `height` lines. If `chooses` is set,
+    /// also highlights the selected cell and names one of its machines on an extra line.
     pub(super) fn lines(
         &mut self,
         palette: Palette,

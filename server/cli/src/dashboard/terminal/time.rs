@@ -17,7 +17,7 @@ const TOOK: usize = 8;
 /// Minimum number of columns between two axis ticks.
 const TICK: usize = 8;
 
-/// Renders the lines above the rows: legend, caption and axis.
+/// Renders the timeline chart's header: its legend, caption and time axis.
 pub(super) fn head(chart: Option<&TimelineChart>, palette: Palette, max_width: usize) -> Vec<Line<'static>> {
     let Some(chart) = chart else { return vec![Line::styled("No machine has started yet.", QUIET)] };
     let mut lines = legend(chart, palette, max_width);
@@ -64,7 +64,8 @@ fn scale(chart: &TimelineChart, width: usize) -> String {
     text
 }
 
-/// Renders a row's bars. Each cell shows the phase at the midpoint of its time span.
+/// Renders the bars of one timeline row in `width` columns. A column that spans several phases
+/// shows the phase at its midpoint.
 fn bars(chart: &TimelineChart, row: &Timeline, palette: Palette, width: usize) -> Vec<Span<'static>> {
     let mut spans: Vec<(Option<Part>, usize)> = Vec::new();
     for cell in 0..width as u64 {

@@ -63,7 +63,7 @@ impl Voters {
         Some((what, fix.to_owned()))
     }
 
-    /// Briefly summarizes the fault tolerance for `muster status`, including for a single server.
+    /// Summarizes the number of voters and how many of them can fail, for `muster status`.
     pub(crate) fn summary(self) -> String {
         let Some(answering) = self.answering else {
             return format!("{}: no leader was reached, so their health is unknown", self.count);

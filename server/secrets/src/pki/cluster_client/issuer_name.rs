@@ -1,6 +1,5 @@
-//! Copies the CA's name byte for byte into a certificate's issuer field. rcgen 0.14 parses names
-//! into a map, so of repeated attributes such as `DC=com, DC=example` it keeps only the last. The
-//! issuer would then not match the CA.
+//! Copies a CA's subject name byte for byte into a certificate's issuer field. This works around
+//! rcgen 0.14, which drops repeated name attributes: `DC=com, DC=example` becomes `DC=example`.
 
 use rcgen::{KeyPair, SigningKey as _};
 use rustls_pki_types::CertificateDer;

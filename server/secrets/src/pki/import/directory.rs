@@ -11,8 +11,8 @@ use super::FILE_BYTES_MAX;
 const FILES_MAX: usize = 256;
 
 /// Reads the regular files in `directory` and its `etcd` subdirectory, keyed by relative path.
-/// Follows symlinks and ignores other subdirectories. An oversized file is read only to 1 byte past
-/// the size limit, which is enough for the import to report it as too large.
+/// Follows symlinks and ignores other subdirectories. An oversized file is truncated, but stays
+/// long enough to fail the import's size check.
 ///
 /// # Errors
 /// Returns an error that names the path if a directory or file cannot be read, or if there are more

@@ -12,9 +12,9 @@ pub const EXPIRES_SOON_MS: u64 = 90 * 24 * 3600 * 1000;
 pub struct ImportReport {
     /// The CAs that were found.
     pub cas: Vec<CaReport>,
-    /// The names of the missing files, among those that all control-plane nodes share.
-    /// Control-plane nodes can't be added without the service account keys and the front-proxy CA.
-    /// The etcd CA may be absent if etcd is external.
+    /// The names of the shared PKI files that were not found. Adding control-plane nodes requires
+    /// the service account keys and the front-proxy CA. The etcd CA is not needed if etcd is
+    /// external.
     pub missing: Vec<&'static str>,
     /// Per-node files, which were not imported.
     pub machine: Vec<String>,
@@ -51,9 +51,8 @@ pub struct CertificateReport {
 pub enum KeyReport {
     /// The key was imported.
     Present,
-    /// The key is absent, so the CA is external. kubeadm then signs nothing and refuses
-    /// `upload-certs`. Control-plane nodes need their own certificates, and an external signer must
-    /// issue kubelet certificates.
+    /// The CA's private key is absent (kubeadm's external CA mode). Certificates for control-plane
+    /// nodes and kubelets must then be issued outside kubeadm, and `upload-certs` is unavailable.
     External,
 }
 

@@ -43,7 +43,8 @@ pub struct CreateCluster {
     pub first_token_ttl_ms: u64,
     /// The credentials of a cluster that is imported with a kubeconfig.
     pub credentials: Option<Credentials>,
-    /// The reason why no control plane can be added. Empty if control planes can be added.
+    /// The reason why no control-plane node can be added. Empty if control-plane nodes can be
+    /// added.
     pub workers_only: String,
 }
 

@@ -10,9 +10,8 @@ use crate::{
     state::Context,
 };
 
-/// Updates a cluster's spec, and replies with the resulting revision. An identical spec does not
-/// change the revision. Tokens for nodes that the spec no longer names are revoked, and nodes that
-/// failed preflight are evaluated again.
+/// Updates a cluster's spec, and replies with its revision. Revokes the enrolment tokens of nodes
+/// that were removed from the spec. Nodes that failed preflight checks are evaluated again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UpdateCluster {
@@ -25,7 +24,8 @@ pub struct UpdateCluster {
     /// Enrolment tokens for the nodes that are listed by name in the spec.
     pub tokens: NodeTokens,
     /// Whether the running cluster has confirmed that it uses the API endpoint in the new spec.
-    /// Once the cluster has a control plane, the endpoint can be changed only if this is `true`.
+    /// Once the cluster has a control-plane node, the endpoint can be changed only if this is
+    /// `true`.
     pub endpoint_confirmed: bool,
 }
 

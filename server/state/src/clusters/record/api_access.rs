@@ -64,9 +64,9 @@ pub struct CsrRecord {
     pub hold: Hold,
 }
 
-/// The stage of a CSR's approval delay. In a cluster with strict CSR approval, Muster approves a
-/// CSR only once no other CSR can be submitted with the same bootstrap token. The transitions are
-/// in `csr/strict.rs`.
+/// The stage of a CSR's approval delay. With strict CSR approval, Muster delays approval until the
+/// CSR's bootstrap token can no longer be used for a second CSR. The transitions are in
+/// `csr/strict.rs`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Hold {
     /// The CSR's approval is not being delayed: the cluster does not use strict CSR approval, or
@@ -75,8 +75,8 @@ pub enum Hold {
     NotHeld,
     /// The CSR's approval is delayed until the machine reports that its kubelet is starting.
     AwaitingKubelet,
-    /// Approval is delayed for a few seconds. If this CSR came from an attacker, the real kubelet
-    /// submits a second one in that time.
+    /// The CSR's approval is delayed for a few seconds to detect a stolen bootstrap token. If an
+    /// attacker sent this CSR, the real kubelet's CSR arrives during the delay.
     GracePeriod,
     /// The CSR's bootstrap token is deleted, but API servers may still accept the token from their
     /// caches.

@@ -110,8 +110,8 @@ impl DecideCsr {
         }
     }
 
-    /// Records the decision on a CSR from a join command that is bound to a node name. Revokes a
-    /// stolen token and emits a warning.
+    /// Records the decision on a CSR whose token belongs to a join command for a specific node
+    /// name. If the token appears to be stolen, revokes it and emits a warning.
     fn record_for_join_command(&self, state: &mut State, id: &TokenId, judged: CsrRecord, judgement: &Judgement) {
         let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };
         let cluster = Some(token.cluster.clone());
@@ -174,9 +174,8 @@ fn emit_rate_limited_event(
     }
 }
 
-/// Checks whether other CSRs than `uid` were submitted with this bootstrap token, and all of them
-/// are awaiting delayed approval. If so, a revocation of the token was a routine step of that
-/// delay, and no theft has been reported yet.
+/// Checks whether the bootstrap token has CSRs other than `uid`, and all of those are still
+/// awaiting delayed approval.
 fn is_held_by_another(token: &BootstrapToken, uid: &str) -> bool {
     let mut others = token.requests.iter().filter(|seen| seen.uid != uid);
     others.clone().any(|seen| seen.hold.is_waiting()) && others.all(|seen| seen.hold.is_waiting())
@@ -191,8 +190,8 @@ fn event_kind(decision: &CsrDecision) -> (bool, Reason) {
     }
 }
 
-/// Revokes a CSR's bootstrap token if the CSR's approval delay has reached the stage
-/// [`Hold::TokenRevoked`], so that no second CSR can be submitted with the token.
+/// Revokes a CSR's bootstrap token if the CSR has reached the stage [`Hold::TokenRevoked`]. This
+/// prevents a second CSR with the same token.
 fn revoke_held_token(state: &mut State, judgement: &Judgement) {
     if judgement.hold == Hold::TokenRevoked {
         judgement.token.iter().for_each(|token| state.revoke_bootstrap_token(token));

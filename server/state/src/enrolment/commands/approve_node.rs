@@ -28,9 +28,8 @@ pub struct ApproveNode {
     /// The node name. Defaults to the suggested name, then to the pool's `names:` pattern, then to
     /// a name built from the pool and the node ID.
     pub name: Option<NodeName>,
-    /// Whether the machine replaces existing nodes that have the same hardware or name. If one of
-    /// those is this machine's own node record, restored from a backup, the machine keeps that
-    /// record and its ID.
+    /// Whether the machine replaces existing nodes that have the same hardware or name. A machine
+    /// whose own node record was restored from a backup takes over that record instead.
     pub replace: bool,
     /// Whether to keep existing nodes that have the same hardware identifiers, because they are
     /// different machines.
@@ -108,8 +107,8 @@ impl ApproveNode {
         Err(Refusal::NeedsAdministrator(why))
     }
 
-    /// Checks that the machine replaces at most one node, and only a disconnected one, unless
-    /// `force` is set.
+    /// Rejects an approval that would replace several nodes, or a node that is still connected or
+    /// Ready. `force` overrides these checks.
     fn check_replacement_is_safe(&self, state: &State, replaced: &[NodeId]) -> Result<(), Refusal> {
         let replaced: Vec<&Node> = replaced.iter().filter_map(|id| state.nodes.get(id)).collect();
         self.check_role(replaced.iter().any(|node| node.is_control_plane()))?;
@@ -126,12 +125,10 @@ impl ApproveNode {
         Err(Refusal::NeedsForce(why))
     }
 
-    /// Returns the record of the machine's removed node, if this approval should restore that
-    /// record.
+    /// Returns the record of the machine's removed node, if this approval should undo that removal.
     ///
-    /// The record is restored if `undo` is set. It is also restored, unless `force` is set, if the
-    /// node was its cluster's only control plane, because a new join would reset the machine and
-    /// delete the cluster's data.
+    /// The removal is undone if `undo` is set. It is also undone for a cluster's only control-plane
+    /// node, because a new join would delete the etcd data. `force` disables this safeguard.
     fn node_to_restore<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
         let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
             let problem = msg::undo_impossible();
@@ -238,9 +235,8 @@ impl State {
     }
 }
 
-/// Checks that a node has no etcd member left, which is required before it is replaced. If the
-/// leader cannot list etcd's members, the check fails, and a user must verify this manually and
-/// remove the node.
+/// Checks that a node has no etcd member, which is required before it is replaced. Also fails if
+/// the node may have a member and etcd's member list is unavailable.
 fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let Some(place) = node.placement().filter(|place| place.role == Role::ControlPlane && may_be_in_etcd(state, node))

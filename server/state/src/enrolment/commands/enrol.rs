@@ -66,8 +66,7 @@ struct Decision {
     approval_status: ApprovalStatus,
     /// The token that is redeemed.
     redeems: Option<TokenId>,
-    /// The machine's former node, which this enrolment replaces because the machine lost that
-    /// node's keys.
+    /// The node that this machine was before it lost its keys. The enrolment replaces that node.
     replaces: Option<NodeId>,
 }
 
@@ -129,7 +128,8 @@ impl Enrol {
         }
     }
 
-    /// Records whether a wrong clock prevents the node from connecting.
+    /// Records whether the enrolling machine reports that its clock is wrong, which prevents it
+    /// from connecting.
     fn record_wrong_clock(self, state: &mut State, id: &NodeId) {
         let Some(node) = state.nodes.get_mut(id) else { return };
         if node.facts.wrong_clock != self.facts.wrong_clock {
@@ -300,8 +300,8 @@ fn remove_replaced_node(state: &mut State, former: Option<&NodeId>) {
     }
 }
 
-/// Consumes one use of the token. All checks ran earlier in the same command, so a use cannot be
-/// spent twice.
+/// Consumes one use of an enrolment token. The caller must have validated the token in the same
+/// command.
 fn redeem(state: &mut State, token: Option<&TokenId>, node: &NodeId) {
     let Some(record) = token.and_then(|token| state.enrolment_tokens.get_mut(token)) else { return };
     record.used_by.push(node.clone());

@@ -55,10 +55,9 @@ impl Node {
         self.returning_since_ms().is_some()
     }
 
-    /// Completes a node's re-enrolment once the node is Ready.
-    ///
-    /// Schedules a check of the labels, because the Node object may have been recreated. Marks the
-    /// machine's settings as free of drift, because the join has just written them.
+    /// Completes a node's re-enrolment once the node is Ready. Schedules a drift check of its
+    /// labels, because its Node object may have been recreated. Marks its local settings as up to
+    /// date, because the join has just written them.
     pub(crate) fn end_return(&mut self, now_ms: u64) {
         if self.identity.device_key.as_mut().and_then(|device| device.returning_since_ms.take()).is_some() {
             self.drift.settings = DriftCheck { changed_ms: now_ms, checked_ms: now_ms + 1 };

@@ -19,7 +19,7 @@ pub struct RemovedNode {
     pub keys: Vec<Digest>,
     /// The machine's hardware identifiers. Its other facts are not kept.
     pub hardware: Facts,
-    /// The node's cluster and name, until another machine takes that name.
+    /// The removed node's cluster and name. Cleared when another machine takes that name.
     pub name: Option<(ClusterId, NodeName)>,
     /// The node's full record, for as long as the removal can be undone.
     #[serde(default, skip_serializing_if = "crate::is_default")]

@@ -16,8 +16,8 @@ use crate::{
 pub struct ObserveEtcd {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The sequence number of Muster's last event before etcd was queried. It is used to recognise
-    /// a member list that is older than a later event, such as a failed join.
+    /// The sequence number of Muster's latest event when etcd was queried. It serves as a logical
+    /// timestamp for detecting an outdated member list.
     pub after: u64,
     /// The result of the query.
     pub seen: EtcdObserved,
@@ -74,9 +74,9 @@ fn is_learner(watched: &WatchedMember) -> bool {
     watched.member.learner
 }
 
-/// Returns the holder of the `etcd-join` lock if its join ended before etcd was queried. `after` is
-/// the sequence number of the last event before the query. An older member list cannot show whether
-/// the lock is safe to release.
+/// Returns the holder of the `etcd-join` lock, if the lock is waiting for a check of etcd's
+/// members. Returns `None` if the member list is too old for that check. `after` is the sequence
+/// number of the latest event when the list was fetched.
 fn holder_awaiting_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId> {
     let lock = state.clusters.get(cluster)?.locks.get(&LockKind::EtcdJoin)?;
     lock.holder.clone().filter(|_| lock.etcd_check_requested && after >= lock.evidence_after)
@@ -135,7 +135,8 @@ fn record_members(state: &mut State, id: &ClusterId, members: &[WatchedMember], 
     }
 }
 
-/// Returns the event that ends a pending removal, if the removal is complete or no longer allowed.
+/// Returns the event to emit if a scheduled etcd member removal has completed or is no longer
+/// allowed. Returns `None` if it is still pending.
 fn removal_outcome(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, Message)> {
     let id = &removal.member;
     let Some(watched) = view.member(id) else {

@@ -17,7 +17,7 @@ pub struct Instruct {
     pub node: NodeId,
     /// The steps of the join attempt, in order.
     pub steps: Vec<JobKind>,
-    /// The bootstrap token that was created for the node. `None` for the first control plane.
+    /// The bootstrap token that was created for the node. `None` for the first control-plane node.
     pub token: Option<TokenId>,
     /// Whether a voter issues the kubelet's client certificate before the join.
     #[serde(default, skip_serializing_if = "crate::is_default")]

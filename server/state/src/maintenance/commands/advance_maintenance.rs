@@ -24,8 +24,8 @@ const MOVES_MAX: usize = 500;
 /// The maximum length of an upgrade's history of stages. It allows every stage to be entered twice
 /// for each Kubernetes version.
 const STAGES_KEPT: usize = 48;
-/// The maximum age, in milliseconds, that the last inspection of etcd may have when an upgrade
-/// stops its first control plane.
+/// How long an inspection of etcd stays recent enough for an upgrade to start restarting
+/// control-plane nodes, in milliseconds.
 const ETCD_SURVEY_AGE_MAX_MS: u64 = 60_000;
 
 /// Runs the maintenance planner for a cluster and applies the planned actions, if any.
@@ -167,8 +167,8 @@ fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) 
     state.refresh_if_exclusive(kind, id);
 }
 
-/// Builds the input for a node's upgrade job, including the version to install. It is taken from
-/// the cluster's latest upgrade, even if that upgrade was cancelled.
+/// Builds the input for a node's upgrade job. The version to install comes from the cluster's
+/// latest upgrade, even if that upgrade was cancelled.
 fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Target> {
     let upgrade = cluster.maintenance.upgrade.as_ref()?;
     let (release, spec, control_plane) = (upgrade.releases.get(upgrade.at)?, &cluster.spec, node.is_control_plane());

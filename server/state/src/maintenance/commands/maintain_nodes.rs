@@ -28,8 +28,8 @@ pub struct MaintainNodes {
     pub action: NodeAction,
     /// Whether to also evict Pods that have no controller.
     pub force: bool,
-    /// Whether to start immediately, ignoring the pool's budget, pauses and failures of other
-    /// nodes.
+    /// Whether to start immediately, even if the cluster is paused, another node has failed, or the
+    /// pool's limit of unavailable nodes is reached.
     pub now: bool,
 }
 
@@ -43,8 +43,8 @@ pub enum NodeAction {
     Reboot,
     /// Cancels a drain or a reboot, and removes Muster's cordon.
     Uncordon,
-    /// Excludes a worker from the running upgrade, and from its pool's budget until the upgrade
-    /// ends.
+    /// Excludes a worker from the running upgrade. Until the upgrade ends, the worker does not
+    /// count towards its pool's limit of unavailable nodes.
     Skip,
 }
 

@@ -13,12 +13,11 @@ use crate::{
 };
 use crate::{command, join};
 
-/// Records the message that a node's agent sends when it connects (its hello): the agent's version
-/// and the machine's current facts.
+/// Records that a node's agent has connected, with the agent's version and the machine's current
+/// facts.
 ///
-/// If `key` is set, the command first verifies the node's identity, so that connecting takes only
-/// one command. If that reveals a copied key, the node is locked (quarantined) and nothing else is
-/// recorded.
+/// If `key` is set, the node's identity is verified first. If the key turns out to be copied, the
+/// node is locked (quarantined) and nothing else is recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordHello {
@@ -122,8 +121,8 @@ fn record_responsive(state: &mut State, id: &NodeId) {
     state.refresh_node(id);
 }
 
-/// Returns a copy of the preflight report that can be compared with another to detect changes. The
-/// clock offset is truncated to whole minutes, and the finding that the server added is removed.
+/// Returns a normalised copy of a preflight report, for detecting changes. Truncates the clock
+/// offset to whole minutes, and drops any finding that a Muster server added.
 fn comparable(report: &Preflight) -> Preflight {
     // Offsets below 1 minute are harmless, and larger ones are reported as findings.
     let clock_offset_ms = report.clock_offset_ms / 60_000;

@@ -93,8 +93,8 @@ impl RecordServer {
         Ok(())
     }
 
-    /// Registers the fleet's first server, which is recognised by already having a copy of the data
-    /// key. Every other server must request to join.
+    /// Registers the fleet's first server. It is the only server that has a data key before it is
+    /// registered.
     fn register_founder(&self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.server;
         let epochs = state.fleet.as_ref().map(|fleet| &fleet.epochs);

@@ -27,9 +27,9 @@ pub(super) fn find_backup_record(state: &State, machine: &Node, replaced: &[Node
     found.next()
 }
 
-/// Merges a machine's new enrolment with its record from a backup. Keys and facts come from the
-/// enrolment; ID, progress and placement come from the record. The machine therefore does not
-/// rejoin a cluster of which it is already a member.
+/// Merges a machine's new enrolment into its node record that was restored from a backup, so that
+/// it need not join its cluster again. The record keeps its ID, placement and join progress, and
+/// gets the new keys and facts.
 pub(super) fn resume_from_backup(state: &mut State, new: &NodeId, old: &NodeId) {
     let Some(former) = state.take_node(old) else { return };
     merge_records(state, new, former, msg::from_backup());
@@ -66,9 +66,8 @@ fn merge_records(state: &mut State, new: &NodeId, former: Node, whence: Message)
     state.node_event(false, Reason::NodeResumed, msg::node_resumed(&new, &whence), &old);
 }
 
-/// Returns a node's previous identity keys, which must not be accepted again. Omits the key that
-/// the machine has just enrolled with, which a record restored from a backup may list as a previous
-/// key.
+/// Returns a node's previous identity keys, which must not be accepted again. The key in `enrolled`
+/// is never included.
 fn retired_keys(enrolled: &Identity, former: &Identity) -> Vec<crate::Digest> {
     let old = former.previous.iter().filter(|key| **key != enrolled.key).copied();
     let mut keys: Vec<_> = old.collect();

@@ -50,8 +50,9 @@ impl Enrol {
         Ok(Decision { approval_status: self.approval_status_for(state, record, id)?, redeems, replaces: None })
     }
 
-    /// Admits a machine that was pending for lack of a usable name and now has one, if its token is
-    /// still valid. Many machines get their host name only some time after they boot.
+    /// Admits a pending machine that was waiting only for a usable node name, if it now has one and
+    /// its enrolment token is still valid. Many machines get their host name some time after they
+    /// boot.
     fn admit_if_named(
         &self,
         state: &State,
@@ -169,13 +170,11 @@ impl Enrol {
     }
 }
 
-/// Returns the node ID and placement that a machine had before it lost its keys, if it presents the
-/// enrolment token that first admitted it. The token is accepted as proof of identity, because it
-/// was delivered over a private channel.
+/// Returns a machine's former node ID and placement, if it has lost its keys and presents the
+/// enrolment token that first admitted it.
 ///
-/// The former node must have been disconnected for [`limits::NODE_DISCONNECTED_MS`]. This is longer
-/// than an agent needs to reconnect to another server, so a clone cannot replace a node that is
-/// merely reconnecting.
+/// The former node must have been disconnected for [`limits::NODE_DISCONNECTED_MS`], so that a
+/// clone cannot replace a node that is only reconnecting.
 pub(super) fn find_returning_node(
     state: &State,
     token: &EnrolmentToken,
@@ -286,10 +285,10 @@ fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
     EnrolmentToken { used_by: Vec::new(), ..token.clone() }
 }
 
-/// Suggests a cluster, pool and node name for a machine that enrols without a token. Uses those of
-/// an existing node with the same hardware, unless a selector in a cluster spec now assigns the
-/// machine elsewhere. A node restored from a backup takes precedence over selectors, because the
-/// machine should become that node again.
+/// Suggests a cluster, pool and node name for a machine that enrols without a token.
+///
+/// In order of precedence, the suggestion comes from a node restored from a backup, a hardware
+/// selector in a cluster spec, or any other node. Each must match the machine's hardware.
 pub(super) fn suggested_placement(state: &State, facts: &Facts) -> Option<Suggestion> {
     let (home, listed) = (previous_placement(state, facts), placement_by_selector(state, facts));
     let rejoins_automatically = state.hardware_matches(facts).iter().any(|(_, other)| !other.has_verified_key());

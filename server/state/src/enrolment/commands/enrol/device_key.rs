@@ -1,6 +1,6 @@
-//! Re-enrolment by device key (a key in a TPM or in firmware). A machine that lost its other keys
-//! but proves possession of a worker's device key resumes as that worker, with the same ID,
-//! placement and jobs. Only the cluster join is repeated.
+//! Re-enrolment by device key (a key in a TPM or in firmware). A worker that has lost its other
+//! keys can prove its identity with its device key. It keeps its node record and joins its cluster
+//! again.
 
 use super::Enrol;
 use crate::{

@@ -39,8 +39,7 @@ pub(crate) fn refresh_suggestions(state: &mut State) {
 }
 
 /// Returns `suggested` if the pending machine enrolled with a token and the suggested pool still
-/// exists. A pool that a user chose for a token takes precedence over one that matches by hardware
-/// selector.
+/// exists. Otherwise returns `None`.
 pub(super) fn token_suggestion(state: &State, node: &Node, suggested: Option<&Suggestion>) -> Option<Suggestion> {
     let _token = node.enrolment_token.as_ref()?;
     suggested.filter(|to| state.clusters.get(&to.cluster).is_some_and(|it| it.spec.pool(&to.pool).is_some())).cloned()

@@ -18,8 +18,8 @@ pub(super) struct Failure<'a> {
     pub(super) clean: bool,
 }
 
-/// Records a failed join step and its retry policy. Ends the join attempt, unless the machine has
-/// already joined or a retry can resume the step.
+/// Records a failed join step and its retry policy. Also ends the node's join attempt, unless the
+/// step can be resumed or the node has already joined.
 pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, failure: Failure<'_>) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
     let is_expected = is_caused_by_stale_node(node, at, &failure);
@@ -81,9 +81,8 @@ fn is_caused_by_stale_node(node: &Node, at: &ReportedJob<'_>, failure: &Failure<
         && failure.cause == Cause::NameTaken.to_string()
 }
 
-/// Checks whether another node of the pool has the same configuration failure. An error in the
-/// cluster file affects every machine of a pool, so only the first failure emits an event. The
-/// failure is still recorded on each node.
+/// Checks whether another node in the same pool has already failed with the same configuration
+/// error. Used to avoid duplicate events.
 fn is_already_reported_for_pool(state: &State, id: &NodeId) -> bool {
     let told = |node: &Node| {
         let failure =
@@ -95,8 +94,8 @@ fn is_already_reported_for_pool(state: &State, id: &NodeId) -> bool {
     state.nodes.values().any(|node| node.id != *id && told(node).as_ref() == Some(&own))
 }
 
-/// Returns a warning if the join failed although the only CSR made with its bootstrap token was
-/// approved. An attacker may have submitted that CSR before the kubelet could submit its own.
+/// Returns a warning if a node's join failed although the only CSR from its bootstrap token was
+/// approved. That CSR may have come from an attacker.
 fn suspicious_csr_warning(node: &Node) -> Option<Message> {
     let token = node.bootstrap_token.as_ref()?;
     let is_it = |seen: &&CsrRecord| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;

@@ -59,10 +59,9 @@ fn mark_initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
     state.end_pause(cluster, crate::PauseReason::MayExist);
 }
 
-/// Releases the `etcd-join` lock held by node `id` if `voter` is set, which means that its etcd
-/// member is a voter, or if etcd is external. Otherwise keeps the lock and requests a new etcd
-/// member list. `abandoned` means that the machine was reset, so any member that it left in etcd is
-/// stale.
+/// Releases the `etcd-join` lock of node `id` if its etcd member is a voter (`voter`) or etcd is
+/// external. Otherwise keeps the lock until etcd's members have been checked. `abandoned` means
+/// that the node was reset.
 pub(super) fn settle_etcd_lock(state: &mut State, cluster: &ClusterId, id: &NodeId, voter: bool, abandoned: bool) {
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     let is_elsewhere = record.spec.has_external_etcd();

@@ -8,9 +8,8 @@ use crate::{
     record::Instances,
 };
 
-/// The node is locked (quarantined) as a clone once an agent process has reconnected this many
-/// times after another process replaced it. Once is not enough, because a delayed connect message
-/// looks the same as a reconnection.
+/// The number of reconnections by a replaced agent process at which its node is locked
+/// (quarantined) as a clone. A single reconnection could be a delayed message.
 const RETURNS_MAX: u32 = 2;
 
 /// Rejects a connection that uses the node's key from different hardware while the original machine
@@ -24,8 +23,8 @@ pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance
     }
 }
 
-/// Locks (quarantines) the node if its key is used on different hardware and the original machine
-/// cannot be determined, or if two agents keep taking over each other's connection.
+/// Locks (quarantines) the node as a suspected clone if `facts` describes different hardware, or if
+/// two agents keep taking over each other's connection.
 pub(super) fn detect_clone(state: &mut State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     if let Some(differs) = other_hardware(&node.facts, facts) {

@@ -49,11 +49,10 @@ pub(crate) fn confirm_key(state: &mut State, id: &NodeId, key: &Digest) -> Resul
     Ok(())
 }
 
-/// Binds a device key that is stored in firmware to the node.
+/// Registers a device key that is stored in firmware as the node's device key.
 ///
-/// Call this only when the node first uses the new identity key that the device key signed, because
-/// that use retires the old identity key. If an attacker registered the new keys, the real machine
-/// then presents a retired key, and the node is locked (quarantined).
+/// Call this only when the node first uses its renewed identity key. The old identity key is
+/// retired at that point, so a renewal by an attacker is detected when the real machine connects.
 fn bind_firmware_key(state: &mut State, id: &NodeId, proved: VerifiedDeviceKey) -> Result<(), Refusal> {
     state.change_node(id, |node| node.identity.device_key = Some(proved.into()))?;
     state.bind_device_key(id);
