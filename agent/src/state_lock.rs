@@ -5,12 +5,19 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use muster_common::files;
 
 /// The name of the lock file in the state directory. The file contains the agent's process ID and a
 /// random ID for its current run.
 const FILE: &str = "agent.lock";
+
+/// How long to wait for a killed agent to exit. A process in `syncfs` keeps its lock until the call
+/// returns, even after SIGKILL.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// An exclusive lock on a state directory. The kernel releases it when the process exits, even
 /// after a crash.
@@ -56,7 +63,16 @@ impl StateLock {
         files::make_directory(dir, 0o700).map_err(disk)?;
         let open = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(&path);
         let mut file = open.map_err(disk)?;
-        match file.try_lock() {
+        let deadline = Instant::now() + EXIT_TIMEOUT;
+        let locked = loop {
+            // Checked first, because the holder may finish exiting between the two checks.
+            let is_exiting = read_field(dir, 0).is_some_and(|process| is_exiting(&process));
+            match file.try_lock() {
+                Err(TryLockError::WouldBlock) if is_exiting && Instant::now() < deadline => sleep(POLL_INTERVAL),
+                locked => break locked,
+            }
+        };
+        match locked {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
                 let process = read_field(dir, 0).unwrap_or_else(|| "(unknown)".to_owned());
@@ -76,6 +92,17 @@ impl StateLock {
     }
 }
 
+/// Checks whether a process has received SIGKILL or its main thread has exited (proc_pid_status(5)).
+fn is_exiting(process: &str) -> bool {
+    const SIGKILL_MASK: u64 = 1 << 8;
+    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    status.lines().filter_map(|line| line.split_once(":\t")).any(|(name, value)| match name {
+        "State" => value.starts_with('Z'),
+        "SigPnd" | "ShdPnd" => u64::from_str_radix(value, 16).is_ok_and(|pending| pending & SIGKILL_MASK != 0),
+        _ => false,
+    })
+}
+
 fn read_field(dir: &Path, at: usize) -> Option<String> {
     let text = fs::read_to_string(dir.join(FILE)).ok()?;
     text.split_whitespace().nth(at).map(str::to_owned)
@@ -84,6 +111,25 @@ fn read_field(dir: &Path, at: usize) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn new_agent_waits_until_a_killed_agent_has_released_the_lock() {
+        let dir = tempfile::tempdir().unwrap();
+        let held = StateLock::acquire(dir.path(), 1).unwrap();
+        // A killed child that is not yet reaped stands in for the holder.
+        let mut killed = std::process::Command::new("sleep").arg("60").spawn().unwrap();
+        fs::write(dir.path().join(FILE), format!("{} 1\n", killed.id())).unwrap();
+        assert!(StateLock::acquire(dir.path(), 2).is_err(), "a running holder is not awaited");
+        killed.kill().unwrap();
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                sleep(POLL_INTERVAL * 4);
+                drop(held);
+            });
+            StateLock::acquire(dir.path(), 2).unwrap();
+        });
+        killed.wait().unwrap();
+    }
 
     #[test]
     fn second_agent_is_rejected_until_lock_is_released() {

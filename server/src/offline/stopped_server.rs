@@ -46,8 +46,9 @@ impl Survivor {
         let mut own = identity.open(seal_key::find(&config, false, |_| ())?)?.own;
         own.before = seal_key::load_previous(&config)?;
         let log = StoppedServer::<State>::open(Options::new(directory, id)).await?;
-        let fleet =
-            log.read(|state| state.fleet.clone()).context("this server's Raft log contains no fleet to recover")?;
+        let fleet = log
+            .read(|state| state.fleet.clone())
+            .context("there is nothing to recover: this server was never initialised")?;
         match keyring::open(&fleet, &own, id, now_ms()) {
             Ok(Some(keys)) => {
                 let history = History::open(&history::directory(directory, fleet.id.as_str()));
