@@ -12,7 +12,7 @@
 //! - Connecting watchers: each opens a mutual TLS connection with one stream, and counts as
 //!   attached on its first message. For etcd that is the "created" response. Muster first confirms
 //!   the agent's identity and commits its hello to the log, then sends the first instruction.
-//! - Delivering one 2 KiB change to each watcher: a put of the watched key for etcd. For Muster it
+//! - Delivering one 1 KiB change to each watcher: a put of the watched key for etcd. For Muster it
 //!   is `LockNode`, whose reason becomes part of the agent's instruction.
 //!
 //! Finally, agents connect to the Muster leader, the leader is killed, and they reconnect to the

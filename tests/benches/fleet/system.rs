@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, bail};
 /// Payload size of one durable command, in bytes.
 pub(crate) const COMMAND_BYTES: usize = 512;
 /// Size of a change delivered to one watcher, in bytes.
-pub(crate) const CHANGE_BYTES: usize = 2048;
+pub(crate) const CHANGE_BYTES: usize = 1024;
 
 /// Linux `USER_HZ`: the unit of the CPU times in `/proc`.
 const TICKS_PER_SECOND: u64 = 100;
