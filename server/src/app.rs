@@ -197,7 +197,7 @@ async fn create_fleet(group: &Group, config: &Config, keyring: &Keyring, id: u64
              server join … --discard-fleet"
         );
     }
-    store.read(|state| state.fleet.clone()).context("the fleet was not created: the replicated state has no fleet")
+    store.read(|state| state.fleet.clone()).context("the replicated state is still empty after the server has started")
 }
 
 fn url_settings(config: &Config) -> UrlSettings {

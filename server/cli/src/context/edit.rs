@@ -28,7 +28,7 @@ pub enum EditError {
         source: io::Error,
     },
     /// The file is not a valid configuration file, or cannot be edited without reformatting it.
-    #[error("{path} cannot be changed: {reason}; change it by hand")]
+    #[error("{path} cannot be changed automatically: {reason}; change it by hand")]
     Unusable {
         /// The configuration file.
         path: String,

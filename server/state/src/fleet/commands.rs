@@ -211,8 +211,7 @@ impl RecordClock {
 pub struct RecordLostEntries {
     /// The node that presented the Raft log position.
     pub node: NodeId,
-    /// The command timestamp at which the Muster servers sent their Raft log position to the node,
-    /// in Unix milliseconds.
+    /// When a server sent that Raft log position to the node, in Unix milliseconds.
     pub issued_ms: u64,
 }
 
