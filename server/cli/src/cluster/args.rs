@@ -141,7 +141,7 @@ pub struct CreateArgs {
     /// or bound (one single-use token per node)
     #[arg(long, value_name = "WAY", default_value = "token")]
     pub admission: Admission,
-    /// How to name nodes: 'hostname', 'id' (POOL-ID), or a pattern such as 'r{rack}-{serial}'
+    /// How to name nodes: 'hostname', 'id' (pool plus node ID), or a pattern such as 'r{rack}-{serial}'
     #[arg(long, value_name = "PATTERN", default_value = "hostname", value_parser = values::names)]
     pub names: String,
     /// Pod subnet [default: 10.244.0.0/16]
