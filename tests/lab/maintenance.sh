@@ -19,7 +19,7 @@ check_eventually 60 "n2 names the Pod and its budget" yes describe_matches n2 "d
 check "it has Muster's cordon" "$(cordons)" n2/n2
 kubectl delete poddisruptionbudget db
 check_eventually 60 "without that budget it becomes empty" 0 pods_on n2
-kubectl patch deployment db -p '{"spec":{"template":{"spec":{"tolerations":[{"user":"Exists"}]}}}}' # its Pod is now rescheduled immediately
+kubectl patch deployment db -p '{"spec":{"template":{"spec":{"tolerations":[{"operator":"Exists"}]}}}}' # its Pod is now rescheduled immediately
 muster get nodes
 
 section "muster node uncordon"
