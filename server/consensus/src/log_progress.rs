@@ -2,31 +2,61 @@
 //!
 //! openraft commits an entry once any quorum has synced it, and applies it without waiting for the
 //! local disk. Muster neither applies an entry nor announces it as committed before the local
-//! fsync. As a result, a leader whose disk hangs stops sending heartbeats and is replaced.
+//! fsync. Heartbeats also wait for the local fsync, so a leader whose disk hangs is replaced.
 
 use muster_state::planted::{Bug, is_planted};
 use tokio::sync::watch;
 
-/// The last durable log index. Clones share the value.
+/// The last log indices that were queued for writing and that are durable. Clones share the values.
 #[derive(Clone, Debug)]
-pub(super) struct LogProgress(watch::Sender<Option<u64>>);
+pub(super) struct LogProgress(watch::Sender<Indices>);
+
+#[derive(Debug)]
+struct Indices {
+    queued: Option<u64>,
+    durable: Option<u64>,
+}
 
 impl LogProgress {
     /// Creates the tracker for a newly opened log whose last index is `last`.
     pub(super) fn new(last: Option<u64>) -> Self {
-        Self(watch::Sender::new(last))
+        Self(watch::Sender::new(Indices { queued: last, durable: last }))
     }
 
-    /// Records the last index of the log on disk, after an append or a truncation.
-    pub(super) fn set_durable(&self, last: Option<u64>) {
-        self.0.send_replace(last);
+    /// Records that the entries up to `last` are being written.
+    pub(super) fn set_queued(&self, last: u64) {
+        // No waiter becomes ready, so none is woken.
+        self.0.send_if_modified(|indices| {
+            indices.queued = Some(last);
+            false
+        });
+    }
+
+    /// Records that the entries up to `last` are on the disk.
+    pub(super) fn set_durable(&self, last: u64) {
+        self.0.send_modify(|indices| indices.durable = Some(last));
+    }
+
+    /// Records that the log was truncated after `last`.
+    pub(super) fn set_truncated(&self, last: Option<u64>) {
+        self.0.send_replace(Indices { queued: last, durable: last });
     }
 
     /// Waits until the entry at `index` is on the disk.
     pub(super) async fn wait_durable(&self, index: u64) {
+        self.wait_until(|indices| indices.durable >= Some(index)).await;
+    }
+
+    /// Waits until the entries that are being written now are on the disk, or truncated.
+    pub(super) async fn wait_flushed(&self) {
+        let queued = self.0.borrow().queued;
+        self.wait_until(|indices| indices.durable >= queued.min(indices.queued)).await;
+    }
+
+    async fn wait_until(&self, condition: impl FnMut(&Indices) -> bool) {
         if !is_planted(Bug::NotOnOwnDisk) {
             // `self` holds a sender, so the channel cannot close during the wait.
-            let _ = self.0.subscribe().wait_for(|durable| *durable >= Some(index)).await;
+            let _ = self.0.subscribe().wait_for(condition).await;
         }
     }
 }

@@ -221,9 +221,10 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
         };
         let newest = newest.log_id;
         let log_progress = self.log_progress.clone();
+        log_progress.set_queued(newest.index);
         // On failure the process ends before this could be called.
         let done = move || {
-            log_progress.set_durable(Some(newest.index));
+            log_progress.set_durable(newest.index);
             callback.io_completed(Ok(()));
         };
         self.reader.store.append(records, Box::new(done)).await.map_err(io::Error::other)?;
@@ -243,7 +244,7 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
         }
         self.reader.store.truncate(from).await.map_err(io::Error::other)?;
         self.last = self.last.min(last).max(self.purged);
-        self.log_progress.set_durable(self.last.map(|last| last.index));
+        self.log_progress.set_truncated(self.last.map(|last| last.index));
         Ok(())
     }
 

@@ -121,6 +121,10 @@ impl<M: Machine> RaftNetworkV2<TypeConfig<M>> for PeerClient<M> {
             if let Some(committed) = rpc.leader_commit {
                 self.log_progress.wait_durable(committed.index).await;
             }
+            // The commit index is not enough: it stays durable while only one follower keeps up.
+            if rpc.entries.is_empty() {
+                self.log_progress.wait_flushed().await;
+            }
             self.transport.append_entries(self.to, &self.peer, rpc, timeout).await
         };
         match (self.send(timeout, request, AppendResponse::accepts_leader).await?, previous) {

@@ -34,6 +34,23 @@ async fn leader_with_hung_disk_gives_up_leadership() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
+async fn leader_with_hung_disk_is_replaced_even_if_it_reaches_only_one_follower() {
+    let disk = Memory::default();
+    let group = Group::with_disks(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
+    let (leader, others) = (group.server(1), [group.server(2), group.server(3)]);
+    leader.leadership().wait_for(Option::is_some).await.unwrap();
+    group.mesh.cut(1, 3);
+    disk.hold_syncs(true);
+    let stuck = tokio::spawn(async move { write(&leader, "stuck").await });
+    until(|| others.iter().any(|other| other.status().role == Role::Leader).then_some(())).await;
+    group.mesh.heal();
+    disk.hold_syncs(false);
+    stuck.await.unwrap().unwrap();
+    group.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn leader_acknowledges_a_write_only_after_syncing_it_to_its_own_disk() {
     let disk = Memory::default();
     let group = Group::with_disks(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
