@@ -201,7 +201,7 @@ mod tests {
             ("name,rack\nn1,7\n", "rename it accordingly: rack"),
             ("name,pool,mac\nn1,gpu,52:54:00:00:00:01\n", "no pool \"gpu\"; the pools are cp, w"),
             ("name,mac\nn1\n", "line"),
-            ("name,serial\nn1,S1\nn1,S2\n", "line 3: the name n1 is in line 2"),
+            ("name,serial\nn1,S1\nn1,S2\n", "line 3: the name n1 is also used in line 2"),
             (
                 "name,mac\nn1,52:54:00:00:00:01\nn2,52-54-00-00-00-01\n",
                 "line 3: n2 has the same hardware identifiers as n1 in line 2",

@@ -43,7 +43,10 @@ fn invalid_inventories_give_helpful_errors_without_leaking_secrets() {
             "name,mac\nn1,52:54:00:12:34:17\nn2,52:54:00:12:34:17\n",
             "line 3: n2 has the same hardware identifiers as n1 in line 2",
         ),
-        ("name,mac\r\nn1,52:54:00:12:34:17\r\n\r\nN1,52:54:00:12:34:19\r\n", "line 4: the name n1 is in line 2"),
+        (
+            "name,mac\r\nn1,52:54:00:12:34:17\r\n\r\nN1,52:54:00:12:34:19\r\n",
+            "line 4: the name n1 is also used in line 2",
+        ),
         ("Kiste;MAC;Ort\nn1;525400123417;r7\n", "rename one of these to \"name\": Kiste, MAC, Ort"),
         ("name,Karte,BMC MAC\nn1,525400123417,525400123418\n", "rename it accordingly: BMC MAC, Karte"),
         ("name;mac\nn1;5,254E+11\n", "line 2: column mac: a spreadsheet converted the value to the number"),

@@ -239,6 +239,6 @@ mod tests {
         };
         assert_eq!(versions(&[], "1.34.3").unwrap(), ["v1.33.10", "v1.34.3"]);
         assert_eq!(versions(&["v1.33.4".into()], "v1.34.3").unwrap(), ["v1.33.4", "v1.34.3"]);
-        assert!(versions(&[], "v1.34.4").unwrap_err().message.contains("nothing for v1.34.4"));
+        assert!(versions(&[], "v1.34.4").unwrap_err().message.contains("no entry for v1.34.4"));
     }
 }
