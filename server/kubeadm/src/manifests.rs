@@ -192,7 +192,7 @@ mod tests {
             .unwrap();
         }
         assert!(text.len() > 1_400_000 && read(&text).unwrap().pack().is_ok());
-        assert!(read(&"#".repeat(FILES_BYTES_MAX + 1)).err().unwrap().contains("more than 3 MiB"));
+        assert!(read(&"#".repeat(FILES_BYTES_MAX + 1)).err().unwrap().contains("larger than 3 MiB"));
         let secret = json!({ "kind": "Secret", "data": { "key": "a".repeat(JSON_BYTES_MAX) } });
         assert!(Objects(vec![secret]).pack().err().unwrap().contains("KiB as JSON"));
         let mut noise = vec![0; SECRET_BYTES_MAX + 1];
