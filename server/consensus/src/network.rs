@@ -122,9 +122,7 @@ impl<M: Machine> RaftNetworkV2<TypeConfig<M>> for PeerClient<M> {
                 self.log_progress.wait_durable(committed.index).await;
             }
             // The commit index is not enough: it stays durable while only one follower keeps up.
-            if rpc.entries.is_empty() {
-                self.log_progress.wait_flushed().await;
-            }
+            self.log_progress.wait_while_hung().await;
             self.transport.append_entries(self.to, &self.peer, rpc, timeout).await
         };
         match (self.send(timeout, request, AppendResponse::accepts_leader).await?, previous) {
