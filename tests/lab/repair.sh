@@ -57,7 +57,7 @@ ID=$(muster get nodes -o json | python3 -c 'import json,sys
 print(next(n["id"] for n in json.load(sys.stdin)["items"] if n.get("phase")=="PendingApproval"))')
 muster node approve "$ID" --pool cp --name n2 --replace -y 2>&1 | tee "$WORK/refused.txt" || true
 MEMBER=$(grep -o 'muster etcd remove lab [0-9a-f]*' "$WORK/refused.txt" | head -1 | awk '{print $5}')
-muster etcd remove lab "$MEMBER" --reason "its machine was installed anew" -y
+muster etcd remove lab "$MEMBER" --reason "its machine was reinstalled" -y
 await "the old member is out" "muster etcd list lab | grep -q $MEMBER || echo gone"
 muster node approve "$ID" --pool cp --name n2 --replace -y
 muster wait cluster/lab --for control-planes=3 --timeout 6m

@@ -103,7 +103,7 @@ pub(super) fn duplicate_hardware_options(node: &Node) -> Vec<Choice> {
     let options = if node.restorable_name.is_empty() {
         [("is this machine, with new keys", "replace"), ("is another machine, and stays", "alongside")]
     } else {
-        [("is this machine, unchanged: undo its removal", "undo"), ("is gone: join this machine as new", "anew")]
+        [("is this machine, unchanged: undo its removal", "undo"), ("is gone: join this machine as new", "add-as-new")]
     };
     let options = options.map(|(label, option_value)| (label.to_owned(), option_value.to_owned())).to_vec();
     if node.previous_name.is_empty() { require_selection(options) } else { options }
@@ -232,6 +232,6 @@ mod tests {
     #[test]
     fn approval_form_offers_to_restore_a_removed_machine_or_to_add_it_as_a_new_node() {
         let removed = Node { restorable_name: "w-1".into(), ..mk_node(1, "PendingApproval") };
-        assert_eq!(values(duplicate_hardware_options(&removed)), ["", "undo", "anew"]);
+        assert_eq!(values(duplicate_hardware_options(&removed)), ["", "undo", "add-as-new"]);
     }
 }
