@@ -11,9 +11,10 @@ cluster=$1 file=$2 fingerprints=$3
 # Exit code 9 means that the fleet is available but needs attention, as when machines wait for approval.
 muster status || [ $? -eq 9 ]
 
-# Without --yes, a change that needs confirmation fails the pipeline.
+# Without --yes, a change that restarts components or evicts Pods fails the pipeline. Add it once such changes are reviewed, for example with --dry-run.
 muster cluster apply -f "$file"
 
 muster node approve --cluster "$cluster" --matching --fingerprints "$fingerprints" --yes
 
+# Returns when the nodes are Ready and the file is rolled out. Fails at once if the rollout stops.
 muster wait "cluster/$cluster" --for ready --timeout 30m

@@ -20,7 +20,7 @@ use crate::phase::Tristate;
 use crate::report::{Failure, JobResult, NodeObservation, Observations, Progress};
 
 pub(crate) use https::send;
-pub(crate) use kubeconfig::server_address;
+pub(crate) use kubeconfig::{certificates, server_address};
 
 /// Path of the admin kubeconfig on a control-plane node. It points to the control plane endpoint.
 pub const ADMIN: &str = "/etc/kubernetes/admin.conf";
@@ -54,13 +54,16 @@ impl Request {
         Self { method: Method::DELETE, ..Self::get(path) }
     }
 
+    pub(crate) fn patch(path: impl Into<String>, merge_patch: &Value) -> Self {
+        Self { method: Method::PATCH, body: merge_patch.to_string(), ..Self::get(path) }
+    }
+
     pub(crate) fn get_node(name: &str) -> Self {
         Self::get(format!("/api/v1/nodes/{name}"))
     }
 
     pub(crate) fn annotate_node(name: &str, key: &str, value: &str) -> Self {
-        let body = json!({ "metadata": { "annotations": { key: value } } }).to_string();
-        Self { method: Method::PATCH, body, ..Self::get_node(name) }
+        Self::patch(Self::get_node(name).path, &json!({ "metadata": { "annotations": { key: value } } }))
     }
 
     /// Lists kubeadm's static Pods on all Nodes.

@@ -44,7 +44,7 @@ pub(crate) struct Proof {
 #[derive(Debug, PartialEq)]
 pub(crate) enum SignResult {
     Signed(Proof),
-    /// The machine has no usable device key. Retrying will not help.
+    /// The machine has no usable signing key in a TPM or UEFI variable. Retrying will not help.
     NoKey,
     /// The TPM timed out or had a transient error. A retry may succeed.
     Late,
@@ -101,9 +101,10 @@ impl DeviceKey {
         self.send(Request::Release);
     }
 
-    /// Signs `subject` with the device key. `subject` describes the keys that this machine is
-    /// enrolling or renewing. `may_create` allows a new device key to be created in a UEFI variable
-    /// if there is no usable TPM.
+    /// Signs `subject` with the device key, which is stored in the TPM or a UEFI variable.
+    ///
+    /// `subject` describes the keys that this machine is enrolling or renewing. `may_create` allows
+    /// a new device key to be created in a UEFI variable if there is no usable TPM.
     pub(crate) async fn sign(&self, subject: Subject<'_>, may_create: bool) -> SignResult {
         if !self.may_exist() {
             return SignResult::NoKey;

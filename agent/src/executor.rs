@@ -255,8 +255,8 @@ impl Executor {
         matches!(self, Self::Kubeadm(kubeadm) if kubeadm.has_critical_child())
     }
 
-    /// Terminates processes left by an earlier run of the agent, and repairs files left incomplete
-    /// by a power loss.
+    /// Terminates processes left by an earlier run of the agent, and repairs files that a power
+    /// loss left half-written.
     pub async fn take_over(&self) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.take_over().await;

@@ -190,6 +190,11 @@ pub trait Host: Send + Sync + 'static {
         if kind == EntryKind::File { self.write_atomic(to, 0o600, &self.read(from)?) } else { Ok(()) }
     }
 
+    /// Creates a directory with mode 0700, and its missing parents.
+    fn make_private_dir(&self, _path: &str) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Deletes a file, or a directory recursively. A missing path is not an error.
     fn remove_all(&self, path: &str) -> io::Result<()> {
         self.entries(path)?.iter().try_for_each(|entry| self.remove_all(&format!("{path}/{}", entry.name)))?;

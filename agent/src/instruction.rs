@@ -67,7 +67,7 @@ pub struct Instruction {
     pub has_failed: bool,
     /// A status message for the console that explains what the node is waiting for.
     pub message: String,
-    /// Whether the node is locked, in which case the agent must not start new jobs.
+    /// Whether the server has paused this machine's jobs. If so, the agent must not start new ones.
     pub hold: bool,
     /// The steps, in execution order.
     pub steps: Vec<Step>,

@@ -93,7 +93,8 @@ pub struct Journal {
     pub transient_files: Vec<String>,
 }
 
-/// A journal reduced to its format version. It can be parsed from a journal of any version.
+/// The format version field of a journal file. It is parsed first, because it is readable in every
+/// version of the format.
 #[derive(Deserialize)]
 struct FormatOnly {
     format: u32,

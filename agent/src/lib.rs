@@ -39,6 +39,7 @@ mod certificate_renewal;
 pub mod cli;
 pub mod client;
 pub mod clock;
+mod configuration;
 pub mod device_key;
 pub mod error;
 pub mod etcd;

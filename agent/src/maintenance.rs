@@ -1,4 +1,4 @@
-//! The jobs that upgrade Kubernetes on a machine and reboot it.
+//! The jobs that upgrade, reconfigure and reboot a machine.
 
 pub(crate) mod reboot;
-pub(crate) mod upgrade;
+pub(crate) mod update;

@@ -18,15 +18,17 @@
 //! faults, such as `Blocks=NODE` and `DnsDown`, so a joined machine reports its keywords to it.
 
 mod certificates;
+mod configuration;
 pub(crate) mod etcd_snapshot;
 mod maintenance;
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use muster_cluster::configuration::NodeConfiguration;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
@@ -71,7 +73,7 @@ pub struct Options {
     /// `None`, the node has no certificates.
     pub certificates: Option<PathBuf>,
     /// The file that stores the component versions after simulated upgrades. If unset, upgrades are
-    /// not persisted.
+    /// not persisted, and the applied configuration is kept in memory instead of next to this file.
     pub versions: Option<PathBuf>,
 }
 
@@ -93,6 +95,8 @@ impl Default for Options {
 #[derive(Debug, Clone)]
 pub struct Simulator {
     options: Arc<Options>,
+    /// The configuration that the machine has applied, if any.
+    applied: Arc<Mutex<Option<NodeConfiguration>>>,
 }
 
 impl From<Simulator> for Executor {
@@ -139,7 +143,7 @@ impl SimulatedMachine for Simulator {
 impl Simulator {
     /// Creates a simulated kubeadm with these options.
     pub fn new(options: Options) -> Self {
-        Self { options: Arc::new(options) }
+        Self { options: Arc::new(options), applied: Arc::default() }
     }
 
     fn faults(&self) -> Option<String> {
@@ -184,6 +188,7 @@ impl Simulator {
         if joined {
             self.control_plane().add_to(&mut report);
             self.add_upgrades_to(&mut report);
+            self.add_configuration_to(&mut report);
             report.simulated_faults = self.reported_faults();
         }
         let check = Cause::KubeadmMissing.to_string();
@@ -220,7 +225,7 @@ impl Simulator {
     pub(crate) fn clean(&self, state_dir: &Path) {
         self.delete_certificates();
         self.delete_versions();
-        if let Err(failure) = log(state_dir, CLEANED) {
+        if let Err(failure) = self.store_configuration(None).and(log(state_dir, CLEANED)) {
             tracing::warn!("{}", failure.message);
         }
     }
@@ -256,7 +261,10 @@ impl Simulator {
         if let Err(failure) = self.create_certificates(&job, reporter).await {
             return JobResult::Failed(failure);
         }
-        match self.maintain(&job, reporter).await {
+        if let Err(failure) = self.maintain(&job, reporter).await {
+            return JobResult::Failed(failure);
+        }
+        match self.configure(&job, reporter).await {
             Ok(()) => self.finish(&job),
             Err(failure) => JobResult::Failed(failure),
         }

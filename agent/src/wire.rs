@@ -112,7 +112,7 @@ fn file(message: join::File) -> Result<PayloadFile, WireError> {
     // Wrap the content first, so that it is zeroed even if the file is rejected.
     let content = Zeroizing::new(message.content);
     if message.mode > 0o777 {
-        return Err(WireError::Payload(format!("{} has mode {:o}", message.path, message.mode)));
+        return Err(WireError::Payload(format!("{} has invalid mode {:o}", message.path, message.mode)));
     }
     let path = path(message.path)?;
     if !WRITABLE_DIRS.iter().any(|directory| path.starts_with(directory)) {

@@ -12,7 +12,18 @@ tests:
       - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="SchedulerReady", status="true"}', values: '1x35'}
       - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="DNSReady", status="unknown"}', values: '1x25 0x10'}
       - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="NodesReady", status="unknown"}', values: '1x25 0x10'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="ConfigurationApplied", status="false"}', values: '1x35'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="Drifted", status="true"}', values: '1x25 0x10'}
     alert_rule_test:
+      - eval_time: 20m
+        alertname: MusterClusterDrifted
+        exp_alerts:
+          - exp_labels: {job: muster, cluster: prod, severity: warning}
+            exp_annotations:
+              summary: "Cluster prod of muster has drifted from its cluster file"
+              action: "muster cluster describe shows the local changes, and the lines that keep them."
+              runbook: "docs/troubleshooting/alerts.md#musterclusterdrifted"
+      - {eval_time: 30m, alertname: MusterClusterDrifted}
       - eval_time: 20m
         alertname: MusterClusterDown
         exp_alerts:

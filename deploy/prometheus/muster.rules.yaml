@@ -152,13 +152,22 @@ groups:
 
       - alert: MusterClusterDegraded
         expr: >-
-          max by (job, cluster, type) (muster_cluster_condition{status="false", type!~"EtcdQuorum|EtcdWritable|APIAccess|EndpointReady|DNSReady|SnapshotRecent"}) == 1
+          max by (job, cluster, type) (muster_cluster_condition{status="false", type!~"EtcdQuorum|EtcdWritable|APIAccess|EndpointReady|DNSReady|SnapshotRecent|ConfigurationApplied|Drifted"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.type }} is False in cluster {{ $labels.cluster }} of {{ $labels.job }}"
           action: "Run muster status to see the cause and the fix."
           runbook: "docs/troubleshooting/alerts.md#musterclusterdegraded"
+
+      - alert: MusterClusterDrifted
+        expr: max by (job, cluster) (muster_cluster_condition{status="true", type="Drifted"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cluster {{ $labels.cluster }} of {{ $labels.job }} has drifted from its cluster file"
+          action: "muster cluster describe shows the local changes, and the lines that keep them."
+          runbook: "docs/troubleshooting/alerts.md#musterclusterdrifted"
 
       - alert: MusterClusterUnknown
         expr: max by (job, cluster) (muster_cluster_condition{status="unknown"}) == 1

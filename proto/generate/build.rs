@@ -16,7 +16,7 @@ const FILES: [&str; 5] = [
 
 /// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.
-const SECRET: [&str; 15] = [
+const SECRET: [&str; 17] = [
     ".muster.enrolment.v1.Proof",
     ".muster.join.v1.StepPayload",
     ".muster.join.v1.File",
@@ -29,6 +29,8 @@ const SECRET: [&str; 15] = [
     ".muster.admin.v1.CreateServerTokenRequest",
     ".muster.admin.v1.DashboardLink",
     ".muster.admin.v1.EtcdSnapshotPart",
+    ".etcdserverpb.KeyValue",
+    ".etcdserverpb.RangeResponse",
     ".etcdserverpb.SnapshotResponse",
     ".muster.internal.raft.v1.InvokeRequest",
     ".muster.internal.raft.v1.InvokeResponse",

@@ -79,7 +79,8 @@ pub mod internal {
     }
 }
 
-/// The subset of etcd's API (`etcdserverpb`) that Muster uses: membership, status and snapshots.
+/// The subset of etcd's API (`etcdserverpb`) that Muster uses: membership, status, snapshots and
+/// range reads.
 pub mod etcd {
     include!("generated/zz_generated.etcdserverpb.rs");
 }

@@ -26,6 +26,8 @@ redact!(
     crate::admin::v1::CreateServerTokenRequest,
     crate::admin::v1::DashboardLink,
     crate::admin::v1::EtcdSnapshotPart,
+    crate::etcd::KeyValue,
+    crate::etcd::RangeResponse,
     crate::etcd::SnapshotResponse,
     crate::internal::raft::v1::InvokeRequest,
     crate::internal::raft::v1::InvokeResponse,

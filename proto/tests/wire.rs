@@ -78,8 +78,8 @@ fn is_blessed() -> bool {
     std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1")
 }
 
-/// Encodes a statement as any protobuf library would: field 5 is a message whose field 1 is the
-/// JSON.
+/// Encodes an enrolment request by hand in the standard protobuf format: field 5 is a message whose
+/// field 1 is the JSON in `facts`.
 fn statement_with(facts: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
     prost::encoding::message::encode(5, &facts.to_owned(), &mut bytes);

@@ -1,7 +1,6 @@
 //! Creating, importing, changing and deleting Kubernetes clusters.
 
 pub(crate) mod api;
-pub mod apply;
 pub mod client_identity;
 pub mod create;
 pub mod import;

@@ -40,8 +40,8 @@ pub async fn run(store: StateStore, server: u64) {
     }
 }
 
-/// Submits this server's state hash late if it differs from the hash that the other voters already
-/// agreed on. This records an event that explains why the server is about to exit.
+/// Submits this server's state hash after the other voters have already agreed on a different one.
+/// This records an event that explains why the server is about to exit.
 async fn report_late(store: &StateStore, server: u64) {
     let own = store.checkpoints().borrow().clone();
     let is_unreported = |own: &&Checkpoint| {

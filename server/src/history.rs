@@ -29,7 +29,8 @@ const MAX_STORED_EVENTS: u64 = 1_000_000;
 /// Interval between polls for new events to copy to disk. The replicated state keeps the latest
 /// 10,000 events, so even at peak load none is dropped between polls.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Number of pending events that triggers a write. Smaller batches are written after 1 minute.
+/// Number of pending events that triggers a write to disk. Smaller batches are written after 1
+/// minute.
 const FLUSH_THRESHOLD: u64 = 2_048;
 const POLLS_PER_FLUSH: u32 = 60;
 /// Number of records per sled value. Batching amortises sled's high per-value overhead.

@@ -101,7 +101,7 @@ fn sealed(config: &Config) -> Checked {
     }
     let identity = match Identity::read(&config.server.data_dir) {
         Ok(Some(identity)) => identity,
-        Ok(None) => return Err("nothing is sealed yet".to_owned()),
+        Ok(None) => return Err("there is no server identity to test the key with".to_owned()),
         Err(_) => return Err("the sealed server identity can't be read".to_owned()),
     };
     let opened = seal_key::find(config, false, |_| ()).and_then(|key| Ok(identity.open(key)?));

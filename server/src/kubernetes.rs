@@ -14,7 +14,8 @@
 //!
 //! Every action is committed to the Raft log before it is executed. Actions are idempotent and safe
 //! to run late, because Kubernetes cannot fence requests by Raft term. Response sizes are limited
-//! (`bounded`, `watcher`), and Secrets are never read.
+//! (`bounded`, `watcher`), and Secrets are never read through the Kubernetes API. Before an
+//! encryption key is removed, values are read from etcd only to inspect their prefixes.
 
 pub(crate) mod access;
 mod backoff;
@@ -25,7 +26,7 @@ mod csr;
 mod csr_claim;
 pub(crate) mod error;
 pub(crate) mod etcd;
-mod health;
+pub(crate) mod health;
 pub(crate) mod http_calls;
 mod import_survey;
 mod link;

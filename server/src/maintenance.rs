@@ -3,6 +3,9 @@
 pub(crate) mod api;
 pub mod cluster_version;
 pub(crate) mod controller;
+pub(crate) mod download_check;
+pub(crate) mod encryption;
+pub(crate) mod generations;
 pub(crate) mod kubernetes;
-pub mod upgrade_plan;
+pub mod rollout_plan;
 pub mod wire;

@@ -74,10 +74,10 @@ fn etcd_report(state: &State, cluster: &Cluster) -> EtcdReport {
         status: Some(MemberStatus { version: version.to_owned(), has_leader: true, ..MemberStatus::default() }),
     };
     let own = planes(state, cluster).map(|node| {
-        let old = faults([node], "OldEtcd=").next().map(|_| "3.5.21");
-        member(&node.label(), old.or_else(|| faults([node], "Etcd=").next()).unwrap_or("3.6.5"))
+        let old = faults([node], "OldEtcd=").next().map(|_| "3.6.5");
+        member(&node.label(), old.or_else(|| faults([node], "Etcd=").next()).unwrap_or("3.6.11"))
     });
-    let others = faults(planes(state, cluster), "NoNode=").map(|name| member(name, "3.6.5"));
+    let others = faults(planes(state, cluster), "NoNode=").map(|name| member(name, "3.6.11"));
     let members: BTreeMap<String, MemberReport> = own.chain(others).map(|it| (it.name.clone(), it)).collect();
     let has_quorum = faults(planes(state, cluster), "EtcdNoQuorum").next().is_none();
     EtcdReport { has_quorum, members: members.into_values().collect() }
@@ -165,19 +165,23 @@ impl Simulator {
             (&Method::PATCH, ..) => (200, request.body().clone()),
             (_, "leases", _) => {
                 let now = jiff::Timestamp::from_millisecond(now_ms.try_into().unwrap_or_default());
-                (200, json!({ "spec": { "renewTime": now.unwrap_or_default().to_string() } }))
+                (200, json!({ "spec": { "holderIdentity": "simulated", "renewTime": now.unwrap_or_default().to_string() } }))
             }
             (_, "kube-system", "endpointslices") => {
                 list([json!({ "endpoints": [{ "conditions": { "ready": fault("DnsDown").next().is_none() } }] })])
             }
-            (_, "v1", "pods") => {
-                let owners = [json!({ "kind": "StatefulSet", "controller": true })];
-                let blocked = fault("Blocks=").find(|node| query.contains(&format!("%3D{node},")));
-                list(blocked.map(|_| json!({ "metadata": { "namespace": "simulated", "name": "db-0", "ownerReferences": owners } })))
+            (_, "v1", "pods") => self.list_blocked_pods(fault("Blocks=").collect(), query),
+            // Every selector of a pool's health gate matches one Ready Pod.
+            (_, _, "pods") if query.contains("limit=") => {
+                list([json!({ "status": { "conditions": [{ "type": "Ready", "status": "True" }] } })])
+            }
+            (&Method::DELETE, "pods", _) => {
+                self.0.deleted.lock().insert(path.to_owned());
+                (200, json!({}))
             }
             (_, _, "eviction") => status(429, "budget simulated/db allows no eviction"),
             (_, _, "poddisruptionbudgets") => list(fault("Blocks=").next().map(|_| {
-                json!({ "metadata": { "namespace": "simulated", "name": "db" }, "status": { "disruptionsAllowed": 0 } })
+                json!({ "metadata": { "namespace": "simulated", "name": "db" }, "spec": { "selector": {} }, "status": { "disruptionsAllowed": 0 } })
             })),
             (_, _, "certificatesigningrequests") => list([]),
             (method, "clusterrolebindings", _) if fault("Approves").next().is_some() && !self.0.deleted.lock().contains(path) => {
@@ -186,6 +190,16 @@ impl Simulator {
             }
             _ => status(404, "not found"),
         }
+    }
+
+    /// Lists one simulated Pod that refuses eviction for each of `nodes`. Omits Pods that a client
+    /// has deleted.
+    fn list_blocked_pods(&self, mut nodes: BTreeSet<&str>, query: &str) -> Answer {
+        let is_deleted = self.0.deleted.lock().contains("/api/v1/namespaces/simulated/pods/db-0");
+        nodes.retain(|node| !is_deleted && (!query.contains("nodeName") || query.contains(&format!("%3D{node},"))));
+        let owners = [json!({ "kind": "StatefulSet", "controller": true })];
+        let metadata = json!({ "namespace": "simulated", "name": "db-0", "ownerReferences": owners });
+        list(nodes.iter().map(|node| json!({ "metadata": metadata, "spec": { "nodeName": node } })))
     }
 
     /// Returns a discovery response that lists every kind that Muster applies, regardless of API

@@ -1,26 +1,47 @@
 #!/bin/bash
-# all.sh [PATTERN]: runs the lab tests that CI does not run, and the main ones on every Kubernetes version. Requires root.
+# all.sh [--provided] [PATTERN]: runs the lab tests that CI does not run, and the main ones on every Kubernetes version. Requires root.
 #
+# With --provided, it instead joins and upgrades clusters of the versions in $PROGRAMS that are newer than those of conda-forge.
 # PATTERN is a regular expression for "VERSION SCRIPT ARGUMENT…". Output goes to $LAB_RESULTS/scripts, by default below target/lab.
 # A test that has passed is not run again, so delete its .passed file to repeat it.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 RESULTS=${LAB_RESULTS:-$TOP/target/lab}/scripts
 
-list_tests() {
+downloadable_versions() { sed -n 's/.*kubernetes-server-\([0-9.]*\)-.*/\1/p' "$HERE/prepare/conda-forge.sha256"; }
+
+list_provided_tests() {
+  local version previous
+  previous=$(downloadable_versions | tail -n 1)
+  for version in $(find -L "$PROGRAMS" -mindepth 2 -maxdepth 2 -name kubeadm -printf '%P\n' | cut -d/ -f1 | sort -V); do
+    dpkg --compare-versions "$version" gt "$previous" || continue
+    printf '%s\n' "$version run" "$previous upgrade small $previous $version"
+    previous=$version
+  done
+}
+
+list_default_tests() {
   local version previous='' script
-  for script in ahead conditions "conditions quiet" external-etcd https installers machines maintenance power-cut power-cut-after-join \
-    "renew 5m" repair restore; do echo "1.34.3 $script"; done
-  printf '1.33.4 upgrade %s\n' packages faults diskless refused
-  echo 1.33.4 upgrade-by-hand
+  for script in ahead conditions "conditions quiet" drain external-etcd https installers machines maintenance power-cut power-cut-after-join \
+    "renew 5m" repair restore "rollout configuration"; do echo "1.34.3 $script"; done
+  printf '1.33.4 upgrade %s\n' packages repository faults diskless refused
+  printf '1.33.4 %s\n' adopt reconfigure "rollout upgrade" "rollout single" upgrade-blockers upgrade-by-hand
   while read -r version; do
     printf "$version %s\n" run credentials import
     [ -z "$previous" ] || echo "$previous upgrade small $previous $version"
     previous=$version
-  done < <(sed -n 's/.*kubernetes-server-\([0-9.]*\)-.*/\1/p' "$HERE/prepare/conda-forge.sha256")
+  done < <(downloadable_versions)
 }
 
-tests=$(list_tests | grep -E -- "${1:-}") || { echo "error: no test matches '$1'. The tests are:" >&2; list_tests >&2; exit 2; }
+LIST=list_default_tests
+if [ "${1:-}" = --provided ]; then
+  shift
+  LIST=list_provided_tests
+  [ -n "${PROGRAMS:-}" ] || { echo "error: --provided needs PROGRAMS; see docs/development/lab.md" >&2; exit 2; }
+  [ -n "$($LIST)" ] || { echo "error: $PROGRAMS has no VERSION/kubeadm newer than $(downloadable_versions | tail -n 1)" >&2; exit 2; }
+fi
+
+tests=$($LIST | grep -E -- "${1:-}") || { echo "error: no test matches '$1'. The tests are:" >&2; $LIST >&2; exit 2; }
 mkdir -p "$RESULTS"
 status=0
 while read -r version script arguments; do

@@ -261,7 +261,7 @@ EDIT="/^    init:/d; /^    join:/d; /patches:/d
   s|^      role: worker|&\n      taints: [\"muster.example/lab=yes:NoSchedule\"]|" cluster 3 1
 wait_until_healthy 120
 conditions
-check "all 13 conditions are reported" "$(count . conditions)" 13
+check "all 14 conditions of a healthy cluster are reported" "$(count . conditions)" 14
 
 for CASE in "${CASES[@]}"; do
   section "$CASE"

@@ -28,8 +28,7 @@ refused cluster import old --kubeconfig "$WORK/admin.conf" --endpoint 192.0.2.99
 section "muster cluster import"
 if [ -n "${WORKERS_ONLY:-}" ]; then
   muster cluster import old --kubeconfig "$WORK/admin.conf"
-  with_lab_version "$HERE/import.yaml" >"$WORK/all.yaml"
-  refused cluster apply -f "$WORK/all.yaml"
+  refused join-command --cluster old --role control-plane
   python3 - "$HERE/import.yaml" >"$WORK/import.yaml" <<'P'
 import re, sys
 text = open(sys.argv[1]).read()

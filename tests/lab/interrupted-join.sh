@@ -5,6 +5,8 @@
 #   power-cut  The machine loses power just after its member has been promoted, and with it the files that the kubelet does not fsync.
 #   server     Muster's only server is down from the last step until kubeadm has exited. Requires 1.34 or later.
 #   kubeadm    kubeadm fails after the promotion. Afterwards the test stops etcd's quorum, and resets each machine.
+#
+# The endpoint is the address of n1. With three or more control planes, Muster must still warn before it stops that one.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
@@ -76,6 +78,18 @@ muster events | grep -E 'Warning|JoinStarted|Retried' || true
 check "no kubelet has requested its client certificate" "$(count client-kubelet kubectl get csr)" 0
 check "no node was locked" "$(count NodeLocked muster events)" 0
 verify_cluster "${#NODES[@]}" 0
+
+if [ "${#NODES[@]}" -ge 3 ]; then
+  section "the endpoint depends on n1"
+  # Without a terminal, the commands print their question and change nothing.
+  capture muster node reboot n1
+  check_output 'Reboot n1\?.*endpoint'
+  capture muster node reboot n2
+  check "the question for another control plane has no warning" "$(grep -c 'Reboot n2?' "$WORK/output") $(grep -c endpoint "$WORK/output")" "1 0"
+  # The version does not exist, so the plan also has a blocker.
+  capture muster cluster upgrade lab --to "${KUBERNETES%.*}.99" --dry-run
+  check_output 'warning: .*(endpoint.*n1|n1.*endpoint)'
+fi
 [[ " $* " == *" kubeadm "* ]] || exit 0
 
 reset_machine() { node exec "$1" sh -c 'systemctl stop muster-agent; exec muster-agent reset --yes "$@"' reset "${@:2}"; } # NODE [--force]

@@ -3,6 +3,7 @@
 #
 #   K8S_LAB   the Kubernetes version, as a directory below target/lab; built if it is missing. Default: target/lab/1.34.3
 #   BIN       the directory of Muster's binaries. Default: target/debug
+#   PROGRAMS  a directory with binaries that replace the downloaded ones; see prepare.sh
 #   KEEP=1    leaves the machines running after a failure
 #
 # WORK is the test's directory, also mounted on the server's host. After a failure it is kept, with the logs of all machines.
@@ -28,6 +29,19 @@ check_eventually() { # SECONDS DESCRIPTION EXPECTED COMMAND…
   until actual=$("${@:4}" 2>/dev/null || true); [ "$actual" = "$3" ] || [ $SECONDS -ge $deadline ]; do sleep 1; done
   check "$2" "$actual" "$3"
 }
+# Checks that a command keeps printing the same for some time.
+check_consistently() { # SECONDS DESCRIPTION EXPECTED COMMAND…
+  local deadline=$((SECONDS + $1)) actual
+  while actual=$("${@:4}" 2>/dev/null || true); [ "$actual" = "$3" ] && [ $SECONDS -lt $deadline ]; do sleep 1; done
+  check "$2" "$actual" "$3"
+}
+# Runs a command without a terminal, prints its output and saves it as $WORK/output. Sets STATUS to its exit code.
+capture() { STATUS=0; "$@" </dev/null >"$WORK/output" 2>&1 || STATUS=$?; sed 's/^/  | /' "$WORK/output"; } # COMMAND…
+check_succeeds() { capture "${@:2}"; check "$1" "exit code $STATUS" "exit code 0"; }                       # DESCRIPTION COMMAND…
+# A usage error, an unreachable server or a timeout does not count as a failure.
+check_fails() { capture "${@:2}"; check "$1" "exit code ${STATUS/#[134]/1, 3 or 4}" "exit code 1, 3 or 4"; } # DESCRIPTION COMMAND…
+# Checks that each regular expression matches a line of the last captured output.
+check_output() { local pattern; for pattern; do check "it prints /$pattern/" "$(grep -qE -- "$pattern" "$WORK/output" && echo yes)" yes; done; }
 # Repeats a command until it succeeds.
 retry() { # SECONDS COMMAND…
   local deadline=$((SECONDS + $1))
@@ -139,6 +153,7 @@ leader() {
   done
   return 1
 }
+has_leader_except() { local name; name=$(leader) && [ "$name" != "$1" ]; } # SERVER
 # Prints the exit code of `muster status`.
 status_code() { local code=0; muster status >/dev/null 2>&1 || code=$?; echo "$code"; }
 # Reads the output of `muster status -o json`, and prints its first problem as "CONDITION: TEXT", or else as "KIND: TEXT".
@@ -149,7 +164,7 @@ conditions() { # [CLUSTER]
     jq -r '.conditions[]? | "\(.type) \(.status // "Unknown")/\(.reason // "") [\(.nodes // [] | join(","))] \(.message // "")"'
 }
 condition() { conditions "${2:-}" | awk -v type="$1" '$1 == type { print $2 }'; } # TYPE [CLUSTER]: prints STATUS/REASON
-unhealthy_conditions() { conditions "${1:-}" | awk '$2 !~ /^(True|NotApplicable)\//'; } # [CLUSTER]
+unhealthy_conditions() { conditions "${1:-}" | awk '$1 == "Drifted" || $2 !~ /^(True|NotApplicable)\//'; } # [CLUSTER]
 is_healthy() { local unhealthy; [ "$(status_code)" = 0 ] && unhealthy=$(unhealthy_conditions "${1:-}") && [ -z "$unhealthy" ]; } # [CLUSTER]
 # Waits until `muster status` exits with 0 and every condition is healthy. Fails with both outputs after the timeout.
 wait_until_healthy() { # SECONDS [CLUSTER]
@@ -169,7 +184,25 @@ apply() { # FILE NODE…
   done
   grep -o 'mst-[a-z0-9]*-[a-z0-9]*' "$WORK/apply.txt" >>"$WORK/tokens.txt" || true
 }
-with_lab_version() { sed "s/version: v[0-9.]*/version: $KUBERNETES/" "$1"; } # FILE
+# Prints a cluster file for the lab's version. A test that upgrades the cluster sets $TO to the target version, such as 1.35.6.
+with_lab_version() { # FILE
+  local minor
+  minor=$(cut -d. -f2 <<<"${TO:-$KUBERNETES}")
+  sed "s/version: v[0-9.]*/version: $KUBERNETES/" "$1" |
+    if [ "$minor" -ge 35 ] && [ ! -e /sys/fs/cgroup/cgroup.controllers ]; then allow_cgroup_v1; else cat; fi
+}
+# Filters a cluster file. Since Kubernetes 1.35, the kubelet and kubeadm each refuse cgroup v1 by default.
+# Only spec.kubeadm is rewritten, because tests edit the other lines with sed. Debian's Python is the one that has python3-yaml.
+allow_cgroup_v1() {
+  /usr/bin/python3 -c '
+import json, re, sys, yaml
+text = sys.stdin.read()
+kubeadm = yaml.safe_load(text)["spec"].get("kubeadm") or {}
+kubeadm.setdefault("kubelet", {})["failCgroupV1"] = False
+for command in "init", "join":
+    kubeadm.setdefault(command, {}).setdefault("nodeRegistration", {}).setdefault("ignorePreflightErrors", []).append("SystemVerification")
+print(re.sub(r"(?m)^  kubeadm:.*\n(   .*\n)*", "", text) + "  kubeadm: " + json.dumps(kubeadm))'
+}
 # Saves the agent's command with a new token for one node.
 new_token() { # MACHINE POOL [NODE-NAME]
   muster token create --cluster lab --pool "$2" --node "${3:-$1}" 2>&1 | grep -m1 -o 'echo mst-.*' >"$WORK/line-$1"
@@ -235,7 +268,7 @@ failing_probes() { local probes; probes=$(observer failing "$1") && echo "[$prob
 lost_writes() { local lost; lost=$(observer lost) && wc -w <<<"$lost"; }
 check_longest_outage() { # PROBE SECONDS [SINCE]
   local longest; longest=$(observer longest "$1" "${3:-0}")
-  check "the longest outage of $1, $longest s, is below $2 s" "$((longest < $2))" 1
+  check "the longest outage of $1, $longest s, is below $2 s" "$((${longest%.*} < $2))" 1
 }
 
 # Checks the final state without asking Muster: Nodes, versions, etcd's members, DNS, a Service and every acknowledged write.
@@ -269,7 +302,7 @@ save_logs() {
   mkdir -p "$WORK/logs"
   timeout 30 "$HERE/node.sh" exec s1 sh -c 'muster job list; muster events; muster get nodes -o wide; muster status' >"$WORK/logs/muster.txt" 2>&1
   timeout 30 "$HERE/node.sh" exec s1 muster get clusters -o json >"$WORK/logs/clusters.json"
-  jq -c '.items[].conditions[]? | select(.status != "True" and .status != "NotApplicable")' "$WORK/logs/clusters.json" >>"$WORK/logs/muster.txt"
+  jq -c '.items[].conditions[]? | select(.type == "Drifted" or (.status != "True" and .status != "NotApplicable"))' "$WORK/logs/clusters.json" >>"$WORK/logs/muster.txt"
   { kubectl --request-timeout 5s get nodes,pods -A -o wide && kubectl get events -A; } >"$WORK/logs/cluster.txt" 2>&1
   for machine in /run/muster-lab/[ns][1-9]; do
     name=${machine##*/}

@@ -7,9 +7,6 @@ set -euo pipefail
 # shellcheck source=tests/lab/upgrade/parts.sh
 . "$HERE/upgrade/parts.sh"
 
-boot_id() { node exec "$1" cat /proc/sys/kernel/random/boot_id; }
-has_rebooted() { local now; now=$(boot_id "$1") && [ "$now" != "$2" ] && echo yes; } # NODE BOOT-ID
-
 EDIT='s/maxUnavailable: 3/maxUnavailable: 2\n      reboot: when-required/' cluster 1 2
 workload web 2 1; workload db 1 0 n2
 

@@ -4,7 +4,7 @@
 observer.py run DIRECTORY            Probe four times a second: create a ConfigMap (api), resolve a name (dns), call a Service (service)
 observer.py outages DIRECTORY        Print each probe's totals and outages
 observer.py longest DIRECTORY PROBE [SINCE]
-                                     Print the longest time without a success, in whole seconds, optionally since a Unix time
+                                     Print the longest time without a success, in seconds, optionally since a Unix time
 observer.py failing DIRECTORY SINCE  Print the probes that have not succeeded since a Unix time
 observer.py lost DIRECTORY           Print the acknowledged writes that the cluster no longer has
 
@@ -184,7 +184,8 @@ def print_longest(directory, probe, since="0"):
     times = [end for _, end, succeeded, _ in read_results(directory, probe) if succeeded] + [time.time()]
     if len(times) == 1:
         sys.exit(f"{probe} never succeeded")
-    print(int(max(after - max(before, float(since)) for before, after in zip(times, times[1:]) if after > float(since))))
+    longest = max(after - max(before, float(since)) for before, after in zip(times, times[1:]) if after > float(since))
+    print(f"{longest:.3f}")
 
 
 def print_failing(directory, since):

@@ -10,7 +10,8 @@
 #   VERSION/images/   the images that kubeadm pulls, as archives
 #   VERSION/root/     the machine image: Debian with those packages installed and held
 #
-# Kubernetes comes from conda-forge, verified by prepare/conda-forge.sha256, or from the directory $PROGRAMS.
+# Kubernetes comes from conda-forge, verified by prepare/conda-forge.sha256, and etcd from Debian.
+# Binaries in $PROGRAMS/VERSION/ replace them: all seven of Kubernetes, etcd, or etcdutl.
 # A stage is skipped if it was built from the same recipe.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
@@ -22,7 +23,7 @@ LAB=$(realpath "$TOP/target/lab") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
 . "$PARTS/conda-forge.sh"
 
 HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq-base dpkg-dev e2fsprogs iproute2 iptables jq mmdebstrap
-  openssl procps python3 skopeo)
+  openssl procps python3 python3-yaml skopeo)
 MACHINE_PACKAGES=systemd,systemd-sysv,dbus,procps,iproute2,iptables,conntrack,ethtool,socat,curl,ca-certificates,openssl,sudo
 MACHINE_PACKAGES+=,containerd,runc,containernetworking-plugins,etcd-client,busybox-static,openssh-server
 
@@ -107,6 +108,39 @@ build_binaries() {
   ln "$LAB"/tools/{etcd,etcdutl} "$LAB"/debian/usr/bin/{etcdctl,containerd,ctr} .
 }
 
+# Prints the name, size and modification time of each binary in $PROVIDED/VERSION.
+list_provided() {
+  local name
+  [ -n "$PROVIDED" ] || return 0
+  for name in kubeadm kubelet kubectl kube-{apiserver,controller-manager,scheduler,proxy} etcd etcdutl; do
+    [ ! -e "$PROVIDED/$VERSION/$name" ] || stat -L -c "$name %s %y" "$PROVIDED/$VERSION/$name"
+  done
+}
+was_provided() { grep -qs "^$1 " "$LAB/$VERSION/bin/provided"; } # NAME
+
+build_provided_binaries() {
+  local name
+  list_provided >provided
+  if grep -q ^kube provided; then PROGRAMS=$PROVIDED/$VERSION build_binaries; else build_binaries; fi
+  for name in etcd etcdutl; do
+    # Unlike cp, install does not write through the hard link into tools/.
+    [ ! -e "$PROVIDED/$VERSION/$name" ] || install "$PROVIDED/$VERSION/$name" "$name"
+  done
+}
+
+stage_binaries() {
+  local provided
+  provided=$(list_provided)
+  if [ -n "$provided" ]; then
+    stage "$VERSION/bin" build_provided_binaries "$(built debian tools)" "$provided" "$(declare -f build_binaries)"
+  elif was_provided kubeadm && ! grep -qF "kubernetes-server-$VERSION-" "$PARTS/conda-forge.sha256"; then
+    # No download can replace these binaries, so they stay.
+    [ -e "$LAB/$VERSION/bin.recipe" ] || die "the last build of $VERSION failed; set PROGRAMS to repeat it"
+  else
+    stage "$VERSION/bin" build_binaries "$(built debian tools)"
+  fi
+}
+
 # The packages have the names and paths of the upstream ones.
 build_apt() {
   local name
@@ -148,6 +182,13 @@ build_images() {
   done <names
   pack tools.tar "$(sed -n '1s|/.*||p' names)/lab/tools:1" "$shell" /usr/bin/curl=/usr/bin/curl /usr/bin/jq=/usr/bin/jq
   export LAB
+  unshare --net --pid --fork --kill-child bash -euc "$(declare -f push_images); push_images"
+}
+
+# A provided etcd understands kubeadm's flags, so its image has no wrapper.
+build_images_with_provided_etcd() {
+  build_images
+  "$PARTS/images/pack.py" etcd.tar "$(grep /etcd: names)" "/usr/local/bin/etcd=$LAB/$VERSION/bin/etcd"
   unshare --net --pid --fork --kill-child bash -euc "$(declare -f push_images); push_images"
 }
 
@@ -194,6 +235,10 @@ build_root() {
 [ $# -gt 0 ] || die "name a Kubernetes version, such as: $0 1.34.3"
 [ "$(id -u)" = 0 ] || die "the lab requires root: sudo $0 $*"
 { [ "$(uname -m)" = x86_64 ] && [ -e /etc/debian_version ]; } || die "the lab requires Debian on x86_64"
+[ -z "${PROGRAMS:-}" ] || [ -d "$PROGRAMS" ] || die "PROGRAMS is not a directory: $PROGRAMS"
+PROVIDED=${PROGRAMS:+$(realpath "$PROGRAMS")}
+# build_binaries takes Kubernetes from $PROGRAMS, which must be set only for a version that has it there.
+unset PROGRAMS
 umask 022
 exec 9>"$LAB/lock"
 flock 9
@@ -202,9 +247,13 @@ stage debian build_debian "$RELEASE" "$MACHINE_PACKAGES"
 stage tools build_tools "$RELEASE" "$NEXT_RELEASE"
 stage grpcurl build_grpcurl
 for VERSION in "${@#v}"; do
-  stage "$VERSION/bin" build_binaries "$(built debian tools)"
+  stage_binaries
   stage "$VERSION/apt" build_apt "$(built "$VERSION/bin")" "$(digest packages)"
-  stage "$VERSION/images" build_images "$(built "$VERSION/bin")" "$(digest images)"
+  if was_provided etcd; then
+    stage "$VERSION/images" build_images_with_provided_etcd "$(built "$VERSION/bin")" "$(digest images)" "$(declare -f build_images)"
+  else
+    stage "$VERSION/images" build_images "$(built "$VERSION/bin")" "$(digest images)"
+  fi
   REGISTRY=$(sed -n '1s|/.*||p' "$LAB/$VERSION/images/names")
   stage tls build_tls "$REGISTRY"
   stage "$VERSION/root" build_root "$(built tls "$VERSION/apt")" "$(digest root crictl)"

@@ -9,9 +9,9 @@
 #   upgrade  Kubernetes is upgraded from 1.33 to 1.34. The leader is killed after the first API server.
 #   direct   The firewall is removed and all agents stop. The route becomes direct.
 set -euo pipefail
-STAGES=(repair drain upgrade direct) TO=1.34.3
-for stage; do [[ " ${STAGES[*]} " == *" $stage "* ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2; }; done
-SELECTED=" ${*:-${STAGES[*]}} "
+SECTIONS=(repair drain upgrade direct) TO=1.34.3
+# shellcheck source=tests/lab/sections.sh
+. "$(dirname "$0")/sections.sh"
 K8S_LAB=$(dirname "$0")/../../target/lab/1.33.4
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
@@ -48,7 +48,6 @@ route() { conditions | sed -n 's|^APIAccess True/[^ ]* \[[^]]*\] ||p'; }
 tunnel_node() { route | sed -n 's/^connected through the agent of \(n[0-9]\).*/\1/p' | grep .; }
 has_tunnel_except() { local name; name=$(tunnel_node) && [ "$name" != "$1" ]; } # NODE
 has_direct_route() { [[ $(route) == 'connected directly to '* ]]; }
-has_leader_except() { local name; name=$(leader) && [ "$name" != "$1" ]; } # SERVER
 check_route() { # DESCRIPTION PREDICATE…
   retry 90 "${@:2}" || true
   check "$1" "$(if "${@:2}" >/dev/null; then echo yes; else conditions | grep ^APIAccess; fi)" yes
@@ -161,7 +160,6 @@ direct() {
   check_eventually 60 "a changed label reaches the Node without any agent" r8 kubectl get node n4 -o 'jsonpath={.metadata.labels.rack}'
 }
 
-is_selected() { [[ $SELECTED == *" $1 "* ]]; }
 join
 if is_selected repair; then repair; fi
 if is_selected drain; then drain; fi

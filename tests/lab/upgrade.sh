@@ -1,26 +1,28 @@
 #!/bin/bash
 # upgrade.sh [VARIANT [FROM TO]]: tests `muster cluster upgrade`, by default from 1.33.4 to 1.34.3. Requires root.
 #
-#   faults    (the default) three control planes behind a load balancer and four workers, under the observer. An agent
-#             is killed within `kubeadm upgrade`, the leader of three servers once, a machine loses power in its turn, a budget allows no
-#             eviction for three minutes (HOLD, in seconds), and a new machine joins in the middle
-#   small     one control plane and one worker, without faults. The cluster skips the kube-proxy add-on and runs its own
-#   packages  the same with both add-ons, and with apt and the registry in place of named files
-#   diskless  the same with a worker that has a TPM and no disk, and gets its version by a reboot into another image
-#   race      three control planes and two workers, twice: `by-hand` as the Kubernetes documentation describes, then `by-muster`. Prints both times
-#   refused   a cluster whose etcd is 3.4.16 must not be upgraded to 1.34
+#   faults      (the default) three control planes behind a load balancer and four workers, under the observer. An agent
+#               is killed within `kubeadm upgrade`, the leader of three servers once, a machine loses power in its turn, a budget allows no
+#               eviction for three minutes (HOLD, in seconds), and a new machine joins in the middle
+#   small       one control plane and one worker, without faults. The cluster skips the kube-proxy add-on and runs its own
+#   packages    the same with both add-ons, and with apt and the registry in place of named files
+#   repository  the same with a signed repository that only the cluster file names
+#   diskless    the same with a worker that has a TPM and no disk, and gets its version by a reboot into another image
+#   race        three control planes and two workers, twice: `by-hand` as the Kubernetes documentation describes, then `rollout.sh upgrade`.
+#               Muster must take at most half the time
+#   refused     a cluster whose etcd is 3.4.16 must not be upgraded to 1.34
 #
 # ETCD=newer starts with an etcd that needs no separate upgrade before 1.34.
 set -euo pipefail
 VARIANT=${1:-faults} FROM=${2:-1.33.4} TO=${3:-1.34.3}
 case $VARIANT in
-faults | small | packages | diskless | by-hand | by-muster | refused) ;;
+faults | small | packages | repository | diskless | by-hand | refused) ;;
 race)
   exec 3>&1
-  seconds() { "$0" "$1" "$FROM" "$TO" | tee >(cat >&3) | sed -n 's/^upgraded after \([0-9]*\) s$/\1/p'; }
-  HAND=$(seconds by-hand); MUSTER=$(seconds by-muster)
+  seconds() { "$@" "$FROM" "$TO" | tee >(cat >&3) | sed -n 's/^upgraded after \([0-9]*\) s$/\1/p'; }
+  HAND=$(seconds "$0" by-hand); MUSTER=$(seconds "$(dirname "$0")/rollout.sh" upgrade)
   echo "by hand $HAND s, by Muster $MUSTER s: $((100 * MUSTER / HAND)) %"
-  exit
+  exit $((2 * MUSTER > HAND))
   ;;
 *) sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
@@ -42,14 +44,42 @@ small() {
   [[ $FROM-$TO != 1.31.*-1.32.* ]] || kubectl annotate flowschemas.v1beta3.flowcontrol.apiserver.k8s.io probes a=b --field-manager old-client
   begin; until_done 10
   verify_upgraded ''; verify_settings
+  check_worker_has_coredns n2
   check "the worker's Pod was evicted" "$(pod_of web | grep -c "$before")" 0
   [[ $FROM-$TO != 1.31.*-1.32.* ]] || check "the plan has named a removed API and its client" "$(grep -c 'v1beta3 flowschemas.*old-client' "$WORK/plan")" 1
 }
 
 packages() {
   local n
-  cluster 1 1; add_second_ca
+  cluster 1 1
   for n in n1 n2; do node exec $n sed -i "s/$FROM/$TO/" /etc/apt/sources.list; done
+  upgrade_from_packages
+}
+repository() {
+  command -v gpg >/dev/null || die "gpg is missing: apt-get install gpg gpg-agent"
+  local directory=$WORK/repository/v${TO%.*}/deb key sources
+  mkdir -p "$directory"; mkdir -m 700 "$WORK/gnupg"
+  ln -s "$NEXT"/apt/* "$directory/"
+  sign() { gpg --homedir "$WORK/gnupg" --batch --quiet --pinentry-mode loopback --passphrase '' "$@" 8>&-; }
+  sign --quick-generate-key lab ed25519
+  sign --armor --export >"$WORK/repository/key.asc"
+  printf 'Date: %s\nSHA256:\n %s %s Packages\n' "$(date -Ru)" "$(sha256sum <"$NEXT/apt/Packages" | cut -d' ' -f1)" "$(wc -c <"$NEXT/apt/Packages")" |
+    sign --clearsign >"$directory/InRelease"
+  gpgconf --homedir "$WORK/gnupg" --kill all
+  key="{ url: \"http://192.0.2.1:8000/key.asc\", sha256: \"$(sha256sum <"$WORK/repository/key.asc" | cut -d' ' -f1)\" }"
+  cluster 1 1
+  background python3 -m http.server --bind 192.0.2.1 --directory "$WORK/repository" 8000 >"$WORK/files.log" 2>&1
+  check_fails "the plan is refused while the machines have no repository for v$TO" muster cluster upgrade lab --to "v$TO" --dry-run
+  check_output 'n1.*n2|n2.*n1'
+  sed -i "s|^    version:.*|&\n    packageRepository: { url: \"http://192.0.2.1:8000/v{minor}/{format}/\", signingKey: $key }|" "$WORK/cluster.yaml"
+  muster cluster apply -f "$WORK/cluster.yaml"
+  sources=$(node exec n2 sh -c 'grep -r . /etc/apt/sources.list*')
+  upgrade_from_packages
+  check "the machine's own sources are unchanged" "$(node exec n2 sh -c 'grep -r . /etc/apt/sources.list*')" "$sources"
+}
+upgrade_from_packages() {
+  local n
+  add_second_ca
   SOURCE=(); begin; until_done 10
   verify_upgraded ''; verify_settings
   for n in n1 n2; do check "$n has the new packages, and holds them" "$(count "^hi .* $TO-1.1 " node exec $n dpkg --list)" 3; done
@@ -86,13 +116,11 @@ refused() {
   verify_cluster 1 0
 }
 
-# Both variants start with the newer etcd and without patches, so that they do the same work.
-set_up_race() { ETCD=newer EDIT='/patches:/d' cluster 3 2; files; }
-by-muster() { set_up_race; local start=$EPOCHREALTIME; begin; until_done 20; verify_upgraded ''; check_longest_outage api 6 "$start"; }
+# Starts from the same cluster as `rollout.sh upgrade`, so that both do the same work.
 by-hand() { # each command right after the one before, and nothing is drained
   local n
   put() { node exec "$1" sh -c "cat >/usr/bin/$2.new; chmod +x /usr/bin/$2.new; mv /usr/bin/$2.new /usr/bin/$2" <"$FILES/$2"; }
-  set_up_race
+  skip_etcd_step; default_cluster 3 2; files
   for n in "${PLANES[@]}" "${WORKERS[@]}"; do node exec "$n" systemctl stop muster-agent; done
   kill_server
   section "by hand"; BEGAN=$SECONDS

@@ -43,8 +43,8 @@ pub struct LoadProfile {
     pub users: usize,
     /// Interval between the starts of a client's changes. A slow change delays the next one.
     pub each: Duration,
-    /// Number of changes per created token. The other changes renew the latest token, because a
-    /// fleet stores at most 50,000 tokens.
+    /// Number of changes per created token. One change creates the token and the others renew it,
+    /// because a fleet stores at most 50,000 tokens.
     pub per_token: u64,
 }
 
@@ -223,7 +223,7 @@ impl User {
                 Ok(Err(error)) => format!("{error:#}"),
                 Err(_) => "no answer".to_owned(),
             };
-            ensure!(Instant::now() < deadline, "a change was not made within {CHANGE_WITHIN:?}; last: {why}");
+            ensure!(Instant::now() < deadline, "a write timed out after {CHANGE_WITHIN:?}; last error: {why}");
             self.client = None;
             self.at = if self.is_pinned { self.at } else { (self.at + 1) % self.endpoints.addresses.len() };
             sleep(RETRY_DELAY).await;

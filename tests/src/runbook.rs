@@ -64,7 +64,7 @@ pub fn steps(page: &str) -> Result<Vec<Step>> {
                 }
                 (None, Some(Action::Command { expected_output, .. })) => expected_output.push(text.to_owned()),
                 (None, Some(Action::Settings(settings))) => settings.extend([text, "\n"]),
-                (None, None) => bail!("line {line} follows no command: {text}"),
+                (None, None) => bail!("line {line} is output, but no command precedes it: {text}"),
             },
         }
     }
@@ -113,11 +113,11 @@ pub fn fill_placeholders(command: &str, printed: &str) -> Result<String> {
     while let Some((before, after)) = filled.split_once(WILDCARD) {
         let start = before.rfind(char::is_whitespace).map_or(0, |blank| blank + 1);
         let (earlier, begun) = before.split_at(start);
-        let follows = earlier.split_whitespace().next_back().context("a command can't begin with it")?;
+        let follows = earlier.split_whitespace().next_back().context("the first word of a command cannot contain …")?;
         let printed: Vec<&str> = printed.split_whitespace().collect();
         let found = printed.windows(2).rev().find(|pair| pair[0] == follows && pair[1].starts_with(begun));
-        let found = found.with_context(|| format!("nothing was printed for {follows} {begun}… in {command}"))?[1];
-        ensure!(!found.contains(WILDCARD), "{found} was printed for {follows} {begun}…");
+        let found = found.with_context(|| format!("no earlier output matches {follows} {begun}… in {command}"))?[1];
+        ensure!(!found.contains(WILDCARD), "the match {found} for {follows} {begun}… is itself abbreviated");
         filled = format!("{earlier}{found}{after}");
     }
     Ok(filled)

@@ -374,7 +374,7 @@ impl Server {
     /// Fails if the command fails or either field is missing.
     pub fn endpoint(&self) -> Result<EnrolmentEndpoint> {
         let status = self.json(&["status"])?;
-        let text = |value: &Value| value.as_str().map(str::to_owned).with_context(|| format!("missing in {status}"));
+        let text = |value: &Value| value.as_str().map(str::to_owned).with_context(|| format!("no URL/pin in {status}"));
         let server = text(&status["enrolmentUrls"][0])?;
         Ok(EnrolmentEndpoint {
             server: server.trim_start_matches("https://").to_owned(),

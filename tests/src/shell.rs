@@ -68,7 +68,7 @@ impl Shell {
         let home = self.home.display().to_string();
         let is_foreign = |word: &&str| word.starts_with('/') && !word.starts_with(&home) && !word.starts_with("/dev/");
         let foreign = map_paths.split([' ', '"', '\'', '=', '>', '<', '(', ';']).find(is_foreign);
-        ensure!(foreign.is_none(), "{foreign:?} in {words:?} is on the machine that runs the test");
+        ensure!(foreign.is_none(), "{foreign:?} in {words:?} is a path outside the test's directory");
         Ok(map_paths)
     }
 

@@ -28,7 +28,8 @@ impl Swtpm {
         Ok(Self { process: None, dir: tempfile::Builder::new().prefix("muster-tpm-").tempdir()? })
     }
 
-    /// Creates a TPM with the same seeds, as in a cloned virtual machine.
+    /// Creates a TPM with the same primary seeds, and therefore the same keys, as in a cloned
+    /// virtual machine.
     ///
     /// # Errors
     /// Fails if this TPM has never been powered on.

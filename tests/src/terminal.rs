@@ -110,10 +110,11 @@ impl Terminal {
             Ok(None) => Err("still running".to_owned()),
             Err(error) => Err(error.to_string()),
         })?;
-        ensure!(code == Some(0), "it ended with {code:?}");
-        ensure!(terminal_settings(&self.own)? == self.before, "{} was {}", terminal_settings(&self.own)?, self.before);
+        ensure!(code == Some(0), "the program exited with {code:?}");
+        let after = terminal_settings(&self.own)?;
+        ensure!(after == self.before, "the terminal settings changed from {} to {after}", self.before);
         // The last output may not have been read yet.
-        eventually("the modes of before", within, || {
+        eventually("the terminal modes to be restored", within, || {
             let modes = self.screen.lock().unwrap_or_else(PoisonError::into_inner).modes.clone();
             if modes == Screen::default().modes { Ok(()) } else { Err(format!("{modes:?}")) }
         })

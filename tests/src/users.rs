@@ -149,7 +149,7 @@ impl Users {
         for _ in 0..acks {
             let token =
                 tokio::time::timeout(MEDIUM_TIMEOUT, work.acknowledged.recv()).await.context("no acknowledgement")?;
-            self.acknowledged.insert(token.context("all users gave up")?);
+            self.acknowledged.insert(token.context("all clients have stopped")?);
         }
         Ok(())
     }

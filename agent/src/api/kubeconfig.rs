@@ -5,6 +5,7 @@ use std::path::Path;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rustls::ClientConfig;
+use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
 use tonic::codegen::http::Uri;
 use zeroize::Zeroizing;
@@ -76,6 +77,22 @@ impl<'a> Kubeconfig<'a> {
         };
         Ok(Zeroizing::new(content))
     }
+}
+
+/// Returns the CA certificates and the client certificate of the kubeconfig at `path`.
+///
+/// # Errors
+/// If a file cannot be read, or the kubeconfig has no client certificate.
+pub(crate) fn certificates(
+    host: &dyn Host,
+    path: &str,
+) -> Result<(Vec<CertificateDer<'static>>, CertificateDer<'static>), String> {
+    let config = Kubeconfig::read(host, path)?;
+    let cas = config.pem(&config.cluster, "certificate-authority")?;
+    let client = CertificateDer::from_pem_slice(&config.pem(&config.user, "client-certificate")?);
+    let client = client.map_err(|_| format!("the client certificate of {path} is invalid"))?;
+    let cas = CertificateDer::pem_slice_iter(&cas).flatten().collect();
+    Ok((cas, client))
 }
 
 /// Returns `HOST:PORT` of the server in the kubeconfig at `path`.

@@ -51,7 +51,7 @@ pub(super) fn commit(host: &dyn Host) -> io::Result<()> {
     host.remove(SAVED)
 }
 
-/// Rolls back an incomplete renewal, if there is one.
+/// Restores the certificates and keys that an incomplete certificate renewal backed up, if any.
 pub(crate) fn roll_back(host: &dyn Host) -> io::Result<()> {
     if !host.exists(SAVED) {
         return Ok(());

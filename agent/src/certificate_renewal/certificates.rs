@@ -47,11 +47,11 @@ pub(super) const LEAVES: [Leaf; 11] = [
 /// The validity period and key algorithm of a certificate. Times are Unix milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CertificateInfo {
-    pub(super) begins_ms: u64,
+    pub(crate) begins_ms: u64,
     pub(crate) ends_ms: u64,
     /// The key algorithm in kubeadm's notation, such as `RSA-2048`. `None` if kubeadm does not
     /// support the key type.
-    pub(super) key_algorithm: Option<String>,
+    pub(crate) key_algorithm: Option<String>,
 }
 
 impl CertificateInfo {
@@ -93,7 +93,7 @@ impl Leaf {
     }
 
     /// Returns the certificate's name as an argument of `kubeadm certs renew`.
-    pub(super) fn kubeadm_name(self) -> String {
+    pub(crate) fn kubeadm_name(self) -> String {
         self.file.trim_end_matches(".crt").replace('/', "-")
     }
 

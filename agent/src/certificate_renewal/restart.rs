@@ -77,8 +77,7 @@ pub(super) async fn restart_affected(
         }
         let started_at = Instant::now();
         while before.api_was_ready && !api::own_api_ready(host).await {
-            pause(started_at, RESPONSE_TIMEOUT, job, "the API server was ready before the renewal, and is not now")
-                .await?;
+            pause(started_at, RESPONSE_TIMEOUT, job, "the API server is no longer ready after the renewal").await?;
         }
     }
     Ok(restarted)

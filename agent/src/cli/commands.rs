@@ -261,7 +261,7 @@ pub(super) async fn reset(dirs: &DirectoryArgs, yes: bool, force: bool) -> ExitC
     executor.sweep(&transient_files);
     match executor.execute(job, &JobReporter::new(key, events_tx)).await {
         JobResult::Failed(failure) if !failure.clean => {
-            exit_with_message(1, &format!("{}; keys and journal were kept", failure.message))
+            exit_with_message(1, &format!("{}; the agent's keys and job history were kept", failure.message))
         }
         JobResult::Succeeded(seen) if !seen.summary.is_empty() => {
             say!("{}", seen.summary);

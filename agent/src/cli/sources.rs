@@ -84,7 +84,7 @@ pub enum SettingsError {
     Token {
         /// The file path, or "standard input".
         from: String,
-        /// The error message.
+        /// The reason why the token could not be read.
         why: String,
     },
     /// The settings file is unreadable or invalid.

@@ -37,8 +37,8 @@ const FALLBACK_PATH_DIRS: &[&str] = &[
     "/snap/bin",
 ];
 
-/// How long to wait for an agent shutdown after a signal kills a child process. A system shutdown
-/// may signal the child before the agent, and this must not be reported as a job failure.
+/// How long to wait, after a signal kills a child process, to see whether the agent is also asked
+/// to stop. A system shutdown may signal the child first, which must not count as a job failure.
 const SIGNAL_DELAY: Duration = Duration::from_millis(500);
 
 /// The real machine that the agent runs on.
@@ -187,6 +187,10 @@ impl Host for Machine {
 
     fn copy(&self, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
         disk::copy(&self.resolve(from), &self.resolve_for_write(to)?, kind)
+    }
+
+    fn make_private_dir(&self, path: &str) -> io::Result<()> {
+        files::make_directory(&self.resolve_for_write(path)?, 0o700)
     }
 
     fn remove_all(&self, path: &str) -> io::Result<()> {

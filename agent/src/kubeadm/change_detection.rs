@@ -29,12 +29,12 @@ pub(super) fn backups(host: &dyn Host) -> Vec<String> {
 
 /// Returns the time of the last `kubeadm upgrade` in Unix milliseconds, or 0 if there was none. The
 /// time is taken from kubeadm's newest backup of the kubelet configuration.
-pub(super) fn upgraded_ms(host: &dyn Host) -> u64 {
+pub(crate) fn upgraded_ms(host: &dyn Host) -> u64 {
     backups(host).iter().map(|dir| host.written_ms(&format!("{dir}/config.yaml"))).max().unwrap_or_default()
 }
 
 /// Returns the image tag of the API server's static Pod, or an empty string if there is none.
-pub(super) fn api_server_version(host: &dyn Host) -> String {
+pub(crate) fn api_server_version(host: &dyn Host) -> String {
     let text = host.read("/etc/kubernetes/manifests/kube-apiserver.yaml").unwrap_or_default();
     let pod: Value = serde_saphyr::from_str(&String::from_utf8_lossy(&text)).unwrap_or_default();
     let containers = pod["spec"]["containers"].as_array().map(Vec::as_slice).unwrap_or_default();
@@ -52,8 +52,8 @@ pub(super) fn signing_duration(host: &dyn Host) -> String {
 }
 
 impl Kubeadm {
-    /// Returns a fingerprint that changes when a monitored binary or kubeadm file is modified, or
-    /// when a package update may require a reboot.
+    /// Returns a fingerprint that changes when a monitored binary, kubeadm file or managed file is
+    /// modified, or when a package update may require a reboot.
     pub fn stamp(&self) -> u64 {
         let host = self.host.as_ref();
         let in_directory =
@@ -62,7 +62,7 @@ impl Kubeadm {
         paths.sort_unstable();
         let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();
         let programs = PROGRAMS.map(|program| host.program_stamp(program));
-        change_hash(&(programs, host.stamp(KUBELET_CONFIG), files, reboot::stamp(host)))
+        change_hash(&(programs, host.stamp(KUBELET_CONFIG), files, reboot::stamp(host), self.configuration_stamp()))
     }
 
     /// Checks whether a kubeadm process is running. While it runs, kubeadm may still roll back the

@@ -17,6 +17,7 @@ use super::preflight::{KUBELET_SOCKET, first_line};
 use super::{Cause, Kubeadm, ca_bundles};
 use crate::api::{self, Request};
 use crate::certificate_renewal::restart;
+use crate::configuration::{self, baseline::Baseline};
 use crate::executor::{Job, JobReporter};
 use crate::report::{Failure, JobResult, Observations};
 
@@ -76,7 +77,7 @@ impl Kubeadm {
     async fn correct_drift(&self, job: &Job, reporter: &JobReporter, done: &mut Vec<String>) -> Result<(), JobResult> {
         let host = self.host.as_ref();
         let settings: MachineSettings = serde_json::from_str(&job.argument)
-            .map_err(|_| failed(Cause::PayloadUnreadable, "the settings of this machine can't be read"))?;
+            .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent invalid settings for this machine"))?;
         self.check_no_kubeadm()?;
         let mut without = Vec::new();
         for name in ca_bundles::lost(host) {
@@ -106,18 +107,22 @@ impl Kubeadm {
         done: &mut Vec<String>,
     ) -> Result<(), JobResult> {
         let host = self.host.as_ref();
+        // The cluster file may already name a directory that this node does not use yet.
+        let directory = configuration::applied(host).map_or_else(|| settings.patches.clone(), |it| it.kubelet.patches);
         let mut backups = change_detection::backups(host);
-        backups.retain(|dir| !settings.patches.is_empty() && !host.exists(&format!("{dir}/{CHECKED}")));
+        backups.retain(|dir| !directory.is_empty() && !host.exists(&format!("{dir}/{CHECKED}")));
         let mut lost = Vec::new();
         for target in TARGETS.into_iter().filter(|target| settings.control_plane || *target == KUBELET) {
-            let cause = match target != KUBELET && patches::needs_missing_kubectl(host, &settings.patches) {
+            // The baseline includes the patches. The backups may predate a configuration change.
+            if Baseline::load(host).matches(host, &patches::path(target)) {
+                continue;
+            }
+            let cause = match target != KUBELET && patches::needs_missing_kubectl(host, &directory) {
                 true => Cause::KubectlMissing,
                 false => Cause::InvalidConfiguration,
             };
             let to_failure = |why| failed(cause, why);
-            if let Some(with) =
-                patches::restored(host, &settings.patches, target, &backups).await.map_err(to_failure)?
-            {
+            if let Some(with) = patches::restored(host, &directory, target, &backups).await.map_err(to_failure)? {
                 lost.push(UnpatchedFile {
                     target,
                     without: patches::read(host, &patches::path(target)).map_err(to_failure)?,
@@ -189,7 +194,8 @@ impl Kubeadm {
     async fn patch_pods(&self, lost: &[UnpatchedFile], job: &Job, done: &mut Vec<String>) -> Result<bool, JobResult> {
         let before = self.static_pods().await.map_err(JobResult::Failed)?;
         if let Some(pod) = before.iter().find(|pod| pod.node != job.node_name && !pod.ready) {
-            let message = format!("{} on {} is not Ready, so nothing is restarted here yet", pod.component, pod.node);
+            let message =
+                format!("{} on {} is not Ready, so this node's Pods are not restarted yet", pod.component, pod.node);
             return Err(failed(Cause::ControlPlaneUnhealthy, message));
         }
         self.check_no_kubeadm()?;

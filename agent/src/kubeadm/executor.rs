@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::api;
+use crate::configuration::report::DriftMonitor;
 use crate::executor::{Job, JobReporter};
 use crate::host::SharedHost;
 use crate::instruction::{JobKind, PayloadFile};
@@ -12,7 +13,7 @@ use crate::preflight::Requirements;
 use crate::report::{EtcdMembers, Failure, JobResult, Observations};
 use crate::{
     certificate_renewal::backup,
-    maintenance::{reboot, upgrade},
+    maintenance::{reboot, update},
 };
 
 /// The timeout for quick kubeadm commands, such as `kubeadm config validate`.
@@ -33,12 +34,20 @@ pub struct Kubeadm {
     pub(super) checking: Arc<tokio::sync::Mutex<()>>,
     /// The cached result of the last check for a reboot required by package updates.
     pub(super) reboot_cache: Arc<reboot::NeedsRestartingCache>,
+    /// The state of drift detection, shared by the preflight checks and the update jobs.
+    pub(crate) drift: Arc<DriftMonitor>,
 }
 
 impl Kubeadm {
     /// Creates an executor for `host`.
     pub fn new(host: SharedHost) -> Self {
-        Self { host, requirements: Arc::default(), checking: Arc::default(), reboot_cache: Arc::default() }
+        Self {
+            host,
+            requirements: Arc::default(),
+            checking: Arc::default(),
+            reboot_cache: Arc::default(),
+            drift: Arc::default(),
+        }
     }
 
     /// Sets the cluster's requirements that the preflight checks verify. Pass `None` if the server
@@ -68,11 +77,13 @@ impl Kubeadm {
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => self.renew_certificates(&job, reporter).await,
             JobKind::TakeSnapshot => crate::etcd_backup::take(Some(self.host.as_ref()), &job, reporter).await,
-            JobKind::Adopt => self.adopt(&job, reporter).await,
+            JobKind::Adopt => Box::pin(self.adopt(&job, reporter)).await,
             JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
-            JobKind::FetchBinaries | JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane | JobKind::UpgradeKubelet => {
-                Box::pin(self.upgrade(&job, reporter)).await
-            }
+            JobKind::CheckUpdate
+            | JobKind::PrepareUpdate
+            | JobKind::UpgradeEtcd
+            | JobKind::UpdateControlPlane
+            | JobKind::UpdateKubelet => Box::pin(self.upgrade(&job, reporter)).await,
         }
     }
 
@@ -102,7 +113,8 @@ impl Kubeadm {
         if let Err(error) = backup::roll_back(self.host.as_ref()) {
             tracing::error!(%error, "cannot roll back an interrupted certificate renewal");
         }
-        upgrade::take_over(self.host.as_ref()).await;
+        update::take_over(self.host.as_ref()).await;
+        self.drift.allow_rendering();
     }
 
     /// Deletes the credential files at `paths`. Failures are only logged.

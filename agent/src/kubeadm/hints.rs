@@ -146,6 +146,7 @@ const IMAGE_PULL_HINT: &str = "try `crictl pull IMAGE` on the machine. The runti
 /// Returns the default hint for `cause`, used when no pattern matches.
 const fn default_hint(cause: Cause) -> &'static str {
     match cause {
+        Cause::LocalChanges => "Add the changes to the cluster file, or discard them with --overwrite-drift",
         Cause::TokenExpired | Cause::TokenRejected | Cause::CertificateKeyGone | Cause::CertificateKeyMismatch => {
             "Muster retries with new credentials. If this repeats, check that the endpoint points to this cluster, \
              the clocks agree and the controller manager is running"

@@ -77,11 +77,11 @@ impl ImagePulls<'_> {
         self.host.write_atomic(RECORD, 0o600, &serde_json::to_vec(&record)?)
     }
 
-    /// Flushes newly pulled images to disk and deletes [`RECORD`].
+    /// Flushes newly pulled images to disk and deletes [`RECORD`], the list of the images that
+    /// existed before the job.
     ///
-    /// Does nothing if the job has not succeeded and the machine has rebooted since [`RECORD`] was
-    /// written. In that case the images may be damaged, and the next job needs [`RECORD`] to find
-    /// them.
+    /// Does nothing if the job did not succeed and the machine has rebooted since that list was
+    /// written. The new images may then be damaged, and the next job needs the list to find them.
     pub(crate) async fn end(&self, has_succeeded: bool) {
         if self.host.exists(RECORD)
             && (has_succeeded || self.record_of_earlier_boot().is_none())

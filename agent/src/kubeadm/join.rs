@@ -17,8 +17,9 @@ use super::{
     preserved_files, skip_phases,
 };
 use crate::api;
+use crate::configuration::{self, baseline::Baseline};
 use crate::executor::{Job, JobReporter};
-use crate::instruction::JobKind;
+use crate::instruction::{JobKind, PayloadFile};
 use crate::phase::Mode;
 use crate::report::{Failure, JobResult, Observations};
 
@@ -96,6 +97,7 @@ impl Kubeadm {
                 self.sync_written();
                 if job.kind.ends_join() {
                     preserved_files::delete_backup(self.host.as_ref());
+                    Box::pin(self.record_join(reporter)).await;
                 }
                 JobResult::Succeeded(seen)
             }
@@ -116,6 +118,11 @@ impl Kubeadm {
             let message = format!("the machine has files from an earlier join: {}", traces.join(", "));
             return Err(Failure::untouched(cause, hints::append_hint(cause, &message, 0)));
         }
+        // `kubeadm reset` leaves these files, and they must not count as the user's.
+        configuration::remove(self.host.as_ref()).map_err(|error| {
+            let message = format!("cannot delete the configuration of an earlier join: {error}");
+            Failure::untouched(Cause::FilesNotWritten, message)
+        })?;
         preserved_files::before_join(self.host.as_ref()).map_err(|error| {
             let message = format!("cannot back up the files that a reset would delete: {error}");
             Failure::untouched(Cause::FilesNotWritten, message)
@@ -206,6 +213,7 @@ impl Kubeadm {
     /// command to run.
     fn prepare(&self, job: &Job) -> Result<Vec<Vec<String>>, Diagnosis> {
         self.write_atomic(&job.payload.files)?;
+        self.start_baseline(&job.payload.files)?;
         let resume = job.payload.files.iter().map(|file| &file.path).find(|path| *path == RESUME_CONFIG);
         let config = resume.filter(|_| job.mode == Mode::Remainder).or(job.payload.config_path.as_ref());
         let config = config.or(job.config_path.as_ref());
@@ -217,6 +225,15 @@ impl Kubeadm {
             (Mode::Remainder, JobKind::Init) => init_remainder(config, &user_skips),
             (Mode::Remainder, _) => vec![join_remainder(config, &user_skips, minor(&job.kubernetes_version))],
             (_, kind) => join_arguments(kind, config, &user_skips).into_iter().collect(),
+        })
+    }
+
+    /// Records the digests of the managed files among `files`, for drift detection.
+    pub(super) fn start_baseline(&self, files: &[PayloadFile]) -> Result<(), Diagnosis> {
+        Baseline::start(self.host.as_ref(), files).map_err(|error| Diagnosis {
+            cause: Cause::FilesNotWritten,
+            message: format!("cannot write the baseline of the node's files: {error}"),
+            phase: None,
         })
     }
 
@@ -250,7 +267,8 @@ impl Kubeadm {
                 Err(error) => error.to_string(),
             };
             if Instant::now() >= deadline {
-                let message = format!("kubeadm joined etcd, but after {} s {why}", PROMOTION_TIMEOUT.as_secs());
+                let message =
+                    format!("kubeadm added this machine to etcd, but after {} s {why}", PROMOTION_TIMEOUT.as_secs());
                 return Err(Diagnosis { cause: Cause::LearnerNotInSync, message, phase: Some("etcd-join".to_owned()) });
             }
             sleep(POLL_INTERVAL).await;
@@ -313,6 +331,7 @@ impl Kubeadm {
         let mut written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
         written.extend([kubelet_certificate::CURRENT, kubelet_certificate::WRITTEN].map(str::to_owned));
         self.sweep(&written);
+        configuration::remove(self.host.as_ref())?;
         preserved_files::restore(self.host.as_ref())?;
         preserved_files::delete_backup(self.host.as_ref());
         Ok(())

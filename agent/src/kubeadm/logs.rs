@@ -2,6 +2,7 @@
 //! unhealthy; the cause is in the log of the kubelet, a static Pod or the container runtime.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use super::Scrubber;
 use super::preflight::output;
@@ -148,6 +149,14 @@ impl Log {
         self.error_line().map(|(level, text)| (level, format!("{}: {}", self.name, shortened(text, REASON_BYTES_MAX))))
     }
 
+    /// Sends the end of the log to `reporter`, and returns its most severe error or else its last
+    /// line.
+    fn report_error(&self, reporter: &JobReporter) -> Option<String> {
+        self.send(reporter);
+        let line = self.error_line().map(|(_, text)| text).or(self.lines.last().map(String::as_str));
+        line.map(|text| shortened(text, REASON_BYTES_MAX))
+    }
+
     /// Sends the last lines of the log to `reporter`. If they do not include the log's most severe
     /// line, sends that line first.
     fn send(&self, reporter: &JobReporter) {
@@ -223,6 +232,43 @@ pub(super) fn restarts(host: &dyn Host, name: &str) -> Option<Restarts> {
     let error = log.error_line();
     let is_fatal = error.is_some_and(|(level, _)| level == Severity::Fatal);
     Some(Restarts { is_fatal, error: error.map(|(_, text)| shortened(text, CRASH_BYTES_MAX)) })
+}
+
+/// Returns the paths of the container logs of the static Pod `name` on the Node `node_name`. Each
+/// container start has its own log. Logs of the same Pod UID are ordered oldest first.
+pub(crate) fn static_pod_logs(host: &dyn Host, name: &str, node_name: &str) -> Vec<String> {
+    let names = |dir: &str| host.entries(dir).unwrap_or_default().into_iter().map(|entry| entry.name);
+    let mut logs: BTreeSet<(String, u32)> = BTreeSet::new();
+    for pod in names(POD_LOGS).filter(|pod| pod.starts_with(&format!("kube-system_{name}-{node_name}_"))) {
+        let dir = format!("{POD_LOGS}/{pod}/{name}");
+        let counts = names(&dir).filter_map(|file| file.strip_suffix(".log")?.parse::<u32>().ok());
+        logs.extend(counts.map(|count| (dir.clone(), count)));
+    }
+    logs.into_iter().map(|(dir, count)| format!("{dir}/{count}.log")).collect()
+}
+
+/// Returns the error in the log at `path` of the container `name`, and sends the end of that log to
+/// `reporter`. Returns `None` if the log is empty.
+pub(crate) fn container_error(
+    host: &dyn Host,
+    name: &str,
+    path: &str,
+    scrubber: &Scrubber,
+    reporter: &JobReporter,
+) -> Option<String> {
+    let tail = host.tail(path).ok()?;
+    Log::new(name, tail.lines.iter().map(|line| without_cri_prefix(line)), scrubber).report_error(reporter)
+}
+
+/// Returns the kubelet's most severe error since `since_ms`, and sends the end of its log to
+/// `reporter`. Returns `None` if the log is empty.
+pub(crate) async fn kubelet_error(
+    host: &dyn Host,
+    since_ms: u64,
+    scrubber: &Scrubber,
+    reporter: &JobReporter,
+) -> Option<String> {
+    service_log(host, "kubelet", since_ms, scrubber).await.report_error(reporter)
 }
 
 /// Returns the logs of `kube-system` containers that contain an error. Other namespaces hold user

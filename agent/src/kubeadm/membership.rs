@@ -51,7 +51,7 @@ pub(super) enum MembershipError {
     Unidentified,
     #[error("no other etcd member is known, so this may be the cluster's last one")]
     NoPeers,
-    #[error("etcd lists a member named {0}, like this machine's, but at another address")]
+    #[error("etcd lists a member named {0}, which is this machine's member name, but at another address")]
     Ambiguous(String),
     #[error("no other etcd member answered with a quorum ({0})")]
     Unreachable(String),

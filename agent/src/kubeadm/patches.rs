@@ -120,12 +120,12 @@ async fn apply_strategic(host: &dyn Host, object: &str, patch: &str) -> Result<O
     Ok((output.succeeded() && is_whole && parse(&text).is_object()).then_some(text))
 }
 
-/// Checks whether an upgrade dropped a kubeadm patch from a file. The arguments are the file's
-/// content `before` the upgrade, its content `now`, and its content once `patched` again.
+/// Checks whether an upgrade dropped a kubeadm patch from a file.
 ///
-/// A patch counts as dropped if the upgrade changed a field and patching would change that field
-/// too. Patching alone can change a field that is already correct, because kubeadm normalises
-/// values and JSON patches are not idempotent.
+/// The arguments are the file's content `before` the upgrade, its content `now`, and its content
+/// once `patched` again. A patch counts as dropped if the upgrade changed a field that reapplying
+/// the patch also changes. Comparing only `now` with `patched` would give false positives, because
+/// kubeadm normalises values and JSON patches are not idempotent.
 fn is_lost(before: &Value, now: &Value, patched: &Value) -> bool {
     let [before, now, patched] = [before, now, patched].map(|object| {
         let mut all = BTreeMap::new();

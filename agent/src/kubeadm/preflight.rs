@@ -93,6 +93,7 @@ impl Kubeadm {
             report.api_server_version = change_detection::api_server_version(host);
             report.signing_duration = change_detection::signing_duration(host);
             report.upgraded_ms = change_detection::upgraded_ms(host);
+            Box::pin(self.add_configuration_to(&mut report)).await;
             report.findings.extend(ca_bundles::finding(host));
             report.findings.extend(Box::pin(reboot::finding(host, &self.reboot_cache)).await);
         }
@@ -107,8 +108,27 @@ impl Kubeadm {
     }
 }
 
+/// Returns a message if the container runtime lacks the kube-proxy image of Kubernetes `version` and
+/// cannot reach the registry of `image_repository`.
+pub(crate) async fn unreachable_registry(host: &dyn Host, image_repository: &str, version: &str) -> Option<String> {
+    let (image_repository, kubernetes_version) = (image_repository.to_owned(), version.to_owned());
+    let requirements = Requirements { image_repository, kubernetes_version, ..Requirements::default() };
+    let mut report = Preflight::default();
+    runtime::inspect(host, &requirements, &mut report).await;
+    let mut messages = machine::network_findings(host, &requirements, &report).await.into_iter().map(|it| it.message);
+    messages.find(|message| message.contains("/kube-proxy:"))
+}
+
 /// Adds the findings of the checks that apply only before a join has begun.
 async fn add_pre_join_findings(host: &dyn Host, received: Option<&Requirements>, report: &mut Preflight) {
+    if let Some(member) = super::adopt::member_finding(host, received) {
+        // The checks for a join would report the running Node's own files and ports.
+        report.findings.retain(|finding| finding.check != "Leftovers");
+        report.findings.insert(0, member);
+        if received.is_some() {
+            return;
+        }
+    }
     let Some(requirements) = received else {
         let message = "most checks are skipped until the cluster's settings are known".to_owned();
         report.findings.push(Finding { check: NOT_CHECKED.to_owned(), message, fatal: false });

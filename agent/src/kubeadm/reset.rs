@@ -11,6 +11,7 @@ use self::guard::{ResetProof, Unproven};
 use super::call::{self, CallOutcome};
 use super::preflight::{ETCD_DIR, listening_sockets};
 use super::{Cause, Kubeadm, Scrubber, kubelet_certificate, manifests, preserved_files};
+use crate::configuration;
 use crate::executor::{Job, JobReporter};
 use crate::report::{Failure, JobResult, Observations, Progress};
 
@@ -36,7 +37,7 @@ const TRACES: &[&str] = &[
 pub(super) enum ResetError {
     #[error("the machine was not reset, because its etcd member may be a voter: {why}. {advice}")]
     Refused { why: String, advice: &'static str },
-    #[error("the reset stopped, because the files to keep could not be set aside or restored: {0}")]
+    #[error("the reset stopped, because the files to preserve could not be backed up or restored: {0}")]
     Files(#[from] io::Error),
     #[error("`kubeadm reset` failed: see `muster logs`, or run `muster-agent reset` on the machine")]
     Kubeadm,
@@ -103,14 +104,17 @@ impl Kubeadm {
         backups: &mut Vec<String>,
     ) -> Result<(), ResetError> {
         let (host, local) = (self.host.as_ref(), self.local_member());
-        let written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
+        let mut written = configuration::delivered_files(host);
+        written.extend(job.payload.files.iter().map(|file| file.path.clone()));
         preserved_files::before_reset(host, &written)?;
         etcd_data::detach(host, &local, proof)?;
         let end = call::kubeadm(host, self.reset_arguments().await, RESET_LIMIT, &job.stop, scrubber, reporter).await;
         self.sweep(&written);
         let disposed = (end == CallOutcome::Done).then(|| etcd_data::dispose(host, &local, proof));
         let left = self.traces();
+        let removed = if end == CallOutcome::Done { configuration::remove(host) } else { Ok(()) };
         preserved_files::restore(host)?;
+        removed?;
         backups.extend(disposed.ok_or(ResetError::Kubeadm)??);
         if !left.is_empty() {
             return Err(ResetError::Leftovers(left.join(", ")));

@@ -2,6 +2,7 @@
 //! are real, in a temporary directory. Command output is scripted, except in `lab`, which runs real
 //! kubeadm.
 
+mod adoption;
 mod checks;
 mod failures;
 mod hints;
@@ -18,11 +19,12 @@ use muster_cluster::Role;
 use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
 use tokio::net::UnixListener;
 
-use super::Kubeadm;
+use super::{Cause, Kubeadm};
+use crate::api::{Request, Response};
 use crate::etcd::EtcdError;
 use crate::host::{Call, Entry, EntryKind, Exit, Host, Machine, OnLine, Output, Proxy, Tail, Volume};
 use crate::preflight::{Finding, JoinProgress, Preflight, Requirements};
-use crate::report::EtcdMembers;
+use crate::report::{EtcdMembers, Failure};
 
 const CONTAINERD: &str = "/run/containerd/containerd.sock";
 const CRIO: &str = "/run/crio/crio.sock";
@@ -227,6 +229,11 @@ impl Host for TestHost {
             fs::read_to_string(self.at("/alarms")).map_err(|error| EtcdError::Unreachable(error.to_string()))?;
         let status = Some(MemberStatus { alarms: alarms.lines().map(str::to_owned).collect(), ..Default::default() });
         Ok(EtcdReport { has_quorum: true, members: vec![MemberReport { status, ..Default::default() }] })
+    }
+    async fn api_request(&self, _: &str, request: &Request) -> Result<Response, Failure> {
+        // A file at the request's path is the response.
+        let body = self.read(&request.path).map_err(|_| Failure::untouched(Cause::ApiServerUnreachable, "no route"))?;
+        Ok(Response { status: 200, body })
     }
     fn is_running(&self, program: &str) -> bool {
         self.running.lock().unwrap().contains(&program)

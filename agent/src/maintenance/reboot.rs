@@ -127,13 +127,13 @@ async fn trigger_reboot(host: &dyn Host, job: &Job, reporter: &JobReporter) -> J
     let arguments = vec!["is-enabled".to_owned(), "kubelet".to_owned()];
     let call = Call { program: "systemctl", arguments, stdin: None, limit: CALL_LIMIT, stop: job.stop.clone() };
     if host.run(call, &mut |_| {}).await.is_ok_and(|output| output.stdout == ["disabled"]) {
-        let message = "its kubelet would not start after a reboot: run `systemctl enable kubelet`";
+        let message = "the kubelet would not start after a reboot: run `systemctl enable kubelet`";
         return failed(Cause::PreflightFailed, message.to_owned());
     }
     let (started_at, mut last_reported) = (Instant::now(), String::new());
     while let Some((cause, why)) = reboot_blocker(host).await {
         if started_at.elapsed() >= WAIT_LIMIT {
-            return failed(cause, format!("it was not rebooted: after {} s {why}", WAIT_LIMIT.as_secs()));
+            return failed(cause, format!("the machine was not rebooted: after {} s {why}", WAIT_LIMIT.as_secs()));
         }
         if why != last_reported {
             reporter.line(format!("waiting to reboot: {why}"));
@@ -178,7 +178,7 @@ pub(crate) async fn finding(host: &dyn Host, cache: &NeedsRestartingCache) -> Op
     let (check, advice) = if host.read(STILL_REQUIRED_FILE).is_ok_and(|noted| noted == why.as_bytes()) {
         ("RebootDidNotHelp", "the last reboot did not clear this, so inspect the machine")
     } else {
-        (REBOOT_REQUIRED, "`muster node reboot` drains it first")
+        (REBOOT_REQUIRED, "run `muster node reboot`, which drains the node first")
     };
     Some(Finding {
         check: check.to_owned(),

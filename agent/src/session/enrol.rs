@@ -264,12 +264,12 @@ impl<'a> EnrolmentClient<'a> {
                 Some(ResponseMessage::Issued(_)) if wrong_clock.is_some() => return Ok(EnrolmentOutcome::Pending),
                 Some(ResponseMessage::Issued(issued)) => {
                     let challenged_fleet =
-                        fleet.ok_or_else(|| protocol_error("received a certificate before a challenge"))?;
+                        fleet.ok_or_else(|| protocol_error("received a certificate before the enrolment challenge"))?;
                     return self
                         .accept(issued, &challenged_fleet)
                         .map(|identity| EnrolmentOutcome::Issued(Box::new(identity)));
                 }
-                Some(ResponseMessage::Challenge(_)) => return Err(protocol_error("received a second challenge")),
+                Some(ResponseMessage::Challenge(_)) => return Err(protocol_error("received 2 enrolment challenges")),
                 // An unknown message from a newer server is ignored.
                 None => {}
             }
@@ -325,11 +325,11 @@ impl<'a> EnrolmentClient<'a> {
     }
 
     /// Validates a newly issued certificate and returns the machine's new identity. The certificate
-    /// must match this machine's key. The response must name the fleet `challenged_fleet` and
-    /// include the trusted root CA.
+    /// must match this machine's key. The response must include the trusted root CA, and its fleet
+    /// ID must equal `challenged_fleet`, the ID that the server sent at the start of enrolment.
     fn accept(&self, issued: proto::Issued, challenged_fleet: &str) -> Result<Identity, LinkError> {
         if issued.fleet != challenged_fleet {
-            return Err(protocol_error("the certificate and the challenge are from different fleets"));
+            return Err(protocol_error("the server's fleet ID changed during enrolment"));
         }
         let is_pinned = |root: &&Vec<u8>| {
             Pin::of_certificate(&CertificateDer::from(root.as_slice())).is_ok_and(|pin| pin == self.pin)
@@ -338,7 +338,7 @@ impl<'a> EnrolmentClient<'a> {
         let root = roots
             .into_iter()
             .find(is_pinned)
-            .ok_or_else(|| protocol_error("the fleet's root CA does not match the pin"))?;
+            .ok_or_else(|| protocol_error("the fleet's root CA does not match the configured CA hash"))?;
         let mut identity = Identity::new(
             &issued.node_id,
             &issued.fleet,

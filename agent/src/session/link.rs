@@ -50,8 +50,8 @@ const ATTACH_TIMEOUT: Duration = Duration::from_secs(15);
 /// enrols again to get a new one.
 const REJECTIONS_MAX: u32 = 3;
 
-/// The number of failed passes through all known server addresses after which the agent enrols
-/// again. Enrolment returns the current addresses.
+/// How many times the agent tries every known server address before it enrols again to obtain the
+/// current addresses.
 const ROUNDS_MAX: usize = 3;
 
 /// The extra backoff after another agent with the same node identity has replaced this agent's
@@ -277,7 +277,7 @@ impl Dial {
         self.identity = identity.as_ref().unwrap_or(&self.identity).clone();
         let urls = node_urls(&self.identity, &self.agent.settings);
         let Some(server) = urls.get(self.server % urls.len().max(1)) else {
-            let link = Err(LinkError::Protocol("the fleet provided no node listener address".to_owned()));
+            let link = Err(LinkError::Protocol("the fleet provided no server address for enrolled nodes".to_owned()));
             return Ok(Dialled { link, identity });
         };
         let preflight = self.agent.executor.preflight(self.progress, self.kubernetes_version.as_deref()).await;
@@ -382,7 +382,7 @@ pub(crate) async fn first_instruction(
         match timeout(ATTACH_TIMEOUT, read).await {
             Ok(Ok(instruction)) => return Ok(instruction),
             Ok(Err(error)) => last = error.to_string(),
-            Err(_) => last = format!("{server} sent no instruction"),
+            Err(_) => last = format!("{server} did not send this machine's job list in time"),
         }
     }
     Err(Error::Unreachable { after: ATTACH_TIMEOUT, last })

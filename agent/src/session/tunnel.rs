@@ -152,7 +152,7 @@ impl Offer {
             }
             client::deprioritise_address(&self.server);
         }
-        Err(LinkError::Protocol(format!("the address no longer leads to server {}", self.server_id)))
+        Err(LinkError::Protocol(format!("cannot open a tunnel to server {}: another server answered", self.server_id)))
     }
 }
 

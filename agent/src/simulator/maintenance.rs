@@ -64,14 +64,16 @@ impl Simulator {
         let target = || serde_json::from_str::<Target>(&job.argument).unwrap_or_default();
         let mut versions = self.versions();
         match (job.kind, self.fault_value("Boots=")) {
+            // A configuration change keeps all versions.
+            _ if target().generation != 0 => return Ok(()),
             // Pin the versions, so that they stop following the cluster's version.
-            (JobKind::FetchBinaries, _) if versions.kubelet.is_empty() => {
+            (JobKind::PrepareUpdate, _) if versions.kubelet.is_empty() => {
                 versions.kubelet = self.fault_value("Runs=").unwrap_or_else(|| job.kubernetes_version.clone());
                 versions.api_server = if target().control_plane { versions.kubelet.clone() } else { String::new() };
             }
             (JobKind::UpgradeEtcd, _) => versions.has_new_etcd = true,
-            (JobKind::UpgradeControlPlane, _) => versions.api_server = target().version,
-            (JobKind::UpgradeKubelet, _) => versions.kubelet = target().version,
+            (JobKind::UpdateControlPlane, _) => versions.api_server = target().version,
+            (JobKind::UpdateKubelet, _) => versions.kubelet = target().version,
             (JobKind::Reboot, Some(version)) => versions.kubelet = version,
             _ => return Ok(()),
         }

@@ -116,3 +116,27 @@ fn simulated_phase_duration_is_determined_by_the_seed_and_within_the_configured_
     assert!(length >= options.phase.0 && length <= options.phase.1);
     assert_ne!(length, Simulator::new(Options { seed: "b".to_owned(), ..options }).phase_duration(&key, "certs"));
 }
+
+#[tokio::test]
+async fn simulator_stores_the_configuration_from_its_join_and_from_updates_without_changing_versions() {
+    use muster_cluster::configuration::{APPLIED_PATH, CHANGE_PATH};
+    use serde_json::json;
+
+    let dir = tempfile::tempdir().unwrap();
+    let options = Options { versions: Some(dir.path().join("simulator.versions")), ..Options::default() };
+    let node = |generation: u64, digest: &str| json!({ "kubelet": { "generation": generation, "digest": digest } });
+    for (kind, path, content, expected) in [
+        (JobKind::JoinWorker, APPLIED_PATH, node(1, "a"), (1, "a")),
+        (JobKind::PrepareUpdate, CHANGE_PATH, json!({ "node": node(2, "b") }), (1, "a")),
+        (JobKind::UpdateKubelet, CHANGE_PATH, json!({ "node": node(2, "b") }), (2, "b")),
+    ] {
+        let mut job = mk_job(dir.path(), 1, "step", kind, Mode::Fresh);
+        let (path, content) = (path.to_owned(), content.to_string().into_bytes().into());
+        job.payload.files.push(crate::instruction::PayloadFile { path, mode: 0o600, content, transient: false });
+        job.argument = json!({ "generation": 2, "version": "v1.99.0" }).to_string();
+        play(options.clone(), job).await;
+        let report = Simulator::new(options.clone()).preflight(true, Some("v1.34.3"));
+        assert_eq!((report.generation, report.kubelet_digest.as_str()), expected, "{kind:?}");
+        assert_eq!(report.kubelet_version, "v1.34.3");
+    }
+}

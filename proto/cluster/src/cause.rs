@@ -19,6 +19,8 @@ pub enum Cause {
     /// The cluster's CA does not match the expected public key hash (kubeadm's
     /// `--discovery-token-ca-cert-hash`).
     PinMismatch,
+    /// An update would discard local changes to the node's files.
+    LocalChanges,
     /// The control plane endpoint is unreachable.
     ApiServerUnreachable,
     /// The control plane endpoint is reachable, but its certificate fails verification.

@@ -61,12 +61,18 @@ impl ClusterSpec {
         if !kubernetes.dns_domain.is_empty() {
             faults.check("spec.kubernetes.dnsDomain", check_subdomain(&kubernetes.dns_domain));
         }
+        if let Some(repository) = &kubernetes.package_repository {
+            faults.check("spec.kubernetes.packageRepository", repository.check());
+        }
         let (mut pools, mut nodes, mut addresses) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for (at, pool) in self.pools.iter().enumerate() {
             let field = format!("spec.pools[{at}]");
             faults.check(&format!("{field}.name"), check_label(&pool.name));
             faults.check_unique(&format!("{field}.name"), &pool.name, &mut pools, "pool");
             self.check_trust(pool, &field, &mut faults);
+            if !matches!(pool.kubelet, Value::Null | Value::Object(_)) {
+                faults.add(&format!("{field}.kubelet"), "must be an object");
+            }
             pool.selector.check(&format!("{field}.match"), &mut faults);
             if !pool.names.is_empty() {
                 faults.check(&format!("{field}.names"), NamePattern::parse(&pool.names).map(drop));
@@ -90,6 +96,7 @@ impl ClusterSpec {
             }
         }
         self.check_maintenance(&mut faults);
+        self.check_files(&mut faults);
         for (name, _) in
             self.kubeadm.trees().into_iter().filter(|(_, fields)| !matches!(fields, Value::Null | Value::Object(_)))
         {
@@ -111,7 +118,7 @@ impl ClusterSpec {
             faults.add(&format!("{field}.admission"), problem);
         }
         if pool.role == Role::ControlPlane && pool.firmware_keys {
-            let problem = "applies to workers only: a key alone cannot admit a control plane; remove this field";
+            let problem = "applies to workers only: a firmware key cannot admit a control plane; remove this field";
             faults.add(&format!("{field}.firmwareKeys"), problem);
         }
         match (pool.discovery, pool.unsafe_skip_ca_verification) {

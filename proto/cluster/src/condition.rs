@@ -73,6 +73,11 @@ pub enum ClusterCondition {
     DnsReady,
     /// A recent etcd snapshot exists.
     SnapshotRecent,
+    /// No rollout is pending, and every node reports the current generation of the configuration.
+    ConfigurationApplied,
+    /// A node or a ConfigMap differs from what Muster rendered. Unlike the other conditions, this
+    /// one is unhealthy when it is `True`, and is omitted when there is no drift.
+    Drifted,
 }
 
 impl ClusterCondition {
@@ -80,7 +85,14 @@ impl ClusterCondition {
     /// conditions are derived from stored records.
     #[must_use]
     pub const fn is_probed(self) -> bool {
-        !matches!(self, Self::CertificatesValid | Self::ApiAccess | Self::SnapshotRecent)
+        !matches!(
+            self,
+            Self::CertificatesValid
+                | Self::ApiAccess
+                | Self::SnapshotRecent
+                | Self::ConfigurationApplied
+                | Self::Drifted
+        )
     }
 
     /// Returns whether the control plane counts as degraded while this condition is unhealthy.
@@ -104,4 +116,9 @@ pub enum NodeCondition {
     ApiServerReady,
     /// Control plane only: the node's etcd member responds and has a leader.
     EtcdMemberReady,
+    /// The node reports the current generation of the configuration.
+    ConfigurationApplied,
+    /// The node's files differ from what Muster rendered. Unlike the other conditions, this one is
+    /// unhealthy when it is `True`, and is omitted when there is no drift.
+    Drifted,
 }

@@ -27,7 +27,14 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
         return lines.push(format!("{path}: {} → {}", text(old), text(new)));
     };
     let names: BTreeSet<&String> = old_parts.keys().chain(new_parts.keys()).collect();
-    for part in names {
+    // The path already shows the field that identifies a list item.
+    let is_redundant = |part: &String| {
+        let value = old_parts.get(part).or(new_parts.get(part)).and_then(|value| value.as_str());
+        names.len() > 1
+            && matches!(part.as_str(), ".name" | ".path")
+            && value.is_some_and(|value| path.ends_with(&format!("[{value}]")))
+    };
+    for part in names.iter().copied().filter(|part| !is_redundant(part)) {
         let at = format!("{path}{part}");
         compare(&at, old_parts.get(part).copied(), new_parts.get(part).copied(), lines);
     }
@@ -37,15 +44,16 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
 }
 
 /// Returns the children of a JSON value, keyed by path segment: `.field` for an object's field, and
-/// `[name]` for a list item. Returns an empty map if `value` is `None`. Returns `None` for a
-/// scalar, or for a list with an item that has no `name`.
+/// `[name]` for a list item with a `name` or a `path`. Returns an empty map if `value` is `None`. Returns `None` for a
+/// scalar, or for a list with an item that has neither.
 fn parts(value: Option<&Value>) -> Option<BTreeMap<String, &Value>> {
     match value {
         None => Some(BTreeMap::new()),
         Some(Value::Object(fields)) => Some(fields.iter().map(|(name, value)| (format!(".{name}"), value)).collect()),
-        Some(Value::Array(items)) => {
-            items.iter().map(|item| Some((format!("[{}]", item.get("name")?.as_str()?), item))).collect()
-        }
+        Some(Value::Array(items)) => items
+            .iter()
+            .map(|item| Some((format!("[{}]", item.get("name").or(item.get("path"))?.as_str()?), item)))
+            .collect(),
         Some(_) => None,
     }
 }
@@ -103,7 +111,6 @@ mod tests {
             changes(&old, &new),
             [
                 "spec.pools[worker].nodes[w1].match.uuid: (none) → 4c4c",
-                "spec.pools[worker].nodes[w1].name: (none) → w1",
                 "spec.pools[worker].nodes[w2].name: (none) → w2",
             ]
         );

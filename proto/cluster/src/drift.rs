@@ -92,13 +92,6 @@ impl ClusterSpec {
         };
         [Addon::Proxy, Addon::Dns].into_iter().filter(is_left_out).collect()
     }
-
-    /// Returns the patches directory for `kubeadm init` if `ran_init`, and for `kubeadm join`
-    /// otherwise. Empty if none is configured.
-    pub fn patches(&self, ran_init: bool) -> &str {
-        let fields = if ran_init { &self.kubeadm.init } else { &self.kubeadm.join };
-        fields["patches"]["directory"].as_str().unwrap_or_default()
-    }
 }
 
 impl Labelling {

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::certificates::{CertificateKind, CertificateValidity};
+use crate::configuration::difference::Difference;
 use crate::{Selector, claim, is_default};
 use Identifies::{As, Host, No};
 use fields::{Value, fields};
@@ -30,6 +31,12 @@ pub const FACTS_MAX: u64 = 16 * 1024;
 
 /// The [`Finding::check`] reported when the kubelet is not running on a joined machine.
 pub const KUBELET_DOWN: &str = "KubeletDown";
+/// The [`Finding::check`] reported when a machine was joined to the cluster outside Muster, and its
+/// Node has the approved name and role. Muster can adopt such a machine.
+pub const CLUSTER_MEMBER: &str = "ClusterMember";
+/// The [`Finding::check`] reported when a machine was joined to the cluster outside Muster, but its
+/// Node's name or role differs from the approved one.
+pub const MEMBER_MISMATCH: &str = "MemberMismatch";
 
 fields! {
     /// The self-reported identity and hardware of a machine. Unknown facts are empty.
@@ -137,6 +144,18 @@ fields! {
         /// example because etcd has no quorum. Reported only by control plane nodes, during and
         /// after their join.
         unready_pods: Vec<String> = ("Not ready", No),
+        /// The newest configuration generation that the node has applied. 0 if it has none.
+        generation: u64 = ("", No),
+        /// The digest of the control plane configuration that the node has applied.
+        control_plane_digest: String = ("", No),
+        /// The digest of the kubelet configuration that the node has applied.
+        kubelet_digest: String = ("", No),
+        /// The local changes: differences between the node's files and what Muster rendered.
+        drift: Vec<Difference> = ("", No),
+        /// The reason why the agent cannot determine `drift`. Empty if it can.
+        drift_error: String = ("", No),
+        /// Control plane only: whether the API server runs with `--encryption-provider-config`.
+        has_encryption_config: bool = ("", No),
         /// The space-separated names of the faults injected into a simulated cluster, such as
         /// `DnsDown`. Reported only by simulated machines.
         simulated_faults: String = ("", No),

@@ -25,7 +25,7 @@ impl NearMatch<'_> {
     /// message contains only values from the cluster file, none reported by the machine.
     #[must_use]
     pub fn sentence(&self) -> String {
-        format!("it has an identifier that is listed for {}, but not {}", self.node.name, self.missing.join(", "))
+        format!("it matches part of the hardware listed for {}, but not {}", self.node.name, self.missing.join(", "))
     }
 }
 

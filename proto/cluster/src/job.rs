@@ -34,8 +34,7 @@ pub enum JobKind {
     RenewCertificates,
     /// Takes a snapshot of the local etcd member, verifies it and uploads it to the servers.
     TakeSnapshot,
-    /// Verifies that the machine is already a control plane node of the cluster. Runs instead of a
-    /// join.
+    /// Verifies that the machine already runs its Node in the cluster. Runs instead of a join.
     Adopt,
     /// Corrects drift on a control plane node. Reapplies the kubeadm patches, and restores CA
     /// certificates that kubeadm removed from kubeconfig files.
@@ -44,15 +43,18 @@ pub enum JobKind {
     ReconcileWorker,
     /// Downloads and verifies the binaries and images of an upgrade's target Kubernetes version,
     /// without changing running components.
-    FetchBinaries,
+    PrepareUpdate,
     /// Changes the image of the local etcd member without changing the Kubernetes version.
     UpgradeEtcd,
     /// Upgrades a control plane node's static Pods, but not its kubelet.
-    UpgradeControlPlane,
+    UpdateControlPlane,
     /// Upgrades the kubelet and waits until the Node is Ready at the new version.
-    UpgradeKubelet,
+    UpdateKubelet,
     /// Reboots the machine.
     Reboot,
+    /// Reports the problems that `PrepareUpdate` would have, without downloading binaries or images.
+    /// Changes only the caches of package lists.
+    CheckUpdate,
 }
 
 /// The path of the kubeadm configuration file used to resume an interrupted control plane join
@@ -115,10 +117,12 @@ impl JobKind {
             Self::WaitReady => (JobScope::Join, 24 * 60),
             Self::ReconcileControlPlane | Self::ReconcileWorker => (JobScope::Cluster, 5),
             // Hundreds of machines may each download hundreds of MB from the same source.
-            Self::FetchBinaries => (JobScope::Cluster, 60),
+            Self::PrepareUpdate => (JobScope::Cluster, 60),
+            // A user waits for the plan that needs the result.
+            Self::CheckUpdate => (JobScope::Cluster, 1),
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
-            Self::UpgradeEtcd | Self::UpgradeControlPlane => (JobScope::Cluster, 45),
-            Self::UpgradeKubelet | Self::Reboot => (JobScope::Cluster, 15),
+            Self::UpgradeEtcd | Self::UpdateControlPlane => (JobScope::Cluster, 45),
+            Self::UpdateKubelet | Self::Reboot => (JobScope::Cluster, 15),
             Self::Inspect => (JobScope::Node(SubmissionRules { needs_administrator: false, argument: None }), 5),
             // The kubelet's container restart backoff is up to 5 minutes.
             Self::RenewCertificates => {
@@ -150,8 +154,8 @@ impl JobKind {
             Self::Init => Some(LockKind::Init),
             Self::JoinEtcd | Self::JoinWhole => Some(LockKind::EtcdJoin),
             Self::RenewCertificates | Self::ReconcileControlPlane => Some(LockKind::ControlPlane),
-            // Workers need no lock for `UpgradeKubelet` and `Reboot`.
-            Self::UpgradeEtcd | Self::UpgradeControlPlane | Self::UpgradeKubelet | Self::Reboot => {
+            // Workers need no lock for `UpdateKubelet` and `Reboot`.
+            Self::UpgradeEtcd | Self::UpdateControlPlane | Self::UpdateKubelet | Self::Reboot => {
                 Some(LockKind::ControlPlane)
             }
             _ => None,

@@ -33,8 +33,10 @@ pub mod certificates;
 pub mod check;
 pub mod claim;
 pub mod condition;
+pub mod configuration;
 mod diff;
 pub mod drift;
+pub mod duration;
 pub mod enums;
 pub mod etcd;
 pub mod facts;
@@ -87,6 +89,9 @@ pub struct ClusterSpec {
     /// Fields to merge into the generated kubeadm configuration.
     #[serde(skip_serializing_if = "is_default")]
     pub kubeadm: KubeadmFields,
+    /// The files that Muster stores encrypted and delivers to nodes, such as an audit policy.
+    #[serde(skip_serializing_if = "is_default")]
+    pub files: Vec<configuration::files::ManagedFile>,
     /// Set to `false` to disable hourly etcd snapshots.
     #[serde(skip_serializing_if = "is_default")]
     pub etcd_snapshots: Option<bool>,
@@ -128,6 +133,10 @@ pub struct Kubernetes {
     /// The access policy for `kube-public/cluster-info`.
     #[serde(skip_serializing_if = "is_default")]
     pub cluster_info: Option<ClusterInfo>,
+    /// The repository from which machines install the packages of an upgrade. If absent, each
+    /// machine uses its own repositories.
+    #[serde(skip_serializing_if = "is_default")]
+    pub package_repository: Option<release::repository::PackageRepository>,
 }
 
 /// A group of nodes with the same role and settings.
@@ -187,6 +196,16 @@ pub struct Pool {
     /// The automatic reboot policy for the pool's machines.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reboot: enums::Reboot,
+    /// The default options for drains of the pool's nodes.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub drain: maintenance::drain::DrainOptions,
+    /// The additional checks that must pass after the update or reboot of one of the pool's nodes.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub health_gate: maintenance::gates::HealthGate,
+    /// `KubeletConfiguration` fields that override the cluster's on the pool's nodes: a JSON object
+    /// or null.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub kubelet: Value,
 }
 
 /// A node that is declared by name in the cluster file.
@@ -271,7 +290,8 @@ impl ClusterSpec {
             pool.nodes.iter_mut().for_each(|node| node.selector.normalise());
         }
         let KubeadmFields { init, cluster, join, kubelet, proxy } = &mut self.kubeadm;
-        for fields in [init, cluster, join, kubelet, proxy] {
+        let of_pools = self.pools.iter_mut().map(|pool| &mut pool.kubelet);
+        for fields in [init, cluster, join, kubelet, proxy].into_iter().chain(of_pools) {
             if fields.as_object().is_some_and(serde_json::Map::is_empty) {
                 *fields = Value::Null;
             }
@@ -356,6 +376,9 @@ impl Pool {
             unsafe_skip_ca_verification: false,
             max_unavailable: Value::Null,
             reboot: enums::Reboot::default(),
+            drain: maintenance::drain::DrainOptions::default(),
+            health_gate: maintenance::gates::HealthGate::default(),
+            kubelet: Value::Null,
         }
     }
 }

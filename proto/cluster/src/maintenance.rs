@@ -4,6 +4,9 @@
 //! Named time zones are not supported, because servers may have different time zone data.
 
 pub mod drain;
+pub mod gates;
+pub mod label_selector;
+pub mod seconds;
 pub mod upgrade;
 
 use serde_json::Value;
@@ -109,8 +112,11 @@ impl ClusterSpec {
             faults.add("spec.maintenance", format!("has more than {WINDOWS_MAX} entries"));
         }
         for (at, _) in self.maintenance.iter().enumerate().filter(|(_, text)| Window::parse(text).is_none()) {
-            let problem = "write hours as 22:00-04:00 (UTC), Sat,Sun 00:00-24:00, or Mon-Fri 02:00-05:00 +01:00";
+            let problem = "must be like '22:00-04:00' (UTC), 'Sat,Sun 00:00-24:00' or 'Mon-Fri 02:00-05:00 +01:00'";
             faults.add(&format!("spec.maintenance[{at}]"), problem);
+        }
+        for (at, pool) in self.pools.iter().enumerate() {
+            pool.health_gate.check(&format!("spec.pools[{at}].healthGate"), faults);
         }
         for (at, pool) in self.pools.iter().enumerate().filter(|(_, pool)| !pool.max_unavailable.is_null()) {
             let field = format!("spec.pools[{at}].maxUnavailable");

@@ -1,6 +1,9 @@
 //! Target versions of an upgrade: version comparison, etcd compatibility and validation of
 //! user-supplied files.
 
+pub mod problem;
+pub mod repository;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -8,12 +11,14 @@ use crate::{
     maintenance::upgrade::{NamedFile, Survey},
 };
 
-/// The image tag of the etcd 3.5 release that members must run before they upgrade to etcd 3.6.
-/// Upgrading from an older release can make removed members reappear
-/// (etcd.io/blog/2025/zombie_members_upgrade).
-pub const ETCD_STEP_TAG: &str = "3.5.26-0";
-/// The first Kubernetes minor version whose kubeadm installs etcd 3.6.
-const FIRST_MINOR_WITH_ETCD_3_6: u32 = 34;
+/// The etcd minor upgrades that kubeadm performs, oldest first, each with the first Kubernetes minor
+/// version that includes it.
+const ETCD_STEPS: [(u32, EtcdStep); 2] = [
+    // From older releases, removed members can reappear (etcd.io/blog/2025/zombie_members_upgrade).
+    (34, EtcdStep { installs: "3.6", minimum: "3.5.26" }),
+    // See etcd.io/docs/v3.7/upgrades/upgrade_3_7.
+    (37, EtcdStep { installs: "3.7", minimum: "3.6.11" }),
+];
 /// The maximum number of user-supplied binaries and image archives per Kubernetes version. The
 /// limit exists because each machine's upgrade job contains a copy of the list.
 const FILES_MAX: usize = 24;
@@ -66,16 +71,42 @@ pub fn minor(version: &str) -> Option<u32> {
     VersionNumbers::of(version).map(|numbers| numbers.minor)
 }
 
+/// An etcd minor upgrade that kubeadm performs: the version that it installs, and the minimum
+/// version that members must already run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EtcdStep {
+    /// The etcd minor version that kubeadm installs, such as `3.6`.
+    pub installs: &'static str,
+    /// The oldest etcd release that can be upgraded directly to `installs`, such as `3.5.26`.
+    pub minimum: &'static str,
+}
+
+impl EtcdStep {
+    /// Returns the etcd version requirement for an upgrade to Kubernetes `version`, if there is
+    /// one.
+    #[must_use]
+    pub fn before(version: &str) -> Option<Self> {
+        let minor = minor(version)?;
+        ETCD_STEPS.iter().rfind(|(since, _)| *since <= minor).map(|(_, step)| *step)
+    }
+
+    /// Returns the image tag of the minimum release, such as `3.5.26-0`.
+    #[must_use]
+    pub fn image_tag(self) -> String {
+        format!("{}-0", self.minimum)
+    }
+}
+
 /// The readiness of etcd for an upgrade to a given Kubernetes version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EtcdVerdict {
     /// All etcd members respond, are voters and run a version that allows the Kubernetes upgrade.
     Fit,
-    /// The listed etcd members must be upgraded to the intermediate version [`ETCD_STEP_TAG`]
-    /// before Kubernetes is upgraded.
+    /// The listed etcd members must be upgraded to [`EtcdStep::minimum`] before Kubernetes is
+    /// upgraded.
     Old(Vec<String>),
-    /// An etcd member is older than 3.5, so it cannot be upgraded directly to the intermediate
-    /// version [`ETCD_STEP_TAG`]. Contains the error message.
+    /// An etcd member runs an older minor version than [`EtcdStep::minimum`], so a patch upgrade is
+    /// not enough. Contains the error message.
     TooOld(String),
     /// etcd is unhealthy, so no member may be stopped. Contains a message.
     Unhealthy(String),
@@ -98,21 +129,25 @@ impl Survey {
     /// Checks whether stacked etcd is ready for an upgrade to Kubernetes `version`.
     #[must_use]
     pub fn etcd_verdict(&self, version: &str) -> EtcdVerdict {
-        let needs_step = minor(version) >= Some(FIRST_MINOR_WITH_ETCD_3_6);
-        let before = |least: &str| {
-            let least = VersionNumbers::of(least).filter(|_| needs_step);
-            self.etcd
-                .iter()
-                .filter(move |member| VersionNumbers::of(&member.version).is_some_and(|it| Some(it) < least))
-        };
-        if let Some(member) = before("3.5.0").next() {
-            let (name, reported_version) = (claim::word(&member.name), claim::word(&member.version));
-            return EtcdVerdict::TooOld(format!(
-                "etcd member {name} runs {reported_version}; {version} installs etcd 3.6, and the intermediate upgrade to \
-                 3.5.26 requires 3.5: upgrade all members to 3.5 first"
-            ));
+        let mut old = Vec::new();
+        if let Some(EtcdStep { installs, minimum }) = EtcdStep::before(version) {
+            let series = minimum.rsplit_once('.').map_or(minimum, |(series, _patch)| series);
+            let before = |least: &str| {
+                let least = VersionNumbers::of(least);
+                self.etcd
+                    .iter()
+                    .filter(move |member| VersionNumbers::of(&member.version).is_some_and(|it| Some(it) < least))
+            };
+            let first_of_series = format!("{series}.0");
+            if let Some(member) = before(&first_of_series).next() {
+                let (name, reported_version) = (claim::word(&member.name), claim::word(&member.version));
+                return EtcdVerdict::TooOld(format!(
+                    "etcd member {name} runs {reported_version}, but {version} installs etcd {installs}, which \
+                     requires {minimum} or later: upgrade all members to {series} first"
+                ));
+            }
+            old.extend(before(minimum).map(|member| claim::word(&member.name)));
         }
-        let old: Vec<String> = before(ETCD_STEP_TAG).map(|member| claim::word(&member.name)).collect();
         match self.etcd_problem() {
             Some(problem) => EtcdVerdict::Unhealthy(problem),
             None if old.is_empty() => EtcdVerdict::Fit,
@@ -141,19 +176,29 @@ impl Release {
 fn fault(file: &NamedFile) -> Option<&'static str> {
     let is_word = |text: &str| claim::word(text) == text && !text.contains('/') && !text.starts_with(['-', '.']);
     let is_known = ["kubeadm", "kubelet", "kubectl"].contains(&file.name.as_str()) || file.name.ends_with(".tar");
-    let is_location = ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));
-    let has_user = file.url.split('/').nth(2).is_some_and(|host| host.contains('@')) && !file.url.starts_with('/');
     if !is_known || !is_word(&file.name) {
-        Some("its name must be kubeadm, kubelet or kubectl, or end in .tar")
-    } else if !is_location || file.url.len() > URL_MAX || file.url.contains(char::is_control) {
-        Some("its url must begin with http://, https:// or /, and have at most 512 bytes")
-    } else if has_user || file.url.contains('?') {
-        Some("its url must not contain a user, password or query, because it is stored unencrypted")
-    } else if file.sha256.len() != 64 || !file.sha256.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        Some("its sha256 must be 64 hexadecimal digits")
-    } else {
-        (!is_word(&file.architecture)).then_some("its architecture must be a word such as x86_64")
+        return Some("its name must be kubeadm, kubelet or kubectl, or end in .tar");
     }
+    location_fault(&file.url)
+        .or_else(|| digest_fault(&file.sha256))
+        .or_else(|| (!is_word(&file.architecture)).then_some("its architecture must be a word such as x86_64"))
+}
+
+/// Validates the location of a download: a URL, or an absolute path on the machines.
+fn location_fault(url: &str) -> Option<&'static str> {
+    let is_location = ["http://", "https://", "/"].iter().any(|start| url.starts_with(start));
+    let has_user = url.split('/').nth(2).is_some_and(|host| host.contains('@')) && !url.starts_with('/');
+    if !is_location || url.len() > URL_MAX || url.contains(char::is_control) {
+        Some("its url must begin with http://, https:// or /, and have at most 512 bytes")
+    } else {
+        (has_user || url.contains('?'))
+            .then_some("its url must not contain a user, password or query, because it is stored unencrypted")
+    }
+}
+
+fn digest_fault(sha256: &str) -> Option<&'static str> {
+    let is_digest = sha256.len() == 64 && sha256.bytes().all(|byte| byte.is_ascii_hexdigit());
+    (!is_digest).then_some("its sha256 must be 64 hexadecimal digits")
 }
 
 #[cfg(test)]
@@ -177,6 +222,15 @@ mod tests {
         assert!(matches!(verdict(&["", "3.4.16"], "v1.34.3"), EtcdVerdict::TooOld(why) if why.contains("cp1")));
         assert!(matches!(verdict(&["3.5.30", ""], "v1.33.4"), EtcdVerdict::Unhealthy(why) if why.contains("cp1")));
         assert!(matches!(verdict(&[], "v1.34.3"), EtcdVerdict::Unhealthy(_)));
+    }
+
+    #[test]
+    fn kubernetes_1_37_needs_etcd_3_6_11_first() {
+        assert_eq!(verdict(&["3.6.8", "3.6.11", "3.7.0"], "v1.37.0"), EtcdVerdict::Old(vec!["cp0".into()]));
+        assert_eq!(verdict(&["3.6.5"], "v1.36.2"), EtcdVerdict::Fit);
+        assert!(matches!(verdict(&["3.5.30"], "v1.37.0"), EtcdVerdict::TooOld(why) if why.contains("to 3.6 first")));
+        let tag = |version| EtcdStep::before(version).map(EtcdStep::image_tag).unwrap_or_default();
+        assert_eq!(["v1.33.4", "v1.36.2", "v1.38.0"].map(tag), ["", "3.5.26-0", "3.6.11-0"]);
     }
 
     #[test]

@@ -82,6 +82,10 @@ pub struct Requirements {
     /// The resolver configuration file for Pods, if the cluster sets one.
     #[serde(skip_serializing_if = "is_default")]
     pub resolv_conf: String,
+    /// The `sha256:…` public key hashes of the cluster's CA, used to detect that a machine is
+    /// already a member of the cluster.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ca_pins: Vec<String>,
 }
 
 /// The bootstrap stage of the cluster at the time a machine joins.

@@ -58,7 +58,7 @@ fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Stri
     let text = |value: Value| match value {
         Value::String(mac) => Ok(mac),
         other => Err(D::Error::custom(format!(
-            "{other} is not a string and may have been misread; put the MAC address in quotes"
+            "{other} is not a string, so YAML may have changed its value; put the MAC address in quotes"
         ))),
     };
     match Value::deserialize(deserializer)? {

@@ -105,7 +105,7 @@ async fn look_up(authority: String) -> Result<Vec<SocketAddr>, String> {
     let found = lookup_host(authority.as_str()).await.map_err(|error| error.to_string());
     let found = found.map_err(|why| why.trim_start_matches("failed to lookup address information: ").to_owned())?;
     let addresses = address_cache::resolved(&authority, found.collect());
-    if addresses.is_empty() { Err("it has no address".to_owned()) } else { Ok(addresses) }
+    if addresses.is_empty() { Err("no IP address was found".to_owned()) } else { Ok(addresses) }
 }
 
 async fn connect<S: Send>(authority: &str, within: Duration, handshake: Handshake<'_, S>) -> Result<S, Error> {

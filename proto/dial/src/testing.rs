@@ -9,8 +9,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpSocket};
 
-/// The timeout after which a SYN counts as dropped. Otherwise a loopback connection completes
-/// within the system call.
+/// The timeout after which a SYN counts as dropped. A loopback connection that is not dropped
+/// completes immediately.
 const DROPPED_AFTER: Duration = Duration::from_millis(50);
 
 static NAMES: Mutex<BTreeMap<String, Vec<SocketAddr>>> = Mutex::new(BTreeMap::new());

@@ -1,5 +1,5 @@
-//! The code in `proto/src/generated` is what the .proto files give now. `MUSTER_BLESS=1` writes it
-//! anew.
+//! Checks that the code in `proto/src/generated` matches the .proto files. `MUSTER_BLESS=1`
+//! regenerates it.
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-/// By this, tools know a file that nobody edits.
+/// The file name prefix that marks a file as generated.
 const PREFIX: &str = "zz_generated.";
 
-/// The files of a directory by their names, each after `prefix`; none if there is no such directory.
+/// Returns the contents of each file in `directory`, keyed by `prefix` followed by the file name.
+/// Returns an empty map if the directory does not exist.
 fn files(directory: &Path, prefix: &str) -> BTreeMap<String, Vec<u8>> {
     let entries = fs::read_dir(directory).into_iter().flatten().map(Result::unwrap);
     entries.map(|entry| (format!("{prefix}{}", entry.file_name().display()), fs::read(entry.path()).unwrap())).collect()

@@ -464,18 +464,27 @@ pub struct ApplyClusterRequest {
     /// Replace any live tokens of these nodes. By default, existing tokens are kept.
     #[prost(bool, tag = "6")]
     pub replace_tokens: bool,
-    /// Allow the removal of a pool that has live tokens. Otherwise the request fails with the reason
-    /// NeedsForce.
+    /// Allow disruptive changes: restarts, evictions, and the removal of a pool that has live tokens.
+    /// Otherwise the request fails with the reason NeedsForce.
     #[prost(bool, tag = "7")]
     pub force: bool,
     /// The manifests that replace the cluster's current ones. If absent, the current ones are kept. If
     /// present without files, Muster stops managing them but deletes nothing from the cluster.
     #[prost(message, optional, tag = "20")]
     pub manifests: ::core::option::Option<ManifestFiles>,
-    /// Accept changes that Muster cannot roll out, because the caller has already applied them to the
+    /// Accept changes to immutable kubeadm fields, because the caller has already applied them to the
     /// running cluster by hand. Otherwise such changes are rejected.
     #[prost(bool, tag = "70")]
     pub already_applied: bool,
+    /// The content of each entry in the spec's `files`. `name` is the entry's path on the nodes.
+    #[prost(message, repeated, tag = "71")]
+    pub files: ::prost::alloc::vec::Vec<ManifestFile>,
+    /// If the spec has a newer Kubernetes version, the versions to upgrade through, ending with that
+    /// one. If empty, machines upgrade directly, from their own packages.
+    #[prost(message, repeated, tag = "72")]
+    pub releases: ::prost::alloc::vec::Vec<UpgradeRelease>,
+    #[prost(message, optional, tag = "73")]
+    pub options: ::core::option::Option<RolloutOptions>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeToken {
@@ -495,7 +504,7 @@ pub struct ApplyClusterResponse {
     /// One of created, configured or unchanged.
     #[prost(string, tag = "2")]
     pub outcome: ::prost::alloc::string::String,
-    /// One line per difference.
+    /// One line per difference. For a running cluster, each line ends with its effect in parentheses.
     #[prost(string, repeated, tag = "3")]
     pub changes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Messages that describe the consequences of the changes.
@@ -508,6 +517,10 @@ pub struct ApplyClusterResponse {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// The rollout that the spec starts. Absent if none is needed. Only a dry run returns blockers;
+    /// otherwise they fail the request.
+    #[prost(message, optional, tag = "6")]
+    pub plan: ::core::option::Option<RolloutPlan>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListClustersRequest {
@@ -537,7 +550,8 @@ pub struct ClusterList {
 /// docs/reference/conditions.md lists the types and their reasons.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Condition {
-    /// The condition type, such as EtcdQuorum. True means healthy for every type.
+    /// The condition type, such as EtcdQuorum. True means healthy for every type except Drifted, which
+    /// is unhealthy when True and is omitted when there is no drift.
     #[prost(string, tag = "1")]
     pub r#type: ::prost::alloc::string::String,
     #[prost(enumeration = "condition::Status", tag = "2")]
@@ -660,7 +674,8 @@ pub struct Cluster {
     /// Set if the cluster was imported with a kubeconfig.
     #[prost(message, optional, tag = "30")]
     pub credentials: ::core::option::Option<ClusterCredentials>,
-    /// The reason why control plane nodes cannot be added. Empty if they can.
+    /// The reason why no new control plane node can join. Empty if one can. Existing control plane
+    /// nodes can be adopted in either case.
     #[prost(string, tag = "31")]
     pub workers_only: ::prost::alloc::string::String,
     /// The etcd members. Absent until they have been observed.
@@ -673,6 +688,10 @@ pub struct Cluster {
     /// again.
     #[prost(bool, tag = "34")]
     pub renewals_restored: bool,
+    /// Set in the ImportCluster response if static Pods have flags or volumes that kubeadm-config
+    /// lacks: `spec` with those added.
+    #[prost(message, optional, tag = "35")]
+    pub spec_with_local_changes: ::core::option::Option<ClusterSpec>,
     /// The status of the cluster's manifests. Absent if it has none.
     #[prost(message, optional, tag = "50")]
     pub manifests: ::core::option::Option<ManifestsStatus>,
@@ -693,6 +712,9 @@ pub struct Cluster {
     /// The last upgrade and the status of drains and reboots. Absent if there is nothing to report.
     #[prost(message, optional, tag = "139")]
     pub maintenance: ::core::option::Option<ClusterMaintenance>,
+    /// Absent until the cluster is initialised.
+    #[prost(message, optional, tag = "140")]
+    pub configuration: ::core::option::Option<ClusterConfiguration>,
 }
 /// The certificates of one control plane node, as last reported by its agent.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -792,12 +814,70 @@ pub struct UpgradeClusterRequest {
     /// The versions to upgrade through, ending with the target version.
     #[prost(message, repeated, tag = "3")]
     pub releases: ::prost::alloc::vec::Vec<UpgradeRelease>,
+    #[prost(message, optional, tag = "4")]
+    pub options: ::core::option::Option<RolloutOptions>,
+}
+/// The options of a rollout. Repeating a request with other options updates the running rollout.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RolloutOptions {
     /// Ignore the cluster's maintenance windows.
-    #[prost(bool, tag = "4")]
+    #[prost(bool, tag = "1")]
     pub now: bool,
-    /// Skip the etcd snapshot before the upgrade.
-    #[prost(bool, tag = "5")]
+    /// Skip the etcd snapshot before the control plane changes.
+    #[prost(bool, tag = "2")]
     pub no_snapshot: bool,
+    /// Discard local changes to the nodes' files and to kubeadm's ConfigMaps.
+    #[prost(bool, tag = "3")]
+    pub overwrite_drift: bool,
+    /// Allow an upgrade to a minor version that this release of Muster does not know.
+    #[prost(bool, tag = "4")]
+    pub allow_unknown_version: bool,
+    #[prost(message, optional, tag = "5")]
+    pub drain: ::core::option::Option<DrainOptions>,
+}
+/// The options of a drain. An absent field takes its value from the node's pool.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DrainOptions {
+    /// Cordon the node, but evict no Pods.
+    #[prost(bool, optional, tag = "1")]
+    pub skip: ::core::option::Option<bool>,
+    /// Also evict Pods that have no controller to recreate them.
+    #[prost(bool, optional, tag = "2")]
+    pub force: ::core::option::Option<bool>,
+    /// Delete Pods instead of evicting them, which bypasses PodDisruptionBudgets.
+    #[prost(bool, optional, tag = "3")]
+    pub disable_eviction: ::core::option::Option<bool>,
+    /// Evict Pods that have emptyDir volumes. The default is true.
+    #[prost(bool, optional, tag = "4")]
+    pub delete_emptydir_data: ::core::option::Option<bool>,
+    /// Override each Pod's termination grace period.
+    #[prost(uint32, optional, tag = "5")]
+    pub grace_period_seconds: ::core::option::Option<u32>,
+    /// Fail the node's maintenance if the drain takes longer. 0 means no limit.
+    #[prost(uint32, optional, tag = "6")]
+    pub timeout_seconds: ::core::option::Option<u32>,
+    /// Ignore Pods that have been terminating for longer than this. 0 means never.
+    #[prost(uint32, optional, tag = "7")]
+    pub skip_wait_for_delete_timeout_seconds: ::core::option::Option<u32>,
+    /// Evict only the Pods that match this label selector.
+    #[prost(string, optional, tag = "8")]
+    pub pod_selector: ::core::option::Option<::prost::alloc::string::String>,
+}
+/// The configuration of a running cluster.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ClusterConfiguration {
+    /// The generation that the cluster file describes.
+    #[prost(uint64, tag = "1")]
+    pub generation: u64,
+    /// The last generation that was completely rolled out. Joining nodes get this one.
+    #[prost(uint64, tag = "2")]
+    pub published_generation: u64,
+    /// One line per local change to a node or a ConfigMap, up to 50.
+    #[prost(string, repeated, tag = "3")]
+    pub drift: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The cluster file lines, in YAML, that would keep those changes.
+    #[prost(string, tag = "4")]
+    pub keep: ::prost::alloc::string::String,
 }
 /// One target version of an upgrade.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -811,7 +891,7 @@ pub struct UpgradeRelease {
     pub files_json: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct UpgradePlan {
+pub struct RolloutPlan {
     /// The current version of the oldest API server. `to` is the target version.
     #[prost(string, tag = "1")]
     pub from: ::prost::alloc::string::String,
@@ -822,7 +902,7 @@ pub struct UpgradePlan {
     #[prost(uint32, tag = "4")]
     pub workers: u32,
     #[prost(message, repeated, tag = "5")]
-    pub steps: ::prost::alloc::vec::Vec<upgrade_plan::Step>,
+    pub steps: ::prost::alloc::vec::Vec<rollout_plan::Step>,
     /// The estimated duration of all steps, excluding waits.
     #[prost(uint32, tag = "6")]
     pub seconds: u32,
@@ -832,11 +912,22 @@ pub struct UpgradePlan {
     /// The problems that block the upgrade, each with a suggested fix.
     #[prost(string, repeated, tag = "8")]
     pub blockers: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// If local changes block the rollout, the cluster file lines, in YAML, that would keep them.
+    #[prost(string, tag = "9")]
+    pub keep: ::prost::alloc::string::String,
+    /// Whether the rollout restarts a component or evicts Pods.
+    #[prost(bool, tag = "10")]
+    pub disruptive: bool,
+    /// Whether there is nothing to start: the cluster already matches the request, or the same rollout
+    /// is running.
+    #[prost(bool, tag = "11")]
+    pub unchanged: bool,
 }
-/// Nested message and enum types in `UpgradePlan`.
-pub mod upgrade_plan {
+/// Nested message and enum types in `RolloutPlan`.
+pub mod rollout_plan {
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Step {
+        /// The Kubernetes version, or "config" for a step that changes the configuration.
         #[prost(string, tag = "1")]
         pub version: ::prost::alloc::string::String,
         /// A description of the step.
@@ -864,9 +955,8 @@ pub struct MaintainNodesRequest {
     pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(enumeration = "maintain_nodes_request::Action", tag = "3")]
     pub action: i32,
-    /// Also evict Pods that have no controller to recreate them.
-    #[prost(bool, tag = "4")]
-    pub force: bool,
+    #[prost(message, optional, tag = "4")]
+    pub drain: ::core::option::Option<DrainOptions>,
     /// Start regardless of the pool's budget, a pause or the failure of another machine.
     #[prost(bool, tag = "5")]
     pub now: bool,
@@ -891,6 +981,8 @@ pub mod maintain_nodes_request {
         Reboot = 2,
         Uncordon = 3,
         Skip = 4,
+        /// Retry the failed maintenance of the nodes.
+        Retry = 5,
     }
     impl Action {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -904,6 +996,7 @@ pub mod maintain_nodes_request {
                 Self::Reboot => "Reboot",
                 Self::Uncordon => "Uncordon",
                 Self::Skip => "Skip",
+                Self::Retry => "Retry",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -914,6 +1007,7 @@ pub mod maintain_nodes_request {
                 "Reboot" => Some(Self::Reboot),
                 "Uncordon" => Some(Self::Uncordon),
                 "Skip" => Some(Self::Skip),
+                "Retry" => Some(Self::Retry),
                 _ => None,
             }
         }
@@ -925,8 +1019,9 @@ pub struct MaintainNodesResponse {}
 pub struct ClusterMaintenance {
     #[prost(bool, tag = "1")]
     pub paused: bool,
+    /// The running rollout, or else the last one.
     #[prost(message, optional, tag = "2")]
-    pub upgrade: ::core::option::Option<ClusterUpgrade>,
+    pub rollout: ::core::option::Option<Rollout>,
     /// Messages that describe the first few activities in progress or waiting.
     #[prost(string, repeated, tag = "3")]
     pub waits: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
@@ -961,14 +1056,16 @@ pub struct SafetyPause {
     pub next: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ClusterUpgrade {
+pub struct Rollout {
+    /// The Kubernetes versions before and after the rollout. They are equal if only the configuration
+    /// changes.
     #[prost(string, tag = "1")]
     pub from: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub to: ::prost::alloc::string::String,
     /// The stages that have started, oldest first.
     #[prost(message, repeated, tag = "3")]
-    pub stages: ::prost::alloc::vec::Vec<cluster_upgrade::Stage>,
+    pub stages: ::prost::alloc::vec::Vec<rollout::Stage>,
     #[prost(message, optional, tag = "4")]
     pub began: ::core::option::Option<crate::Timestamp>,
     /// The end time. Absent while the upgrade is running.
@@ -982,23 +1079,29 @@ pub struct ClusterUpgrade {
     pub machines: u32,
     #[prost(uint32, tag = "8")]
     pub machines_done: u32,
+    /// The configuration generation that the rollout applies, or 0 if it only upgrades Kubernetes.
+    #[prost(uint64, tag = "9")]
+    pub generation: u64,
 }
-/// Nested message and enum types in `ClusterUpgrade`.
-pub mod cluster_upgrade {
+/// Nested message and enum types in `Rollout`.
+pub mod rollout {
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Stage {
         #[prost(string, tag = "1")]
         pub version: ::prost::alloc::string::String,
-        /// One of check, fetch, snapshot, etcd, control-planes, settings or kubelets.
+        /// One of check, prepare, snapshot, etcd, control-planes, settings, kubelets or publish.
         #[prost(string, tag = "2")]
         pub name: ::prost::alloc::string::String,
         #[prost(message, optional, tag = "3")]
         pub began: ::core::option::Option<crate::Timestamp>,
+        /// The configuration generation that the stage applies, or 0 if it upgrades to `version`.
+        #[prost(uint64, tag = "4")]
+        pub generation: u64,
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeMaintenance {
-    /// One of upgrade, reboot or drain.
+    /// One of update, reboot or drain.
     #[prost(string, tag = "1")]
     pub purpose: ::prost::alloc::string::String,
     #[prost(enumeration = "node_maintenance::Step", tag = "2")]
@@ -1045,6 +1148,8 @@ pub mod node_maintenance {
         /// The node is drained and stays so until a user uncordons it.
         Drained = 6,
         Failed = 7,
+        /// The node is uncordoned, and the next node waits until the health gates pass.
+        Verifying = 8,
     }
     impl Step {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -1061,6 +1166,7 @@ pub mod node_maintenance {
                 Self::Uncordoning => "Uncordoning",
                 Self::Drained => "Drained",
                 Self::Failed => "Failed",
+                Self::Verifying => "Verifying",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1074,6 +1180,7 @@ pub mod node_maintenance {
                 "Uncordoning" => Some(Self::Uncordoning),
                 "Drained" => Some(Self::Drained),
                 "Failed" => Some(Self::Failed),
+                "Verifying" => Some(Self::Verifying),
                 _ => None,
             }
         }
@@ -1383,6 +1490,9 @@ pub struct Node {
     /// bundles redact them.
     #[prost(string, repeated, tag = "142")]
     pub user_reasons: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The generation of the cluster's configuration that the node runs. 0 if it has reported none.
+    #[prost(uint64, tag = "143")]
+    pub configuration_generation: u64,
 }
 /// Nested message and enum types in `Node`.
 pub mod node {
@@ -2192,9 +2302,9 @@ pub mod event {
         LastAdminRetained = 83,
         VersionChangeDetected = 110,
         DriftCorrected = 111,
-        ClusterUpgradeStarted = 390,
-        ClusterUpgradeAdvanced = 391,
-        ClusterUpgradeEnded = 392,
+        RolloutStarted = 390,
+        RolloutAdvanced = 391,
+        RolloutEnded = 392,
         MaintenancePaused = 393,
         MaintenanceResumed = 394,
         MaintenanceRequested = 395,
@@ -2299,9 +2409,9 @@ pub mod event {
                 Self::LastAdminRetained => "LastAdminRetained",
                 Self::VersionChangeDetected => "VersionChangeDetected",
                 Self::DriftCorrected => "DriftCorrected",
-                Self::ClusterUpgradeStarted => "ClusterUpgradeStarted",
-                Self::ClusterUpgradeAdvanced => "ClusterUpgradeAdvanced",
-                Self::ClusterUpgradeEnded => "ClusterUpgradeEnded",
+                Self::RolloutStarted => "RolloutStarted",
+                Self::RolloutAdvanced => "RolloutAdvanced",
+                Self::RolloutEnded => "RolloutEnded",
                 Self::MaintenancePaused => "MaintenancePaused",
                 Self::MaintenanceResumed => "MaintenanceResumed",
                 Self::MaintenanceRequested => "MaintenanceRequested",
@@ -2403,9 +2513,9 @@ pub mod event {
                 "LastAdminRetained" => Some(Self::LastAdminRetained),
                 "VersionChangeDetected" => Some(Self::VersionChangeDetected),
                 "DriftCorrected" => Some(Self::DriftCorrected),
-                "ClusterUpgradeStarted" => Some(Self::ClusterUpgradeStarted),
-                "ClusterUpgradeAdvanced" => Some(Self::ClusterUpgradeAdvanced),
-                "ClusterUpgradeEnded" => Some(Self::ClusterUpgradeEnded),
+                "RolloutStarted" => Some(Self::RolloutStarted),
+                "RolloutAdvanced" => Some(Self::RolloutAdvanced),
+                "RolloutEnded" => Some(Self::RolloutEnded),
                 "MaintenancePaused" => Some(Self::MaintenancePaused),
                 "MaintenanceResumed" => Some(Self::MaintenanceResumed),
                 "MaintenanceRequested" => Some(Self::MaintenanceRequested),
@@ -3640,7 +3750,8 @@ pub mod admin_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.AdminService", "UnlockNode"));
             self.inner.unary(req, path, codec).await
         }
-        /// Marks an admitted machine as joined if it already runs a control plane of its cluster.
+        /// Marks an admitted machine as joined if it already runs its Node in the cluster. Returns
+        /// immediately; the agent verifies the machine, and Node.phase reports the result.
         pub async fn adopt_node(
             &mut self,
             request: impl tonic::IntoRequest<super::NodeRequest>,
@@ -3915,7 +4026,7 @@ pub mod admin_service_client {
             &mut self,
             request: impl tonic::IntoRequest<super::UpgradeClusterRequest>,
         ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::UpgradePlan>>,
+            tonic::Response<tonic::codec::Streaming<super::RolloutPlan>>,
             tonic::Status,
         > {
             self.inner
@@ -4008,8 +4119,8 @@ pub mod admin_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Cancels a cluster's upgrade. Each node keeps the version that it runs.
-        pub async fn cancel_upgrade(
+        /// Cancels a cluster's rollout. Each node keeps the version and configuration that it runs.
+        pub async fn cancel_rollout(
             &mut self,
             request: impl tonic::IntoRequest<super::MaintenanceRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status> {
@@ -4023,12 +4134,12 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/CancelUpgrade",
+                "/muster.admin.v1.AdminService/CancelRollout",
             );
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(
-                    GrpcMethod::new("muster.admin.v1.AdminService", "CancelUpgrade"),
+                    GrpcMethod::new("muster.admin.v1.AdminService", "CancelRollout"),
                 );
             self.inner.unary(req, path, codec).await
         }
@@ -4763,7 +4874,8 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<super::NodeRequest>,
         ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status>;
-        /// Marks an admitted machine as joined if it already runs a control plane of its cluster.
+        /// Marks an admitted machine as joined if it already runs its Node in the cluster. Returns
+        /// immediately; the agent verifies the machine, and Node.phase reports the result.
         async fn adopt_node(
             &self,
             request: tonic::Request<super::NodeRequest>,
@@ -4826,7 +4938,7 @@ pub mod admin_service_server {
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
         /// Server streaming response type for the PlanUpgrade method.
         type PlanUpgradeStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::UpgradePlan, tonic::Status>,
+                Item = std::result::Result<super::RolloutPlan, tonic::Status>,
             >
             + std::marker::Send
             + 'static;
@@ -4855,8 +4967,8 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<super::MaintenanceRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
-        /// Cancels a cluster's upgrade. Each node keeps the version that it runs.
-        async fn cancel_upgrade(
+        /// Cancels a cluster's rollout. Each node keeps the version and configuration that it runs.
+        async fn cancel_rollout(
             &self,
             request: tonic::Request<super::MaintenanceRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
@@ -6561,7 +6673,7 @@ pub mod admin_service_server {
                         T: AdminService,
                     > tonic::server::ServerStreamingService<super::UpgradeClusterRequest>
                     for PlanUpgradeSvc<T> {
-                        type Response = super::UpgradePlan;
+                        type Response = super::RolloutPlan;
                         type ResponseStream = T::PlanUpgradeStream;
                         type Future = BoxFuture<
                             tonic::Response<Self::ResponseStream>,
@@ -6737,13 +6849,13 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/CancelUpgrade" => {
+                "/muster.admin.v1.AdminService/CancelRollout" => {
                     #[allow(non_camel_case_types)]
-                    struct CancelUpgradeSvc<T: AdminService>(pub Arc<T>);
+                    struct CancelRolloutSvc<T: AdminService>(pub Arc<T>);
                     impl<
                         T: AdminService,
                     > tonic::server::UnaryService<super::MaintenanceRequest>
-                    for CancelUpgradeSvc<T> {
+                    for CancelRolloutSvc<T> {
                         type Response = super::Cluster;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
@@ -6755,7 +6867,7 @@ pub mod admin_service_server {
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::cancel_upgrade(&inner, request).await
+                                <T as AdminService>::cancel_rollout(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -6766,7 +6878,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = CancelUpgradeSvc(inner);
+                        let method = CancelRolloutSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

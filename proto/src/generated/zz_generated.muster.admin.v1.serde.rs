@@ -183,6 +183,15 @@ impl serde::Serialize for ApplyClusterRequest {
         if self.already_applied {
             len += 1;
         }
+        if !self.files.is_empty() {
+            len += 1;
+        }
+        if !self.releases.is_empty() {
+            len += 1;
+        }
+        if self.options.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApplyClusterRequest", len)?;
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -213,6 +222,15 @@ impl serde::Serialize for ApplyClusterRequest {
         if self.already_applied {
             struct_ser.serialize_field("alreadyApplied", &self.already_applied)?;
         }
+        if !self.files.is_empty() {
+            struct_ser.serialize_field("files", &self.files)?;
+        }
+        if !self.releases.is_empty() {
+            struct_ser.serialize_field("releases", &self.releases)?;
+        }
+        if let Some(v) = self.options.as_ref() {
+            struct_ser.serialize_field("options", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -237,6 +255,9 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             "manifests",
             "already_applied",
             "alreadyApplied",
+            "files",
+            "releases",
+            "options",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -250,6 +271,9 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             Force,
             Manifests,
             AlreadyApplied,
+            Files,
+            Releases,
+            Options,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -280,6 +304,9 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             "force" => Ok(GeneratedField::Force),
                             "manifests" => Ok(GeneratedField::Manifests),
                             "alreadyApplied" | "already_applied" => Ok(GeneratedField::AlreadyApplied),
+                            "files" => Ok(GeneratedField::Files),
+                            "releases" => Ok(GeneratedField::Releases),
+                            "options" => Ok(GeneratedField::Options),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -308,6 +335,9 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                 let mut force__ = None;
                 let mut manifests__ = None;
                 let mut already_applied__ = None;
+                let mut files__ = None;
+                let mut releases__ = None;
+                let mut options__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -366,6 +396,24 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             }
                             already_applied__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Files => {
+                            if files__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("files"));
+                            }
+                            files__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Releases => {
+                            if releases__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("releases"));
+                            }
+                            releases__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Options => {
+                            if options__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("options"));
+                            }
+                            options__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(ApplyClusterRequest {
@@ -378,6 +426,9 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                     force: force__.unwrap_or_default(),
                     manifests: manifests__,
                     already_applied: already_applied__.unwrap_or_default(),
+                    files: files__.unwrap_or_default(),
+                    releases: releases__.unwrap_or_default(),
+                    options: options__,
                 })
             }
         }
@@ -407,6 +458,9 @@ impl serde::Serialize for ApplyClusterResponse {
         if !self.live_tokens.is_empty() {
             len += 1;
         }
+        if self.plan.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApplyClusterResponse", len)?;
         if let Some(v) = self.cluster.as_ref() {
             struct_ser.serialize_field("cluster", v)?;
@@ -422,6 +476,9 @@ impl serde::Serialize for ApplyClusterResponse {
         }
         if !self.live_tokens.is_empty() {
             struct_ser.serialize_field("liveTokens", &self.live_tokens)?;
+        }
+        if let Some(v) = self.plan.as_ref() {
+            struct_ser.serialize_field("plan", v)?;
         }
         struct_ser.end()
     }
@@ -439,6 +496,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterResponse {
             "notes",
             "live_tokens",
             "liveTokens",
+            "plan",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -448,6 +506,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterResponse {
             Changes,
             Notes,
             LiveTokens,
+            Plan,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -474,6 +533,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterResponse {
                             "changes" => Ok(GeneratedField::Changes),
                             "notes" => Ok(GeneratedField::Notes),
                             "liveTokens" | "live_tokens" => Ok(GeneratedField::LiveTokens),
+                            "plan" => Ok(GeneratedField::Plan),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -498,6 +558,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterResponse {
                 let mut changes__ = None;
                 let mut notes__ = None;
                 let mut live_tokens__ = None;
+                let mut plan__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Cluster => {
@@ -532,6 +593,12 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterResponse {
                                 map_.next_value::<std::collections::BTreeMap<_, _>>()?
                             );
                         }
+                        GeneratedField::Plan => {
+                            if plan__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("plan"));
+                            }
+                            plan__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(ApplyClusterResponse {
@@ -540,6 +607,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterResponse {
                     changes: changes__.unwrap_or_default(),
                     notes: notes__.unwrap_or_default(),
                     live_tokens: live_tokens__.unwrap_or_default(),
+                    plan: plan__,
                 })
             }
         }
@@ -1847,6 +1915,9 @@ impl serde::Serialize for Cluster {
         if self.renewals_restored {
             len += 1;
         }
+        if self.spec_with_local_changes.is_some() {
+            len += 1;
+        }
         if self.manifests.is_some() {
             len += 1;
         }
@@ -1863,6 +1934,9 @@ impl serde::Serialize for Cluster {
             len += 1;
         }
         if self.maintenance.is_some() {
+            len += 1;
+        }
+        if self.configuration.is_some() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Cluster", len)?;
@@ -1940,6 +2014,9 @@ impl serde::Serialize for Cluster {
         if self.renewals_restored {
             struct_ser.serialize_field("renewalsRestored", &self.renewals_restored)?;
         }
+        if let Some(v) = self.spec_with_local_changes.as_ref() {
+            struct_ser.serialize_field("specWithLocalChanges", v)?;
+        }
         if let Some(v) = self.manifests.as_ref() {
             struct_ser.serialize_field("manifests", v)?;
         }
@@ -1957,6 +2034,9 @@ impl serde::Serialize for Cluster {
         }
         if let Some(v) = self.maintenance.as_ref() {
             struct_ser.serialize_field("maintenance", v)?;
+        }
+        if let Some(v) = self.configuration.as_ref() {
+            struct_ser.serialize_field("configuration", v)?;
         }
         struct_ser.end()
     }
@@ -2005,6 +2085,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "needsMusterForRenewals",
             "renewals_restored",
             "renewalsRestored",
+            "spec_with_local_changes",
+            "specWithLocalChanges",
             "manifests",
             "issues_certificates",
             "issuesCertificates",
@@ -2014,6 +2096,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "runningVersion",
             "snapshots",
             "maintenance",
+            "configuration",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2042,12 +2125,14 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             Etcd,
             NeedsMusterForRenewals,
             RenewalsRestored,
+            SpecWithLocalChanges,
             Manifests,
             IssuesCertificates,
             ControlPlaneCertificates,
             RunningVersion,
             Snapshots,
             Maintenance,
+            Configuration,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2093,12 +2178,14 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "etcd" => Ok(GeneratedField::Etcd),
                             "needsMusterForRenewals" | "needs_muster_for_renewals" => Ok(GeneratedField::NeedsMusterForRenewals),
                             "renewalsRestored" | "renewals_restored" => Ok(GeneratedField::RenewalsRestored),
+                            "specWithLocalChanges" | "spec_with_local_changes" => Ok(GeneratedField::SpecWithLocalChanges),
                             "manifests" => Ok(GeneratedField::Manifests),
                             "issuesCertificates" | "issues_certificates" => Ok(GeneratedField::IssuesCertificates),
                             "controlPlaneCertificates" | "control_plane_certificates" => Ok(GeneratedField::ControlPlaneCertificates),
                             "runningVersion" | "running_version" => Ok(GeneratedField::RunningVersion),
                             "snapshots" => Ok(GeneratedField::Snapshots),
                             "maintenance" => Ok(GeneratedField::Maintenance),
+                            "configuration" => Ok(GeneratedField::Configuration),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2142,12 +2229,14 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut etcd__ = None;
                 let mut needs_muster_for_renewals__ = None;
                 let mut renewals_restored__ = None;
+                let mut spec_with_local_changes__ = None;
                 let mut manifests__ = None;
                 let mut issues_certificates__ = None;
                 let mut control_plane_certificates__ = None;
                 let mut running_version__ = None;
                 let mut snapshots__ = None;
                 let mut maintenance__ = None;
+                let mut configuration__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -2310,6 +2399,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             renewals_restored__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::SpecWithLocalChanges => {
+                            if spec_with_local_changes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("specWithLocalChanges"));
+                            }
+                            spec_with_local_changes__ = map_.next_value()?;
+                        }
                         GeneratedField::Manifests => {
                             if manifests__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("manifests"));
@@ -2346,6 +2441,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             maintenance__ = map_.next_value()?;
                         }
+                        GeneratedField::Configuration => {
+                            if configuration__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("configuration"));
+                            }
+                            configuration__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(Cluster {
@@ -2373,12 +2474,14 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     etcd: etcd__,
                     needs_muster_for_renewals: needs_muster_for_renewals__.unwrap_or_default(),
                     renewals_restored: renewals_restored__.unwrap_or_default(),
+                    spec_with_local_changes: spec_with_local_changes__,
                     manifests: manifests__,
                     issues_certificates: issues_certificates__.unwrap_or_default(),
                     control_plane_certificates: control_plane_certificates__.unwrap_or_default(),
                     running_version: running_version__.unwrap_or_default(),
                     snapshots: snapshots__,
                     maintenance: maintenance__,
+                    configuration: configuration__,
                 })
             }
         }
@@ -2581,6 +2684,157 @@ impl<'de> serde::Deserialize<'de> for ClusterCertificate {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.ClusterCertificate", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ClusterConfiguration {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.generation != 0 {
+            len += 1;
+        }
+        if self.published_generation != 0 {
+            len += 1;
+        }
+        if !self.drift.is_empty() {
+            len += 1;
+        }
+        if !self.keep.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterConfiguration", len)?;
+        if self.generation != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
+        }
+        if self.published_generation != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("publishedGeneration", ToString::to_string(&self.published_generation).as_str())?;
+        }
+        if !self.drift.is_empty() {
+            struct_ser.serialize_field("drift", &self.drift)?;
+        }
+        if !self.keep.is_empty() {
+            struct_ser.serialize_field("keep", &self.keep)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ClusterConfiguration {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "generation",
+            "published_generation",
+            "publishedGeneration",
+            "drift",
+            "keep",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Generation,
+            PublishedGeneration,
+            Drift,
+            Keep,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "generation" => Ok(GeneratedField::Generation),
+                            "publishedGeneration" | "published_generation" => Ok(GeneratedField::PublishedGeneration),
+                            "drift" => Ok(GeneratedField::Drift),
+                            "keep" => Ok(GeneratedField::Keep),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ClusterConfiguration;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ClusterConfiguration")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ClusterConfiguration, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut generation__ = None;
+                let mut published_generation__ = None;
+                let mut drift__ = None;
+                let mut keep__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Generation => {
+                            if generation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("generation"));
+                            }
+                            generation__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PublishedGeneration => {
+                            if published_generation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("publishedGeneration"));
+                            }
+                            published_generation__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Drift => {
+                            if drift__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("drift"));
+                            }
+                            drift__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Keep => {
+                            if keep__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keep"));
+                            }
+                            keep__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ClusterConfiguration {
+                    generation: generation__.unwrap_or_default(),
+                    published_generation: published_generation__.unwrap_or_default(),
+                    drift: drift__.unwrap_or_default(),
+                    keep: keep__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ClusterConfiguration", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for ClusterCredentials {
@@ -3009,7 +3263,7 @@ impl serde::Serialize for ClusterMaintenance {
         if self.paused {
             len += 1;
         }
-        if self.upgrade.is_some() {
+        if self.rollout.is_some() {
             len += 1;
         }
         if !self.waits.is_empty() {
@@ -3034,8 +3288,8 @@ impl serde::Serialize for ClusterMaintenance {
         if self.paused {
             struct_ser.serialize_field("paused", &self.paused)?;
         }
-        if let Some(v) = self.upgrade.as_ref() {
-            struct_ser.serialize_field("upgrade", v)?;
+        if let Some(v) = self.rollout.as_ref() {
+            struct_ser.serialize_field("rollout", v)?;
         }
         if !self.waits.is_empty() {
             struct_ser.serialize_field("waits", &self.waits)?;
@@ -3066,7 +3320,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
     {
         const FIELDS: &[&str] = &[
             "paused",
-            "upgrade",
+            "rollout",
             "waits",
             "stopped",
             "next",
@@ -3079,7 +3333,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Paused,
-            Upgrade,
+            Rollout,
             Waits,
             Stopped,
             Next,
@@ -3108,7 +3362,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                     {
                         match value {
                             "paused" => Ok(GeneratedField::Paused),
-                            "upgrade" => Ok(GeneratedField::Upgrade),
+                            "rollout" => Ok(GeneratedField::Rollout),
                             "waits" => Ok(GeneratedField::Waits),
                             "stopped" => Ok(GeneratedField::Stopped),
                             "next" => Ok(GeneratedField::Next),
@@ -3135,7 +3389,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut paused__ = None;
-                let mut upgrade__ = None;
+                let mut rollout__ = None;
                 let mut waits__ = None;
                 let mut stopped__ = None;
                 let mut next__ = None;
@@ -3150,11 +3404,11 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             }
                             paused__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Upgrade => {
-                            if upgrade__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("upgrade"));
+                        GeneratedField::Rollout => {
+                            if rollout__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("rollout"));
                             }
-                            upgrade__ = map_.next_value()?;
+                            rollout__ = map_.next_value()?;
                         }
                         GeneratedField::Waits => {
                             if waits__.is_some() {
@@ -3198,7 +3452,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                 }
                 Ok(ClusterMaintenance {
                     paused: paused__.unwrap_or_default(),
-                    upgrade: upgrade__,
+                    rollout: rollout__,
                     waits: waits__.unwrap_or_default(),
                     stopped: stopped__.unwrap_or_default(),
                     next: next__.unwrap_or_default(),
@@ -3209,346 +3463,6 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.ClusterMaintenance", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for ClusterUpgrade {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.from.is_empty() {
-            len += 1;
-        }
-        if !self.to.is_empty() {
-            len += 1;
-        }
-        if !self.stages.is_empty() {
-            len += 1;
-        }
-        if self.began.is_some() {
-            len += 1;
-        }
-        if self.ended.is_some() {
-            len += 1;
-        }
-        if self.cancelled {
-            len += 1;
-        }
-        if self.machines != 0 {
-            len += 1;
-        }
-        if self.machines_done != 0 {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterUpgrade", len)?;
-        if !self.from.is_empty() {
-            struct_ser.serialize_field("from", &self.from)?;
-        }
-        if !self.to.is_empty() {
-            struct_ser.serialize_field("to", &self.to)?;
-        }
-        if !self.stages.is_empty() {
-            struct_ser.serialize_field("stages", &self.stages)?;
-        }
-        if let Some(v) = self.began.as_ref() {
-            struct_ser.serialize_field("began", v)?;
-        }
-        if let Some(v) = self.ended.as_ref() {
-            struct_ser.serialize_field("ended", v)?;
-        }
-        if self.cancelled {
-            struct_ser.serialize_field("cancelled", &self.cancelled)?;
-        }
-        if self.machines != 0 {
-            struct_ser.serialize_field("machines", &self.machines)?;
-        }
-        if self.machines_done != 0 {
-            struct_ser.serialize_field("machinesDone", &self.machines_done)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for ClusterUpgrade {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "from",
-            "to",
-            "stages",
-            "began",
-            "ended",
-            "cancelled",
-            "machines",
-            "machines_done",
-            "machinesDone",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            From,
-            To,
-            Stages,
-            Began,
-            Ended,
-            Cancelled,
-            Machines,
-            MachinesDone,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "from" => Ok(GeneratedField::From),
-                            "to" => Ok(GeneratedField::To),
-                            "stages" => Ok(GeneratedField::Stages),
-                            "began" => Ok(GeneratedField::Began),
-                            "ended" => Ok(GeneratedField::Ended),
-                            "cancelled" => Ok(GeneratedField::Cancelled),
-                            "machines" => Ok(GeneratedField::Machines),
-                            "machinesDone" | "machines_done" => Ok(GeneratedField::MachinesDone),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = ClusterUpgrade;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.ClusterUpgrade")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ClusterUpgrade, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut from__ = None;
-                let mut to__ = None;
-                let mut stages__ = None;
-                let mut began__ = None;
-                let mut ended__ = None;
-                let mut cancelled__ = None;
-                let mut machines__ = None;
-                let mut machines_done__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::From => {
-                            if from__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("from"));
-                            }
-                            from__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::To => {
-                            if to__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("to"));
-                            }
-                            to__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Stages => {
-                            if stages__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("stages"));
-                            }
-                            stages__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Began => {
-                            if began__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("began"));
-                            }
-                            began__ = map_.next_value()?;
-                        }
-                        GeneratedField::Ended => {
-                            if ended__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("ended"));
-                            }
-                            ended__ = map_.next_value()?;
-                        }
-                        GeneratedField::Cancelled => {
-                            if cancelled__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("cancelled"));
-                            }
-                            cancelled__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Machines => {
-                            if machines__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("machines"));
-                            }
-                            machines__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::MachinesDone => {
-                            if machines_done__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("machinesDone"));
-                            }
-                            machines_done__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                    }
-                }
-                Ok(ClusterUpgrade {
-                    from: from__.unwrap_or_default(),
-                    to: to__.unwrap_or_default(),
-                    stages: stages__.unwrap_or_default(),
-                    began: began__,
-                    ended: ended__,
-                    cancelled: cancelled__.unwrap_or_default(),
-                    machines: machines__.unwrap_or_default(),
-                    machines_done: machines_done__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.ClusterUpgrade", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for cluster_upgrade::Stage {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.version.is_empty() {
-            len += 1;
-        }
-        if !self.name.is_empty() {
-            len += 1;
-        }
-        if self.began.is_some() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterUpgrade.Stage", len)?;
-        if !self.version.is_empty() {
-            struct_ser.serialize_field("version", &self.version)?;
-        }
-        if !self.name.is_empty() {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if let Some(v) = self.began.as_ref() {
-            struct_ser.serialize_field("began", v)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for cluster_upgrade::Stage {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "version",
-            "name",
-            "began",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Version,
-            Name,
-            Began,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "version" => Ok(GeneratedField::Version),
-                            "name" => Ok(GeneratedField::Name),
-                            "began" => Ok(GeneratedField::Began),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = cluster_upgrade::Stage;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.ClusterUpgrade.Stage")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<cluster_upgrade::Stage, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut version__ = None;
-                let mut name__ = None;
-                let mut began__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Version => {
-                            if version__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("version"));
-                            }
-                            version__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Began => {
-                            if began__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("began"));
-                            }
-                            began__ = map_.next_value()?;
-                        }
-                    }
-                }
-                Ok(cluster_upgrade::Stage {
-                    version: version__.unwrap_or_default(),
-                    name: name__.unwrap_or_default(),
-                    began: began__,
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.ClusterUpgrade.Stage", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Condition {
@@ -5697,6 +5611,228 @@ impl<'de> serde::Deserialize<'de> for disconnection::Cause {
         deserializer.deserialize_any(GeneratedVisitor)
     }
 }
+impl serde::Serialize for DrainOptions {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.skip.is_some() {
+            len += 1;
+        }
+        if self.force.is_some() {
+            len += 1;
+        }
+        if self.disable_eviction.is_some() {
+            len += 1;
+        }
+        if self.delete_emptydir_data.is_some() {
+            len += 1;
+        }
+        if self.grace_period_seconds.is_some() {
+            len += 1;
+        }
+        if self.timeout_seconds.is_some() {
+            len += 1;
+        }
+        if self.skip_wait_for_delete_timeout_seconds.is_some() {
+            len += 1;
+        }
+        if self.pod_selector.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.DrainOptions", len)?;
+        if let Some(v) = self.skip.as_ref() {
+            struct_ser.serialize_field("skip", v)?;
+        }
+        if let Some(v) = self.force.as_ref() {
+            struct_ser.serialize_field("force", v)?;
+        }
+        if let Some(v) = self.disable_eviction.as_ref() {
+            struct_ser.serialize_field("disableEviction", v)?;
+        }
+        if let Some(v) = self.delete_emptydir_data.as_ref() {
+            struct_ser.serialize_field("deleteEmptydirData", v)?;
+        }
+        if let Some(v) = self.grace_period_seconds.as_ref() {
+            struct_ser.serialize_field("gracePeriodSeconds", v)?;
+        }
+        if let Some(v) = self.timeout_seconds.as_ref() {
+            struct_ser.serialize_field("timeoutSeconds", v)?;
+        }
+        if let Some(v) = self.skip_wait_for_delete_timeout_seconds.as_ref() {
+            struct_ser.serialize_field("skipWaitForDeleteTimeoutSeconds", v)?;
+        }
+        if let Some(v) = self.pod_selector.as_ref() {
+            struct_ser.serialize_field("podSelector", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for DrainOptions {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "skip",
+            "force",
+            "disable_eviction",
+            "disableEviction",
+            "delete_emptydir_data",
+            "deleteEmptydirData",
+            "grace_period_seconds",
+            "gracePeriodSeconds",
+            "timeout_seconds",
+            "timeoutSeconds",
+            "skip_wait_for_delete_timeout_seconds",
+            "skipWaitForDeleteTimeoutSeconds",
+            "pod_selector",
+            "podSelector",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Skip,
+            Force,
+            DisableEviction,
+            DeleteEmptydirData,
+            GracePeriodSeconds,
+            TimeoutSeconds,
+            SkipWaitForDeleteTimeoutSeconds,
+            PodSelector,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "skip" => Ok(GeneratedField::Skip),
+                            "force" => Ok(GeneratedField::Force),
+                            "disableEviction" | "disable_eviction" => Ok(GeneratedField::DisableEviction),
+                            "deleteEmptydirData" | "delete_emptydir_data" => Ok(GeneratedField::DeleteEmptydirData),
+                            "gracePeriodSeconds" | "grace_period_seconds" => Ok(GeneratedField::GracePeriodSeconds),
+                            "timeoutSeconds" | "timeout_seconds" => Ok(GeneratedField::TimeoutSeconds),
+                            "skipWaitForDeleteTimeoutSeconds" | "skip_wait_for_delete_timeout_seconds" => Ok(GeneratedField::SkipWaitForDeleteTimeoutSeconds),
+                            "podSelector" | "pod_selector" => Ok(GeneratedField::PodSelector),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = DrainOptions;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.DrainOptions")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<DrainOptions, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut skip__ = None;
+                let mut force__ = None;
+                let mut disable_eviction__ = None;
+                let mut delete_emptydir_data__ = None;
+                let mut grace_period_seconds__ = None;
+                let mut timeout_seconds__ = None;
+                let mut skip_wait_for_delete_timeout_seconds__ = None;
+                let mut pod_selector__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Skip => {
+                            if skip__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("skip"));
+                            }
+                            skip__ = map_.next_value()?;
+                        }
+                        GeneratedField::Force => {
+                            if force__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("force"));
+                            }
+                            force__ = map_.next_value()?;
+                        }
+                        GeneratedField::DisableEviction => {
+                            if disable_eviction__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disableEviction"));
+                            }
+                            disable_eviction__ = map_.next_value()?;
+                        }
+                        GeneratedField::DeleteEmptydirData => {
+                            if delete_emptydir_data__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("deleteEmptydirData"));
+                            }
+                            delete_emptydir_data__ = map_.next_value()?;
+                        }
+                        GeneratedField::GracePeriodSeconds => {
+                            if grace_period_seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("gracePeriodSeconds"));
+                            }
+                            grace_period_seconds__ = 
+                                map_.next_value::<::std::option::Option<::pbjson::private::NumberDeserialize<_>>>()?.map(|x| x.0)
+                            ;
+                        }
+                        GeneratedField::TimeoutSeconds => {
+                            if timeout_seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("timeoutSeconds"));
+                            }
+                            timeout_seconds__ = 
+                                map_.next_value::<::std::option::Option<::pbjson::private::NumberDeserialize<_>>>()?.map(|x| x.0)
+                            ;
+                        }
+                        GeneratedField::SkipWaitForDeleteTimeoutSeconds => {
+                            if skip_wait_for_delete_timeout_seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("skipWaitForDeleteTimeoutSeconds"));
+                            }
+                            skip_wait_for_delete_timeout_seconds__ = 
+                                map_.next_value::<::std::option::Option<::pbjson::private::NumberDeserialize<_>>>()?.map(|x| x.0)
+                            ;
+                        }
+                        GeneratedField::PodSelector => {
+                            if pod_selector__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("podSelector"));
+                            }
+                            pod_selector__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(DrainOptions {
+                    skip: skip__,
+                    force: force__,
+                    disable_eviction: disable_eviction__,
+                    delete_emptydir_data: delete_emptydir_data__,
+                    grace_period_seconds: grace_period_seconds__,
+                    timeout_seconds: timeout_seconds__,
+                    skip_wait_for_delete_timeout_seconds: skip_wait_for_delete_timeout_seconds__,
+                    pod_selector: pod_selector__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.DrainOptions", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Etcd {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -6869,9 +7005,9 @@ impl serde::Serialize for event::Reason {
             Self::LastAdminRetained => "LastAdminRetained",
             Self::VersionChangeDetected => "VersionChangeDetected",
             Self::DriftCorrected => "DriftCorrected",
-            Self::ClusterUpgradeStarted => "ClusterUpgradeStarted",
-            Self::ClusterUpgradeAdvanced => "ClusterUpgradeAdvanced",
-            Self::ClusterUpgradeEnded => "ClusterUpgradeEnded",
+            Self::RolloutStarted => "RolloutStarted",
+            Self::RolloutAdvanced => "RolloutAdvanced",
+            Self::RolloutEnded => "RolloutEnded",
             Self::MaintenancePaused => "MaintenancePaused",
             Self::MaintenanceResumed => "MaintenanceResumed",
             Self::MaintenanceRequested => "MaintenanceRequested",
@@ -6979,9 +7115,9 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
             "LastAdminRetained",
             "VersionChangeDetected",
             "DriftCorrected",
-            "ClusterUpgradeStarted",
-            "ClusterUpgradeAdvanced",
-            "ClusterUpgradeEnded",
+            "RolloutStarted",
+            "RolloutAdvanced",
+            "RolloutEnded",
             "MaintenancePaused",
             "MaintenanceResumed",
             "MaintenanceRequested",
@@ -7118,9 +7254,9 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
                     "LastAdminRetained" => Ok(event::Reason::LastAdminRetained),
                     "VersionChangeDetected" => Ok(event::Reason::VersionChangeDetected),
                     "DriftCorrected" => Ok(event::Reason::DriftCorrected),
-                    "ClusterUpgradeStarted" => Ok(event::Reason::ClusterUpgradeStarted),
-                    "ClusterUpgradeAdvanced" => Ok(event::Reason::ClusterUpgradeAdvanced),
-                    "ClusterUpgradeEnded" => Ok(event::Reason::ClusterUpgradeEnded),
+                    "RolloutStarted" => Ok(event::Reason::RolloutStarted),
+                    "RolloutAdvanced" => Ok(event::Reason::RolloutAdvanced),
+                    "RolloutEnded" => Ok(event::Reason::RolloutEnded),
                     "MaintenancePaused" => Ok(event::Reason::MaintenancePaused),
                     "MaintenanceResumed" => Ok(event::Reason::MaintenanceResumed),
                     "MaintenanceRequested" => Ok(event::Reason::MaintenanceRequested),
@@ -10843,7 +10979,7 @@ impl serde::Serialize for MaintainNodesRequest {
         if self.action != 0 {
             len += 1;
         }
-        if self.force {
+        if self.drain.is_some() {
             len += 1;
         }
         if self.now {
@@ -10861,8 +10997,8 @@ impl serde::Serialize for MaintainNodesRequest {
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.action)))?;
             struct_ser.serialize_field("action", &v)?;
         }
-        if self.force {
-            struct_ser.serialize_field("force", &self.force)?;
+        if let Some(v) = self.drain.as_ref() {
+            struct_ser.serialize_field("drain", v)?;
         }
         if self.now {
             struct_ser.serialize_field("now", &self.now)?;
@@ -10881,7 +11017,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
             "requestId",
             "nodes",
             "action",
-            "force",
+            "drain",
             "now",
         ];
 
@@ -10890,7 +11026,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
             RequestId,
             Nodes,
             Action,
-            Force,
+            Drain,
             Now,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -10916,7 +11052,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                             "requestId" | "request_id" => Ok(GeneratedField::RequestId),
                             "nodes" => Ok(GeneratedField::Nodes),
                             "action" => Ok(GeneratedField::Action),
-                            "force" => Ok(GeneratedField::Force),
+                            "drain" => Ok(GeneratedField::Drain),
                             "now" => Ok(GeneratedField::Now),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -10940,7 +11076,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                 let mut request_id__ = None;
                 let mut nodes__ = None;
                 let mut action__ = None;
-                let mut force__ = None;
+                let mut drain__ = None;
                 let mut now__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -10962,11 +11098,11 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                             }
                             action__ = Some(map_.next_value::<maintain_nodes_request::Action>()? as i32);
                         }
-                        GeneratedField::Force => {
-                            if force__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("force"));
+                        GeneratedField::Drain => {
+                            if drain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("drain"));
                             }
-                            force__ = Some(map_.next_value()?);
+                            drain__ = map_.next_value()?;
                         }
                         GeneratedField::Now => {
                             if now__.is_some() {
@@ -10980,7 +11116,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                     request_id: request_id__.unwrap_or_default(),
                     nodes: nodes__.unwrap_or_default(),
                     action: action__.unwrap_or_default(),
-                    force: force__.unwrap_or_default(),
+                    drain: drain__,
                     now: now__.unwrap_or_default(),
                 })
             }
@@ -11000,6 +11136,7 @@ impl serde::Serialize for maintain_nodes_request::Action {
             Self::Reboot => "Reboot",
             Self::Uncordon => "Uncordon",
             Self::Skip => "Skip",
+            Self::Retry => "Retry",
         };
         serializer.serialize_str(variant)
     }
@@ -11016,6 +11153,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
             "Reboot",
             "Uncordon",
             "Skip",
+            "Retry",
         ];
 
         struct GeneratedVisitor;
@@ -11061,6 +11199,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
                     "Reboot" => Ok(maintain_nodes_request::Action::Reboot),
                     "Uncordon" => Ok(maintain_nodes_request::Action::Uncordon),
                     "Skip" => Ok(maintain_nodes_request::Action::Skip),
+                    "Retry" => Ok(maintain_nodes_request::Action::Retry),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -11971,6 +12110,9 @@ impl serde::Serialize for Node {
         if !self.user_reasons.is_empty() {
             len += 1;
         }
+        if self.configuration_generation != 0 {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
@@ -12130,6 +12272,11 @@ impl serde::Serialize for Node {
         if !self.user_reasons.is_empty() {
             struct_ser.serialize_field("userReasons", &self.user_reasons)?;
         }
+        if self.configuration_generation != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("configurationGeneration", ToString::to_string(&self.configuration_generation).as_str())?;
+        }
         struct_ser.end()
     }
 }
@@ -12213,6 +12360,8 @@ impl<'de> serde::Deserialize<'de> for Node {
             "conditions",
             "user_reasons",
             "userReasons",
+            "configuration_generation",
+            "configurationGeneration",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -12267,6 +12416,7 @@ impl<'de> serde::Deserialize<'de> for Node {
             RejoinsAutomatically,
             Conditions,
             UserReasons,
+            ConfigurationGeneration,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -12338,6 +12488,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "rejoinsAutomatically" | "rejoins_automatically" => Ok(GeneratedField::RejoinsAutomatically),
                             "conditions" => Ok(GeneratedField::Conditions),
                             "userReasons" | "user_reasons" => Ok(GeneratedField::UserReasons),
+                            "configurationGeneration" | "configuration_generation" => Ok(GeneratedField::ConfigurationGeneration),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -12407,6 +12558,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut rejoins_automatically__ = None;
                 let mut conditions__ = None;
                 let mut user_reasons__ = None;
+                let mut configuration_generation__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -12715,6 +12867,14 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             user_reasons__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ConfigurationGeneration => {
+                            if configuration_generation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("configurationGeneration"));
+                            }
+                            configuration_generation__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(Node {
@@ -12768,6 +12928,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                     rejoins_automatically: rejoins_automatically__.unwrap_or_default(),
                     conditions: conditions__.unwrap_or_default(),
                     user_reasons: user_reasons__.unwrap_or_default(),
+                    configuration_generation: configuration_generation__.unwrap_or_default(),
                 })
             }
         }
@@ -13156,6 +13317,7 @@ impl serde::Serialize for node_maintenance::Step {
             Self::Uncordoning => "Uncordoning",
             Self::Drained => "Drained",
             Self::Failed => "Failed",
+            Self::Verifying => "Verifying",
         };
         serializer.serialize_str(variant)
     }
@@ -13175,6 +13337,7 @@ impl<'de> serde::Deserialize<'de> for node_maintenance::Step {
             "Uncordoning",
             "Drained",
             "Failed",
+            "Verifying",
         ];
 
         struct GeneratedVisitor;
@@ -13223,6 +13386,7 @@ impl<'de> serde::Deserialize<'de> for node_maintenance::Step {
                     "Uncordoning" => Ok(node_maintenance::Step::Uncordoning),
                     "Drained" => Ok(node_maintenance::Step::Drained),
                     "Failed" => Ok(node_maintenance::Step::Failed),
+                    "Verifying" => Ok(node_maintenance::Step::Verifying),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -15710,6 +15874,945 @@ impl<'de> serde::Deserialize<'de> for RevokeUserRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.RevokeUserRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Rollout {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.from.is_empty() {
+            len += 1;
+        }
+        if !self.to.is_empty() {
+            len += 1;
+        }
+        if !self.stages.is_empty() {
+            len += 1;
+        }
+        if self.began.is_some() {
+            len += 1;
+        }
+        if self.ended.is_some() {
+            len += 1;
+        }
+        if self.cancelled {
+            len += 1;
+        }
+        if self.machines != 0 {
+            len += 1;
+        }
+        if self.machines_done != 0 {
+            len += 1;
+        }
+        if self.generation != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Rollout", len)?;
+        if !self.from.is_empty() {
+            struct_ser.serialize_field("from", &self.from)?;
+        }
+        if !self.to.is_empty() {
+            struct_ser.serialize_field("to", &self.to)?;
+        }
+        if !self.stages.is_empty() {
+            struct_ser.serialize_field("stages", &self.stages)?;
+        }
+        if let Some(v) = self.began.as_ref() {
+            struct_ser.serialize_field("began", v)?;
+        }
+        if let Some(v) = self.ended.as_ref() {
+            struct_ser.serialize_field("ended", v)?;
+        }
+        if self.cancelled {
+            struct_ser.serialize_field("cancelled", &self.cancelled)?;
+        }
+        if self.machines != 0 {
+            struct_ser.serialize_field("machines", &self.machines)?;
+        }
+        if self.machines_done != 0 {
+            struct_ser.serialize_field("machinesDone", &self.machines_done)?;
+        }
+        if self.generation != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Rollout {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "from",
+            "to",
+            "stages",
+            "began",
+            "ended",
+            "cancelled",
+            "machines",
+            "machines_done",
+            "machinesDone",
+            "generation",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            From,
+            To,
+            Stages,
+            Began,
+            Ended,
+            Cancelled,
+            Machines,
+            MachinesDone,
+            Generation,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "from" => Ok(GeneratedField::From),
+                            "to" => Ok(GeneratedField::To),
+                            "stages" => Ok(GeneratedField::Stages),
+                            "began" => Ok(GeneratedField::Began),
+                            "ended" => Ok(GeneratedField::Ended),
+                            "cancelled" => Ok(GeneratedField::Cancelled),
+                            "machines" => Ok(GeneratedField::Machines),
+                            "machinesDone" | "machines_done" => Ok(GeneratedField::MachinesDone),
+                            "generation" => Ok(GeneratedField::Generation),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Rollout;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Rollout")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Rollout, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut from__ = None;
+                let mut to__ = None;
+                let mut stages__ = None;
+                let mut began__ = None;
+                let mut ended__ = None;
+                let mut cancelled__ = None;
+                let mut machines__ = None;
+                let mut machines_done__ = None;
+                let mut generation__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::From => {
+                            if from__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("from"));
+                            }
+                            from__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::To => {
+                            if to__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("to"));
+                            }
+                            to__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Stages => {
+                            if stages__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("stages"));
+                            }
+                            stages__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Began => {
+                            if began__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("began"));
+                            }
+                            began__ = map_.next_value()?;
+                        }
+                        GeneratedField::Ended => {
+                            if ended__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("ended"));
+                            }
+                            ended__ = map_.next_value()?;
+                        }
+                        GeneratedField::Cancelled => {
+                            if cancelled__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cancelled"));
+                            }
+                            cancelled__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Machines => {
+                            if machines__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("machines"));
+                            }
+                            machines__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::MachinesDone => {
+                            if machines_done__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("machinesDone"));
+                            }
+                            machines_done__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Generation => {
+                            if generation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("generation"));
+                            }
+                            generation__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(Rollout {
+                    from: from__.unwrap_or_default(),
+                    to: to__.unwrap_or_default(),
+                    stages: stages__.unwrap_or_default(),
+                    began: began__,
+                    ended: ended__,
+                    cancelled: cancelled__.unwrap_or_default(),
+                    machines: machines__.unwrap_or_default(),
+                    machines_done: machines_done__.unwrap_or_default(),
+                    generation: generation__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Rollout", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for rollout::Stage {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.version.is_empty() {
+            len += 1;
+        }
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if self.began.is_some() {
+            len += 1;
+        }
+        if self.generation != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Rollout.Stage", len)?;
+        if !self.version.is_empty() {
+            struct_ser.serialize_field("version", &self.version)?;
+        }
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if let Some(v) = self.began.as_ref() {
+            struct_ser.serialize_field("began", v)?;
+        }
+        if self.generation != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for rollout::Stage {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "version",
+            "name",
+            "began",
+            "generation",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Version,
+            Name,
+            Began,
+            Generation,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "version" => Ok(GeneratedField::Version),
+                            "name" => Ok(GeneratedField::Name),
+                            "began" => Ok(GeneratedField::Began),
+                            "generation" => Ok(GeneratedField::Generation),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = rollout::Stage;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Rollout.Stage")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<rollout::Stage, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut version__ = None;
+                let mut name__ = None;
+                let mut began__ = None;
+                let mut generation__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Version => {
+                            if version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("version"));
+                            }
+                            version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Began => {
+                            if began__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("began"));
+                            }
+                            began__ = map_.next_value()?;
+                        }
+                        GeneratedField::Generation => {
+                            if generation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("generation"));
+                            }
+                            generation__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(rollout::Stage {
+                    version: version__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    began: began__,
+                    generation: generation__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Rollout.Stage", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for RolloutOptions {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.now {
+            len += 1;
+        }
+        if self.no_snapshot {
+            len += 1;
+        }
+        if self.overwrite_drift {
+            len += 1;
+        }
+        if self.allow_unknown_version {
+            len += 1;
+        }
+        if self.drain.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutOptions", len)?;
+        if self.now {
+            struct_ser.serialize_field("now", &self.now)?;
+        }
+        if self.no_snapshot {
+            struct_ser.serialize_field("noSnapshot", &self.no_snapshot)?;
+        }
+        if self.overwrite_drift {
+            struct_ser.serialize_field("overwriteDrift", &self.overwrite_drift)?;
+        }
+        if self.allow_unknown_version {
+            struct_ser.serialize_field("allowUnknownVersion", &self.allow_unknown_version)?;
+        }
+        if let Some(v) = self.drain.as_ref() {
+            struct_ser.serialize_field("drain", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RolloutOptions {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "now",
+            "no_snapshot",
+            "noSnapshot",
+            "overwrite_drift",
+            "overwriteDrift",
+            "allow_unknown_version",
+            "allowUnknownVersion",
+            "drain",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Now,
+            NoSnapshot,
+            OverwriteDrift,
+            AllowUnknownVersion,
+            Drain,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "now" => Ok(GeneratedField::Now),
+                            "noSnapshot" | "no_snapshot" => Ok(GeneratedField::NoSnapshot),
+                            "overwriteDrift" | "overwrite_drift" => Ok(GeneratedField::OverwriteDrift),
+                            "allowUnknownVersion" | "allow_unknown_version" => Ok(GeneratedField::AllowUnknownVersion),
+                            "drain" => Ok(GeneratedField::Drain),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RolloutOptions;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RolloutOptions")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RolloutOptions, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut now__ = None;
+                let mut no_snapshot__ = None;
+                let mut overwrite_drift__ = None;
+                let mut allow_unknown_version__ = None;
+                let mut drain__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Now => {
+                            if now__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("now"));
+                            }
+                            now__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::NoSnapshot => {
+                            if no_snapshot__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("noSnapshot"));
+                            }
+                            no_snapshot__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::OverwriteDrift => {
+                            if overwrite_drift__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("overwriteDrift"));
+                            }
+                            overwrite_drift__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::AllowUnknownVersion => {
+                            if allow_unknown_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("allowUnknownVersion"));
+                            }
+                            allow_unknown_version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Drain => {
+                            if drain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("drain"));
+                            }
+                            drain__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(RolloutOptions {
+                    now: now__.unwrap_or_default(),
+                    no_snapshot: no_snapshot__.unwrap_or_default(),
+                    overwrite_drift: overwrite_drift__.unwrap_or_default(),
+                    allow_unknown_version: allow_unknown_version__.unwrap_or_default(),
+                    drain: drain__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RolloutOptions", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for RolloutPlan {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.from.is_empty() {
+            len += 1;
+        }
+        if !self.to.is_empty() {
+            len += 1;
+        }
+        if self.control_planes != 0 {
+            len += 1;
+        }
+        if self.workers != 0 {
+            len += 1;
+        }
+        if !self.steps.is_empty() {
+            len += 1;
+        }
+        if self.seconds != 0 {
+            len += 1;
+        }
+        if !self.warnings.is_empty() {
+            len += 1;
+        }
+        if !self.blockers.is_empty() {
+            len += 1;
+        }
+        if !self.keep.is_empty() {
+            len += 1;
+        }
+        if self.disruptive {
+            len += 1;
+        }
+        if self.unchanged {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutPlan", len)?;
+        if !self.from.is_empty() {
+            struct_ser.serialize_field("from", &self.from)?;
+        }
+        if !self.to.is_empty() {
+            struct_ser.serialize_field("to", &self.to)?;
+        }
+        if self.control_planes != 0 {
+            struct_ser.serialize_field("controlPlanes", &self.control_planes)?;
+        }
+        if self.workers != 0 {
+            struct_ser.serialize_field("workers", &self.workers)?;
+        }
+        if !self.steps.is_empty() {
+            struct_ser.serialize_field("steps", &self.steps)?;
+        }
+        if self.seconds != 0 {
+            struct_ser.serialize_field("seconds", &self.seconds)?;
+        }
+        if !self.warnings.is_empty() {
+            struct_ser.serialize_field("warnings", &self.warnings)?;
+        }
+        if !self.blockers.is_empty() {
+            struct_ser.serialize_field("blockers", &self.blockers)?;
+        }
+        if !self.keep.is_empty() {
+            struct_ser.serialize_field("keep", &self.keep)?;
+        }
+        if self.disruptive {
+            struct_ser.serialize_field("disruptive", &self.disruptive)?;
+        }
+        if self.unchanged {
+            struct_ser.serialize_field("unchanged", &self.unchanged)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RolloutPlan {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "from",
+            "to",
+            "control_planes",
+            "controlPlanes",
+            "workers",
+            "steps",
+            "seconds",
+            "warnings",
+            "blockers",
+            "keep",
+            "disruptive",
+            "unchanged",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            From,
+            To,
+            ControlPlanes,
+            Workers,
+            Steps,
+            Seconds,
+            Warnings,
+            Blockers,
+            Keep,
+            Disruptive,
+            Unchanged,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "from" => Ok(GeneratedField::From),
+                            "to" => Ok(GeneratedField::To),
+                            "controlPlanes" | "control_planes" => Ok(GeneratedField::ControlPlanes),
+                            "workers" => Ok(GeneratedField::Workers),
+                            "steps" => Ok(GeneratedField::Steps),
+                            "seconds" => Ok(GeneratedField::Seconds),
+                            "warnings" => Ok(GeneratedField::Warnings),
+                            "blockers" => Ok(GeneratedField::Blockers),
+                            "keep" => Ok(GeneratedField::Keep),
+                            "disruptive" => Ok(GeneratedField::Disruptive),
+                            "unchanged" => Ok(GeneratedField::Unchanged),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RolloutPlan;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RolloutPlan")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RolloutPlan, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut from__ = None;
+                let mut to__ = None;
+                let mut control_planes__ = None;
+                let mut workers__ = None;
+                let mut steps__ = None;
+                let mut seconds__ = None;
+                let mut warnings__ = None;
+                let mut blockers__ = None;
+                let mut keep__ = None;
+                let mut disruptive__ = None;
+                let mut unchanged__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::From => {
+                            if from__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("from"));
+                            }
+                            from__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::To => {
+                            if to__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("to"));
+                            }
+                            to__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ControlPlanes => {
+                            if control_planes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("controlPlanes"));
+                            }
+                            control_planes__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Workers => {
+                            if workers__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("workers"));
+                            }
+                            workers__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Steps => {
+                            if steps__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("steps"));
+                            }
+                            steps__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Seconds => {
+                            if seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("seconds"));
+                            }
+                            seconds__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Warnings => {
+                            if warnings__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("warnings"));
+                            }
+                            warnings__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Blockers => {
+                            if blockers__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("blockers"));
+                            }
+                            blockers__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Keep => {
+                            if keep__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keep"));
+                            }
+                            keep__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Disruptive => {
+                            if disruptive__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disruptive"));
+                            }
+                            disruptive__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Unchanged => {
+                            if unchanged__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("unchanged"));
+                            }
+                            unchanged__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RolloutPlan {
+                    from: from__.unwrap_or_default(),
+                    to: to__.unwrap_or_default(),
+                    control_planes: control_planes__.unwrap_or_default(),
+                    workers: workers__.unwrap_or_default(),
+                    steps: steps__.unwrap_or_default(),
+                    seconds: seconds__.unwrap_or_default(),
+                    warnings: warnings__.unwrap_or_default(),
+                    blockers: blockers__.unwrap_or_default(),
+                    keep: keep__.unwrap_or_default(),
+                    disruptive: disruptive__.unwrap_or_default(),
+                    unchanged: unchanged__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RolloutPlan", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for rollout_plan::Step {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.version.is_empty() {
+            len += 1;
+        }
+        if !self.text.is_empty() {
+            len += 1;
+        }
+        if self.seconds != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutPlan.Step", len)?;
+        if !self.version.is_empty() {
+            struct_ser.serialize_field("version", &self.version)?;
+        }
+        if !self.text.is_empty() {
+            struct_ser.serialize_field("text", &self.text)?;
+        }
+        if self.seconds != 0 {
+            struct_ser.serialize_field("seconds", &self.seconds)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for rollout_plan::Step {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "version",
+            "text",
+            "seconds",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Version,
+            Text,
+            Seconds,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "version" => Ok(GeneratedField::Version),
+                            "text" => Ok(GeneratedField::Text),
+                            "seconds" => Ok(GeneratedField::Seconds),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = rollout_plan::Step;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RolloutPlan.Step")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<rollout_plan::Step, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut version__ = None;
+                let mut text__ = None;
+                let mut seconds__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Version => {
+                            if version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("version"));
+                            }
+                            version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Text => {
+                            if text__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("text"));
+                            }
+                            text__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Seconds => {
+                            if seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("seconds"));
+                            }
+                            seconds__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(rollout_plan::Step {
+                    version: version__.unwrap_or_default(),
+                    text: text__.unwrap_or_default(),
+                    seconds: seconds__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RolloutPlan.Step", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for RotateCaRequest {
@@ -19521,10 +20624,7 @@ impl serde::Serialize for UpgradeClusterRequest {
         if !self.releases.is_empty() {
             len += 1;
         }
-        if self.now {
-            len += 1;
-        }
-        if self.no_snapshot {
+        if self.options.is_some() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UpgradeClusterRequest", len)?;
@@ -19537,11 +20637,8 @@ impl serde::Serialize for UpgradeClusterRequest {
         if !self.releases.is_empty() {
             struct_ser.serialize_field("releases", &self.releases)?;
         }
-        if self.now {
-            struct_ser.serialize_field("now", &self.now)?;
-        }
-        if self.no_snapshot {
-            struct_ser.serialize_field("noSnapshot", &self.no_snapshot)?;
+        if let Some(v) = self.options.as_ref() {
+            struct_ser.serialize_field("options", v)?;
         }
         struct_ser.end()
     }
@@ -19557,9 +20654,7 @@ impl<'de> serde::Deserialize<'de> for UpgradeClusterRequest {
             "requestId",
             "cluster",
             "releases",
-            "now",
-            "no_snapshot",
-            "noSnapshot",
+            "options",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -19567,8 +20662,7 @@ impl<'de> serde::Deserialize<'de> for UpgradeClusterRequest {
             RequestId,
             Cluster,
             Releases,
-            Now,
-            NoSnapshot,
+            Options,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -19593,8 +20687,7 @@ impl<'de> serde::Deserialize<'de> for UpgradeClusterRequest {
                             "requestId" | "request_id" => Ok(GeneratedField::RequestId),
                             "cluster" => Ok(GeneratedField::Cluster),
                             "releases" => Ok(GeneratedField::Releases),
-                            "now" => Ok(GeneratedField::Now),
-                            "noSnapshot" | "no_snapshot" => Ok(GeneratedField::NoSnapshot),
+                            "options" => Ok(GeneratedField::Options),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -19617,8 +20710,7 @@ impl<'de> serde::Deserialize<'de> for UpgradeClusterRequest {
                 let mut request_id__ = None;
                 let mut cluster__ = None;
                 let mut releases__ = None;
-                let mut now__ = None;
-                let mut no_snapshot__ = None;
+                let mut options__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -19639,17 +20731,11 @@ impl<'de> serde::Deserialize<'de> for UpgradeClusterRequest {
                             }
                             releases__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Now => {
-                            if now__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("now"));
+                        GeneratedField::Options => {
+                            if options__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("options"));
                             }
-                            now__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::NoSnapshot => {
-                            if no_snapshot__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("noSnapshot"));
-                            }
-                            no_snapshot__ = Some(map_.next_value()?);
+                            options__ = map_.next_value()?;
                         }
                     }
                 }
@@ -19657,356 +20743,11 @@ impl<'de> serde::Deserialize<'de> for UpgradeClusterRequest {
                     request_id: request_id__.unwrap_or_default(),
                     cluster: cluster__.unwrap_or_default(),
                     releases: releases__.unwrap_or_default(),
-                    now: now__.unwrap_or_default(),
-                    no_snapshot: no_snapshot__.unwrap_or_default(),
+                    options: options__,
                 })
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.UpgradeClusterRequest", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for UpgradePlan {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.from.is_empty() {
-            len += 1;
-        }
-        if !self.to.is_empty() {
-            len += 1;
-        }
-        if self.control_planes != 0 {
-            len += 1;
-        }
-        if self.workers != 0 {
-            len += 1;
-        }
-        if !self.steps.is_empty() {
-            len += 1;
-        }
-        if self.seconds != 0 {
-            len += 1;
-        }
-        if !self.warnings.is_empty() {
-            len += 1;
-        }
-        if !self.blockers.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UpgradePlan", len)?;
-        if !self.from.is_empty() {
-            struct_ser.serialize_field("from", &self.from)?;
-        }
-        if !self.to.is_empty() {
-            struct_ser.serialize_field("to", &self.to)?;
-        }
-        if self.control_planes != 0 {
-            struct_ser.serialize_field("controlPlanes", &self.control_planes)?;
-        }
-        if self.workers != 0 {
-            struct_ser.serialize_field("workers", &self.workers)?;
-        }
-        if !self.steps.is_empty() {
-            struct_ser.serialize_field("steps", &self.steps)?;
-        }
-        if self.seconds != 0 {
-            struct_ser.serialize_field("seconds", &self.seconds)?;
-        }
-        if !self.warnings.is_empty() {
-            struct_ser.serialize_field("warnings", &self.warnings)?;
-        }
-        if !self.blockers.is_empty() {
-            struct_ser.serialize_field("blockers", &self.blockers)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for UpgradePlan {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "from",
-            "to",
-            "control_planes",
-            "controlPlanes",
-            "workers",
-            "steps",
-            "seconds",
-            "warnings",
-            "blockers",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            From,
-            To,
-            ControlPlanes,
-            Workers,
-            Steps,
-            Seconds,
-            Warnings,
-            Blockers,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "from" => Ok(GeneratedField::From),
-                            "to" => Ok(GeneratedField::To),
-                            "controlPlanes" | "control_planes" => Ok(GeneratedField::ControlPlanes),
-                            "workers" => Ok(GeneratedField::Workers),
-                            "steps" => Ok(GeneratedField::Steps),
-                            "seconds" => Ok(GeneratedField::Seconds),
-                            "warnings" => Ok(GeneratedField::Warnings),
-                            "blockers" => Ok(GeneratedField::Blockers),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = UpgradePlan;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.UpgradePlan")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<UpgradePlan, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut from__ = None;
-                let mut to__ = None;
-                let mut control_planes__ = None;
-                let mut workers__ = None;
-                let mut steps__ = None;
-                let mut seconds__ = None;
-                let mut warnings__ = None;
-                let mut blockers__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::From => {
-                            if from__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("from"));
-                            }
-                            from__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::To => {
-                            if to__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("to"));
-                            }
-                            to__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::ControlPlanes => {
-                            if control_planes__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("controlPlanes"));
-                            }
-                            control_planes__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::Workers => {
-                            if workers__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("workers"));
-                            }
-                            workers__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::Steps => {
-                            if steps__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("steps"));
-                            }
-                            steps__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Seconds => {
-                            if seconds__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("seconds"));
-                            }
-                            seconds__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::Warnings => {
-                            if warnings__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("warnings"));
-                            }
-                            warnings__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Blockers => {
-                            if blockers__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("blockers"));
-                            }
-                            blockers__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(UpgradePlan {
-                    from: from__.unwrap_or_default(),
-                    to: to__.unwrap_or_default(),
-                    control_planes: control_planes__.unwrap_or_default(),
-                    workers: workers__.unwrap_or_default(),
-                    steps: steps__.unwrap_or_default(),
-                    seconds: seconds__.unwrap_or_default(),
-                    warnings: warnings__.unwrap_or_default(),
-                    blockers: blockers__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.UpgradePlan", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for upgrade_plan::Step {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.version.is_empty() {
-            len += 1;
-        }
-        if !self.text.is_empty() {
-            len += 1;
-        }
-        if self.seconds != 0 {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UpgradePlan.Step", len)?;
-        if !self.version.is_empty() {
-            struct_ser.serialize_field("version", &self.version)?;
-        }
-        if !self.text.is_empty() {
-            struct_ser.serialize_field("text", &self.text)?;
-        }
-        if self.seconds != 0 {
-            struct_ser.serialize_field("seconds", &self.seconds)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for upgrade_plan::Step {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "version",
-            "text",
-            "seconds",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Version,
-            Text,
-            Seconds,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "version" => Ok(GeneratedField::Version),
-                            "text" => Ok(GeneratedField::Text),
-                            "seconds" => Ok(GeneratedField::Seconds),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = upgrade_plan::Step;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.UpgradePlan.Step")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<upgrade_plan::Step, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut version__ = None;
-                let mut text__ = None;
-                let mut seconds__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Version => {
-                            if version__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("version"));
-                            }
-                            version__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Text => {
-                            if text__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("text"));
-                            }
-                            text__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Seconds => {
-                            if seconds__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("seconds"));
-                            }
-                            seconds__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                    }
-                }
-                Ok(upgrade_plan::Step {
-                    version: version__.unwrap_or_default(),
-                    text: text__.unwrap_or_default(),
-                    seconds: seconds__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.UpgradePlan.Step", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for UpgradeRelease {

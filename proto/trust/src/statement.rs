@@ -109,10 +109,10 @@ pub enum StatementError {
     #[error("the identity key must be a P-256 key with an uncompressed point")]
     PublicKey,
     /// The signature is invalid.
-    #[error("the enrolment request was not signed with the key that it contains")]
+    #[error("the enrolment request's signature does not match the public key in the request")]
     Signature,
     /// The signature made with the enrolment token or server token is invalid.
-    #[error("the enrolment request was not signed with the token whose ID it contains")]
+    #[error("the enrolment request's token signature is invalid")]
     Token,
 }
 

@@ -24,8 +24,8 @@ pub use crate::context::args::ContextCommand;
 pub use crate::doctor::args::{DoctorArgs, SupportArgs};
 pub use crate::job::args::{JobCommand, LockCommand, ReleaseLockArgs};
 pub use crate::kubeconfig::args::KubeconfigArgs;
-pub use crate::maintenance::args::{DrainArgs, MaintainedNodes, UpgradeArgs};
-pub use crate::node::args::{ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemoveNodeArgs};
+pub use crate::maintenance::args::{DrainArgs, DrainOptionArgs, MaintainedNodes, RolloutArgs, UpgradeArgs};
+pub use crate::node::args::{ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemoveNodeArgs, RetryArgs};
 pub use crate::server::args::{
     AddUserArgs, ApproveServerArgs, CaCommand, CreateServerTokenArgs, FinishCaRotationArgs, FinishServerUpgradeArgs,
     InitServerArgs, JoinServerArgs, ListServersArgs, RemoveServerArgs, RevokeUserArgs, SealCommand, ServerArgs,
@@ -95,8 +95,8 @@ pub struct Globals {
     /// Print the address of the server being called
     #[arg(short, long, global = true, conflicts_with = "quiet", help_heading = "Global options")]
     pub verbose: bool,
-    /// Timeout for the whole command, e.g. 30s [default: none, but 30s per response; 30m for
-    /// `wait`]
+    /// Timeout for the whole command, e.g. 30s [default: none, but 30s per response, 2m for a
+    /// rollout plan; 30m for `wait`]
     #[arg(long, global = true, value_parser = values::duration, value_name = "DURATION", help_heading = "Global options")]
     pub timeout: Option<Duration>,
 }

@@ -24,7 +24,7 @@ use crate::{context, new_file};
 pub(crate) mod args;
 pub(crate) mod key;
 
-/// The noun that names a backup file in the error message for an existing output path.
+/// The word for the output file in the "already exists" error message.
 const FILE_NOUN: &str = "backup";
 
 /// Rejects an existing output path before prompting or calling a server.

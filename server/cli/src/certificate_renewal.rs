@@ -34,7 +34,7 @@ pub(super) async fn run(
     let failed = left.iter().find(|plane| plane.renewal() == Renewal::Failed);
     let blocker = || left.iter().find(|plane| !is_expected(plane));
     if let Some(plane) = failed.or_else(blocker) {
-        let message = format!("{done}; Muster continues when possible. {}: {}", plane.node_name, plane.message);
+        let message = format!("{done}; renewal continues when possible. {}: {}", plane.node_name, plane.message);
         return Err(Failure::new(Exit::Failed, plain(&message)).with_next(plain(&plane.next)));
     }
     for plane in left {

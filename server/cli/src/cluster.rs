@@ -6,6 +6,7 @@ mod create;
 mod delete;
 pub mod file;
 pub(crate) mod import;
+mod managed_files;
 mod manifests;
 mod node_tokens;
 pub(crate) mod output;
@@ -22,7 +23,7 @@ use crate::command::get;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
-use crate::{certificate_renewal, etcd_backup, maintenance::upgrade};
+use crate::{certificate_renewal, etcd_backup, maintenance::rollout};
 
 pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
@@ -35,6 +36,7 @@ pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
         | ClusterCommand::Delete(_)
         | ClusterCommand::Renew { .. }
         | ClusterCommand::Upgrade(_)
+        | ClusterCommand::Cancel { .. }
         | ClusterCommand::Pause { .. }
         | ClusterCommand::Resume { .. }
         | ClusterCommand::Snapshot(_)
@@ -51,19 +53,22 @@ pub(super) async fn run(
     match command {
         ClusterCommand::Create(args) => create::run(args, session, console).await?,
         ClusterCommand::Import(args) => import::run(args, session, console).await?,
-        ClusterCommand::Apply(args) => apply::run(&args, session, console).await?,
+        ClusterCommand::Apply(args) => Box::pin(apply::run(&args, session, console)).await?,
         ClusterCommand::Credentials(args) => import::replace_credentials(&args, session, console).await?,
         ClusterCommand::Rbac { name, link } => rbac::run(&name, link.as_ref(), session, console).await?,
         ClusterCommand::Renew { name, force } => {
             certificate_renewal::run(name.as_deref().or(chosen), force, session, console).await?
         }
-        ClusterCommand::Upgrade(args) => Box::pin(upgrade::run(&args, chosen, session, console)).await?,
+        ClusterCommand::Upgrade(args) => Box::pin(rollout::upgrade(&args, chosen, session, console)).await?,
+        ClusterCommand::Cancel { name, yes } => {
+            Box::pin(rollout::cancel(name.as_deref().or(chosen), yes, session, console)).await?
+        }
         ClusterCommand::Pause { name } => {
-            upgrade::send_maintenance_action(name.as_deref().or(chosen), upgrade::Action::Pause, session, console)
+            rollout::send_maintenance_action(name.as_deref().or(chosen), rollout::Action::Pause, session, console)
                 .await?
         }
         ClusterCommand::Resume { name } => {
-            upgrade::send_maintenance_action(name.as_deref().or(chosen), upgrade::Action::Resume, session, console)
+            rollout::send_maintenance_action(name.as_deref().or(chosen), rollout::Action::Resume, session, console)
                 .await?
         }
         ClusterCommand::List => list(session, console).await?,

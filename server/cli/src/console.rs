@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 
 pub(super) use age::{age, age_since, format_timestamp, span};
 pub(super) use message::{Document, json_line, json_pretty, yaml};
-pub(super) use stderr::{StderrHandle, plain};
+pub(super) use stderr::{StderrHandle, plain, plain_lines};
 pub(super) use table::{CellColour, Table};
 
 use crate::args::{Format, Globals};

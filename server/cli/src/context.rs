@@ -115,7 +115,8 @@ pub(crate) fn trusted_pin(
 
 /// Returns the path of the client configuration file to read.
 ///
-/// This is normally the user's own file. If the root user has none, it is root's copy of the file
+/// Returns the path of the client configuration file to read, normally the user's own file. For a
+/// root user who has no such file, returns the path of root's private copy of the configuration
 /// that `muster.service` generates (see [`ServiceContext`]).
 fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
     let own = own_path(explicit, environment);
@@ -221,7 +222,7 @@ pub fn current(path: &Path) -> Result<Context, Failure> {
 
 fn read(path: &Path) -> Result<Config, Failure> {
     let text = std::fs::read_to_string(path).map_err(|error| {
-        let failure = invalid(&format!("cannot read the contexts: {}: {error}", path.display()));
+        let failure = invalid(&format!("cannot read the client configuration: {}: {error}", path.display()));
         match error.kind() {
             std::io::ErrorKind::NotFound => failure.with_next(
                 "on a voting server's host, run this as root, or as the user who runs `muster serve`; to set up a new \

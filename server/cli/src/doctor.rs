@@ -116,9 +116,9 @@ impl Diagnosis {
         self.skipped_checks.push(SkippedCheck { about, why: why.into() });
     }
 
-    /// Records that the servers could not be queried because there is no usable client context.
-    /// This counts as a problem, unless this is a server's host and the user has not configured a
-    /// context.
+    /// Records that the servers could not be queried because there is no usable client context. On
+    /// a server's host where the user has not configured a context, this is only a skipped check.
+    /// Otherwise, it is a problem.
     fn without_fleet(&mut self, NoContext { failure, is_expected }: &NoContext) {
         match self.this_host {
             HostRole::NewServer if !is_expected => {
@@ -134,7 +134,7 @@ impl Diagnosis {
                 );
             }
             _ => {
-                let next = failure.next.clone().unwrap_or_else(|| "fix that, then: muster doctor".to_owned());
+                let next = failure.next.clone().unwrap_or_else(|| "fix this error, then: muster doctor".to_owned());
                 let why = "no command can reach the fleet from this machine";
                 self.record_checked("context", [Finding::problem("context", failure.message.clone(), why, next)]);
             }

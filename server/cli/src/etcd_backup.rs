@@ -80,7 +80,7 @@ async fn export(
     };
     let _over = session.read(parts, &mut each).await?;
     spinner.finish_and_clear();
-    let snapshot = whole.ok_or_else(|| failed(&"the stream ended before the last part"))?;
+    let snapshot = whole.ok_or_else(|| failed(&"the snapshot download ended before the last part"))?;
     new_file::persist(file, path).map_err(|error| failed(&error))?;
     if let Some(new_key) = new_key {
         new_key.keep(console);

@@ -112,7 +112,7 @@ impl Failure {
             // A denial with a reason does not depend on the caller's identity, and its message
             // already includes the fix.
             Exit::NotAllowed if status.metadata().get(REASON_KEY).is_none() => {
-                failure.with_next("use a context whose certificate may do this (--context)")
+                failure.with_next("use --context to select a user whose role permits this command")
             }
             _ => failure,
         }

@@ -33,8 +33,8 @@ pub struct Inventory {
 struct Row {
     /// The row's line or entry in the file, for error messages.
     location: String,
-    /// The name of the machine's pool. If empty, `roles` selects the pool. If that is empty too,
-    /// the machine joins the cluster's only worker pool.
+    /// The name of the machine's pool. If it is empty, the pool is chosen from `roles`. If both are
+    /// empty, the machine joins the cluster's only worker pool.
     pool: String,
     /// The roles or groups that a third-party inventory, such as Ansible's, assigns to the machine.
     roles: Vec<String>,

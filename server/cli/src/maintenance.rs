@@ -1,8 +1,8 @@
-//! The commands and output for upgrades, drains and reboots.
+//! The commands and output for rollouts, drains and reboots.
 
 pub(crate) mod args;
 pub(crate) mod node;
 pub(crate) mod output;
+pub(crate) mod rollout;
 pub(crate) mod timeline;
-pub(crate) mod upgrade;
 pub(crate) mod verdict;

@@ -1,5 +1,6 @@
 //! `muster node`: approves, denies, retries, removes, locks and adopts nodes.
 
+mod adopt;
 mod approve;
 mod approve_known;
 mod approve_new;
@@ -8,7 +9,9 @@ mod import;
 pub(crate) mod output;
 mod recognised;
 mod remove_pending_nodes;
+mod retry;
 
+pub(crate) use adopt::is_adoptable;
 use recognised::Fingerprints;
 pub(crate) use recognised::{RecognisedMachine, recognised_machines};
 
@@ -126,7 +129,7 @@ fn removal_hint(node: &Node) -> String {
     } else {
         String::new()
     };
-    format!("{asks}{cleaned}. It was --cluster {} --pool {} --name {}", node.cluster, node.pool, node.name)
+    format!("{asks}{cleaned}. Its settings were --cluster {} --pool {} --name {}", node.cluster, node.pool, node.name)
 }
 
 pub(super) async fn run(
@@ -154,13 +157,13 @@ pub(super) async fn run(
         }
         NodeCommand::Approve(args) => return approve::run(&args, session, cluster, console).await,
         NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,
-        NodeCommand::Adopt { node } => return adopt(&node, session, cluster, console).await,
+        NodeCommand::Adopt(args) => return adopt::run(&args, session, cluster, console).await,
         command
         @ (NodeCommand::Drain(_) | NodeCommand::Reboot(_) | NodeCommand::Uncordon(_) | NodeCommand::Skip(_)) => {
             return Box::pin(node::run(command, session, cluster, console)).await.map(|()| Exit::Done);
         }
         NodeCommand::Deny(args) => (NodeAction::Deny, args),
-        NodeCommand::Retry(args) => (NodeAction::Retry, args),
+        NodeCommand::Retry(args) => return Box::pin(retry::run(&args, session, cluster, console)).await,
         NodeCommand::Remove(RemoveNodeArgs { waiting: false, nodes, selector, reason, force, yes, .. }) => {
             return apply_action(
                 NodeAction::Remove,
@@ -177,15 +180,6 @@ pub(super) async fn run(
         NodeCommand::Unlock(args) => (NodeAction::Unlock, args),
     };
     apply_action(action, &args, false, session, cluster, console).await
-}
-
-async fn adopt(node: &str, session: &Session, cluster: Option<&str>, console: &mut Console) -> Result<Exit, Failure> {
-    let node = session.node_to_change(node, cluster).await?.id;
-    let request = NodeRequest { request_id: request_id(), node, ..NodeRequest::default() };
-    let after = session.call(async |mut client| client.adopt_node(request.clone()).await).await?;
-    changed(&after, "adopted", console)?;
-    console.next(&plain(&format!("muster wait node/{} --for phase=Ready", after.id)));
-    Ok(Exit::Done)
 }
 
 async fn apply_action(
@@ -205,10 +199,21 @@ async fn apply_action(
         });
         console.confirm(&plain(&format!("{question} {}?", all.collect::<Vec<_>>().join(", "))), args.yes)?;
     }
+    call_for_each(action, &nodes, args.reason.as_deref().unwrap_or_default(), force, session, console).await
+}
+
+/// Sends one request per node and prints each outcome. A rejection does not stop the others.
+async fn call_for_each(
+    action: NodeAction,
+    nodes: &[Node],
+    reason: &str,
+    force: bool,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
     let mut refused = 0;
-    for node in &nodes {
-        let reason = args.reason.clone().unwrap_or_default();
-        let request = NodeRequest { request_id: request_id(), node: node.id.clone(), reason, force };
+    for node in nodes {
+        let request = NodeRequest { request_id: request_id(), node: node.id.clone(), reason: reason.to_owned(), force };
         match action.call(session, &request).await {
             Ok(after) => {
                 changed(&after, action.done(), console)?;
@@ -225,7 +230,7 @@ async fn apply_action(
         }
     }
     if refused > 0 {
-        let message = format!("{refused} of {} were not {}", nodes.len(), action.done());
+        let message = format!("{refused} of {} nodes were not {}", nodes.len(), action.done());
         return Err(Failure::new(Exit::Conflict, message).with_next("muster get nodes"));
     }
     if nodes.len() > 1 && action != NodeAction::Remove {

@@ -8,7 +8,9 @@ mod status;
 pub(super) use crate::certificate_renewal::output::{
     certificate_rows, certificates_until, control_plane_rows, renewal,
 };
-pub(super) use crate::cluster::output::condition::{condition_summary, find_condition, health, is_healthy, unhealthy};
+pub(super) use crate::cluster::output::condition::{
+    condition_summary, find_condition, health, is_failing, is_healthy, is_rolling_out, unhealthy,
+};
 pub(super) use crate::cluster::output::pool::{PoolItem, lock_table, pool_table};
 pub(super) use crate::cluster::output::{
     cluster_fields, cluster_name, cluster_table, heading_version, kubeconfig_command, running_version, spec, versions,
@@ -16,7 +18,9 @@ pub(super) use crate::cluster::output::{
 pub(super) use crate::etcd::output::{etcd_problem, etcd_table};
 pub(super) use crate::etcd_backup::output::{snapshot_summary, snapshot_table};
 pub(super) use crate::job::output::job_table;
-pub(super) use crate::maintenance::output::{maintenance_lines, running_upgrade, step, upgrade_plan};
+pub(super) use crate::maintenance::output::{
+    api_outage, is_upgrade, maintenance_lines, node_names, rollout_participle, rollout_plan, running_rollout, step,
+};
 pub(super) use crate::node::output::{
     add_reported_facts, label, node_fields, node_name, node_table, other_host_name, phase_reason, shown_phase,
 };

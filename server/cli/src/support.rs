@@ -23,7 +23,7 @@ use crate::exit::{Exit, Failure};
 use crate::new_file;
 use anonymize::Anonymizer;
 
-/// The noun that "already exists" errors use for a support bundle's output file.
+/// The word for the support bundle file in the "already exists" error message.
 const WHAT: &str = "archive";
 
 /// The data that is never included in a bundle, each with an explanation.

@@ -7,6 +7,7 @@
 mod advice;
 mod clusters;
 mod conditions;
+mod configuration;
 mod control_planes;
 mod disconnected;
 mod machines;
@@ -74,8 +75,8 @@ pub(crate) enum Kind {
     SafetyPause,
     /// A condition of a cluster is False or Unknown.
     ClusterUnhealthy,
-    /// A static Pod on a control plane node is stopped or not ready, and no cluster condition
-    /// reflects that yet.
+    /// A static Pod on a control plane node is stopped or not ready. The cluster's conditions do
+    /// not show the failure yet.
     ControlPlaneDown,
     /// A cluster's manifests could not be applied.
     ManifestsFailed,
@@ -87,6 +88,8 @@ pub(crate) enum Kind {
     AgentCrashed,
     /// A machine's agent was stopped cleanly, for example during a shutdown.
     AgentStopped,
+    /// Muster has rebooted a machine. It is not Ready again yet, but the reboot has not timed out.
+    Rebooting,
     /// A machine is disconnected, and no server observed the cause.
     Disconnection,
     /// The Node of a joined machine was deleted.
@@ -106,9 +109,12 @@ pub(crate) enum Kind {
     PreflightFailing,
     /// A machine has been in one phase of its join for too long.
     Stuck,
-    /// An upgrade or reboot has stopped and needs manual intervention.
+    /// A rollout or reboot has stopped and needs manual intervention.
     MaintenanceStopped,
-    /// An upgrade, reboot or drain is paused or has made no progress for a long time.
+    /// A node or a `ConfigMap` differs from the cluster file, because it was edited directly or has
+    /// not been updated.
+    ConfigurationMismatch,
+    /// A rollout, reboot or drain is paused or has made no progress for a long time.
     MaintenanceWaiting,
     /// A cluster has had no etcd snapshot for hours.
     SnapshotOld,
@@ -118,6 +124,8 @@ pub(crate) enum Kind {
     StalePki,
     /// A machine or server is waiting for approval.
     Approval,
+    /// A machine already runs a Node of its cluster and is waiting for adoption.
+    Adoption,
     /// Diskless workers are rejoining automatically.
     Rejoining,
     /// A cluster's certificates are still valid but will need attention.
@@ -161,7 +169,7 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
-    /// Creates a problem of severity `Broken` that refers to no machine.
+    /// Creates a problem with severity `Broken` and an empty list of affected machines.
     pub(crate) fn new(kind: Kind, subject: &str, what: &str, reason: &str, next: &str) -> Self {
         // The servers mark commands with backticks.
         let [subject, what, reason, next] = [subject, what, reason, next].map(|text| plain(text).replace('`', ""));
@@ -253,10 +261,14 @@ fn sentence(known: &FleetView<'_>, problems: &[Problem], states: &BTreeMap<Strin
     let (ready, joining) = (count(MachineState::Ready), count(MachineState::Joining));
     let joining = if joining == 0 { String::new() } else { format!(", {joining} joining") };
     let servers = pluralize(servers::members(status).count(), "server");
-    let upgraded = known.clusters.iter().filter(|cluster| crate::show::running_upgrade(cluster).is_some()).count();
-    let upgraded =
-        if upgraded == 0 { String::new() } else { format!(", {} being upgraded", pluralize(upgraded, "cluster")) };
-    format!("No problems: {} Ready{joining}, {servers}{upgraded}.", pluralize(ready, "machine"))
+    let rollouts = || known.clusters.iter().filter_map(|cluster| crate::show::running_rollout(cluster));
+    let busy = ["upgraded", "reconfigured"].map(|participle| {
+        match rollouts().filter(|rollout| crate::show::rollout_participle(rollout) == participle).count() {
+            0 => String::new(),
+            clusters => format!(", {} being {participle}", pluralize(clusters, "cluster")),
+        }
+    });
+    format!("No problems: {} Ready{joining}, {servers}{}.", pluralize(ready, "machine"), busy.concat())
 }
 
 /// Formats a count with a pluralized noun, such as `1 server` or `3 servers`.

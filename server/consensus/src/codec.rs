@@ -50,7 +50,7 @@ const ENTRY_HEAD_BYTES: usize = 1 + 1 + 8;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The record was written in an unsupported format by another version of Muster.
-    #[error("{what} has format {found}, but this binary supports {FORMAT}: another version of muster wrote it")]
+    #[error("{what} has format {found}, but this binary supports format {FORMAT}: another Muster version wrote it")]
     Format {
         /// A description of the record that cannot be read.
         what: &'static str,

@@ -98,8 +98,9 @@ pub enum ForwardError {
     /// This server is stopping; nothing was proposed.
     #[error("this server is stopping")]
     Unavailable,
-    /// The proposal is too large, or names a server other than its sender; nothing was proposed.
-    #[error("the Raft proposal is too large, or names a server other than its sender")]
+    /// The proposal is invalid, for example too large or with the wrong sender ID; nothing was
+    /// proposed.
+    #[error("the Raft proposal was rejected as invalid, for example because of its size or its sender ID")]
     Malformed,
     /// The proposal was submitted, but leadership was lost or it timed out. It may have been
     /// applied, or may still be. Send it again.

@@ -21,7 +21,8 @@ pub(super) struct LogProgress(watch::Sender<Indices>);
 struct Indices {
     queued: Option<u64>,
     durable: Option<u64>,
-    /// Since when a write has been pending without any write completing.
+    /// The time since which writes have been pending and none has completed. Used to detect a hung
+    /// disk.
     pending_since: Option<Instant>,
 }
 

@@ -92,13 +92,13 @@ impl<M: Machine> LogStore<M> {
         let vote = *self.reader.vote.borrow();
         let voted = vote.map_or(0, |vote| vote.leader_id.term);
         if last.leader_id.term > voted || (last.index > 0 && vote.is_none()) {
-            let detail = format!("the log ends with entry {last}, but the last vote is from term {voted}");
+            let detail = format!("the Raft log ends with entry {last}, but the saved vote is only from term {voted}");
             return Err(muster_storage::Error::damaged("the vote", detail));
         }
         if self.committed > self.last {
             return Err(muster_storage::Error::damaged(
                 "the log",
-                format!("it ends at {last}, before the commit index"),
+                format!("its last entry is {last}, but later entries were committed"),
             ));
         }
         Ok(())

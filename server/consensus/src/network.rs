@@ -131,7 +131,7 @@ impl<M: Machine> RaftNetworkV2<TypeConfig<M>> for PeerClient<M> {
             (AppendResponse::Conflict, Some(log_id)) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
             // Only a faulty peer responds like this, and openraft would panic.
             (AppendResponse::Conflict, None) => {
-                Err(rpc_error(TransportError::Refused("conflict reported at the start of the log".to_owned())))
+                Err(rpc_error(TransportError::Refused("invalid log conflict before the first entry".to_owned())))
             }
         }
     }

@@ -132,8 +132,8 @@ impl<M: Machine> Shared<M> {
         self.read().sessions.servers.get(&server).map_or(0, |session| session.generation)
     }
 
-    /// Sets where the outcomes of this server's own proposals are delivered. Only the first call
-    /// has an effect.
+    /// Registers `pending` to receive the outcomes of this server's own proposals. Only the first
+    /// call has an effect.
     pub(super) fn deliver_to(&self, pending: Arc<PendingProposals<M>>) {
         let _ = self.pending.set(pending);
     }
@@ -240,7 +240,8 @@ struct EntryResults<M: Machine> {
     own: Vec<(u64, Outcome<M>)>,
 }
 
-/// The replicated state, as openraft applies entries to it and takes snapshots of it.
+/// The openraft state machine, which applies log entries to the replicated state and takes
+/// snapshots of it.
 pub struct StateMachine<M: Machine> {
     shared: Arc<Shared<M>>,
     snapshots: Snapshots,

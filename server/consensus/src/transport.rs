@@ -245,7 +245,7 @@ pub(super) async fn with_timeout<T>(
 pub struct NoPeers;
 
 fn no_connection<T>(to: ServerId) -> Result<T, TransportError> {
-    Err(TransportError::Unreachable(format!("this server has no connection to server {to} or any other")))
+    Err(TransportError::Unreachable(format!("cannot reach server {to}: this server has no peer transport")))
 }
 
 #[async_trait::async_trait]

@@ -1,9 +1,10 @@
 //! Validates a cluster spec against kubeadm and Kubernetes rules before any machine is provisioned.
 
 use muster_cluster::{
-    Certificates, ClusterSpec, Pool, Role,
+    Certificates, ClusterSpec, KubeadmFields, Pool, Role,
     check::{Fault, Faults},
 };
+use serde_json::{Value, json};
 
 use crate::{
     config::{Taint, external_etcd_files, validate_extra},
@@ -11,6 +12,9 @@ use crate::{
     labels, spec_secrets, subnets,
     version::KubernetesVersion,
 };
+
+/// The first Kubernetes minor version whose kubeadm can patch the kubelet's configuration.
+const KUBELET_PATCHES_SINCE: u32 = 25;
 
 /// Validates a cluster spec and returns all errors. Runs [`ClusterSpec::faults`] and the checks
 /// that depend on the Kubernetes version.
@@ -34,6 +38,9 @@ pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     if let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) {
         let problems = validate_extra(&version, &spec.kubeadm).err().map(|problems| problems.0).unwrap_or_default();
         problems.into_iter().for_each(|problem| faults.add(&format!("spec.kubeadm.{}", problem.path), problem.reason));
+        for (at, pool) in spec.pools.iter().enumerate().filter(|(_, pool)| pool.kubelet.is_object()) {
+            check_pool_kubelet(&version, pool, &format!("spec.pools[{at}]"), &mut faults);
+        }
     }
     faults.0
 }
@@ -57,6 +64,46 @@ pub fn check_version(version: &str) -> Result<(), String> {
 /// Returns a message that describes the invalid part.
 pub fn check_endpoint(endpoint: &str) -> Result<(), String> {
     endpoint.parse::<Endpoint>().map(|_| ()).map_err(|error| error.to_string())
+}
+
+/// Returns the `KubeletConfiguration` fields of the nodes in `pool`: the cluster's fields, with the
+/// pool's applied as a JSON merge patch.
+#[must_use]
+pub fn kubelet_fields(spec: &ClusterSpec, pool: &Pool) -> Value {
+    let mut fields = spec.kubeadm.kubelet.clone();
+    if pool.kubelet.is_object() {
+        merge_patch(&mut fields, &pool.kubelet);
+    }
+    fields
+}
+
+/// Applies a JSON merge patch (RFC 7386).
+fn merge_patch(target: &mut Value, patch: &Value) {
+    let Some(patch) = patch.as_object() else { return patch.clone_into(target) };
+    if !target.is_object() {
+        *target = json!({});
+    }
+    let Some(fields) = target.as_object_mut() else { return };
+    for (name, value) in patch {
+        if value.is_null() {
+            fields.remove(name);
+        } else {
+            merge_patch(fields.entry(name).or_insert(Value::Null), value);
+        }
+    }
+}
+
+fn check_pool_kubelet(version: &KubernetesVersion, pool: &Pool, field: &str, faults: &mut Faults) {
+    if version.minor() < KUBELET_PATCHES_SINCE && pool.kubelet != json!({}) {
+        let problem = format!("needs Kubernetes 1.{KUBELET_PATCHES_SINCE} or later: use spec.kubeadm.kubelet instead");
+        faults.add(&format!("{field}.kubelet"), problem);
+    }
+    // Applying the patch drops its nulls, which only remove the cluster's values.
+    let mut own = KubeadmFields::default();
+    merge_patch(&mut own.kubelet, &pool.kubelet);
+    for problem in validate_extra(version, &own).err().into_iter().flat_map(|problems| problems.0) {
+        faults.add(&format!("{field}.{}", problem.path), problem.reason);
+    }
 }
 
 fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults) {
@@ -85,9 +132,41 @@ fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults)
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    fn with_pool_kubelet(version: &str, kubelet: &Value) -> ClusterSpec {
+        let spec = json!({
+            "name": "prod",
+            "kubernetes": { "version": version, "endpoint": "k8s.prod:6443" },
+            "kubeadm": { "kubelet": { "maxPods": 50, "kubeReserved": { "cpu": "1", "memory": "1Gi" } } },
+            "pools": [{ "name": "w", "role": "worker", "kubelet": kubelet }],
+        });
+        ClusterSpec::from_json(&spec.to_string()).unwrap()
+    }
+
+    #[test]
+    fn kubelet_fields_of_a_pool_are_validated_like_those_of_the_cluster() {
+        for (version, kubelet, field) in [
+            ("v1.36.2", json!({ "maxPod": 1 }), ".maxPod"),
+            ("v1.36.2", json!({ "maxPods": "1" }), ".maxPods"),
+            ("v1.36.2", json!({ "providerID": "a" }), ".providerID"),
+            ("v1.36.2", json!({ "featureGates": { "CPUManager": true } }), ".featureGates.CPUManager"),
+            ("v1.36.2", json!({ "staticPodURLHeader": { "Cookie": "hunter2" } }), ".staticPodURLHeader.Cookie"),
+            ("v1.24.0", json!({ "maxPods": 1 }), ""),
+        ] {
+            let found = faults(&with_pool_kubelet(version, &kubelet));
+            let fields: Vec<&str> = found.iter().map(|fault| fault.field.as_str()).collect();
+            assert_eq!(fields, [format!("spec.pools[0].kubelet{field}")], "{kubelet}");
+        }
+    }
+
+    #[test]
+    fn kubelet_fields_of_a_pool_override_or_remove_those_of_the_cluster() {
+        let spec = with_pool_kubelet("v1.36.2", &json!({ "maxPods": 200, "kubeReserved": { "cpu": null } }));
+        assert_eq!(faults(&spec), []);
+        let expected = json!({ "maxPods": 200, "kubeReserved": { "memory": "1Gi" } });
+        assert_eq!(kubelet_fields(&spec, &spec.pools[0]), expected);
+    }
 
     #[test]
     fn version_must_match_kubernetes_release_format() {

@@ -18,10 +18,10 @@ mod merge;
 mod schema;
 mod taint;
 
-pub(crate) use extra::{Arg, go_duration, read_args};
+pub(crate) use extra::{Arg, go_duration, read_args, unknown_fields};
 pub use extra::{
     ExtraProblem, ExtraProblems, api_port, ca_lifetime, certificate_lifetime, etcd_topology, external_etcd_files, flag,
-    has_cloud_provider, has_feature_gate, parse_signing_duration, signing_duration, validate_extra,
+    has_cloud_provider, has_feature_gate, parse_signing_duration, removed_gate_error, signing_duration, validate_extra,
 };
 pub use init::render_init;
 pub use inputs::{

@@ -1,9 +1,10 @@
 //! RBAC manifests that give Muster's Raft leader access to a cluster's Kubernetes API. The
 //! permissions are granted to the group in the leader's short-lived client certificates.
 //!
-//! The leader may read and patch Nodes, read CSRs, approve kubelet CSRs, and read `kubeadm-config`.
-//! It may list and evict Pods to drain a node, and read Leases and EndpointSlices to report the
-//! cluster's health. It may read `cluster-info` and revoke public access to it. In a cluster that
+//! The leader may read and patch Nodes, read CSRs, approve kubelet CSRs, and read kubeadm's
+//! ConfigMaps. It may list, evict and delete Pods to drain a node, and read Leases, EndpointSlices,
+//! DaemonSets and the CoreDNS Deployment to check the cluster's health.
+//! It may read `cluster-info` and revoke public access to it. In a cluster that
 //! Muster created, it may also delete kubeadm's two CSR auto-approval bindings.
 //!
 //! The leader cannot read Secrets, but it must write bootstrap tokens and `kubeadm-certs`. RBAC
@@ -208,6 +209,13 @@ fn system_rights(subject: &Subject) -> [Value; 2] {
                 { "apiGroups": [""], "resources": ["secrets"], "verbs": ["create", "update", "delete"] },
                 { "apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["get"] },
                 { "apiGroups": ["discovery.k8s.io"], "resources": ["endpointslices"], "verbs": ["list"] },
+                { "apiGroups": ["apps"], "resources": ["deployments"], "resourceNames": ["coredns"], "verbs": ["get"] },
+                {
+                    "apiGroups": [""],
+                    "resources": ["configmaps"],
+                    "resourceNames": ["kubelet-config", "kube-proxy"],
+                    "verbs": ["get"],
+                },
             ],
         }),
         binding("RoleBinding", "Role", named, subject),
@@ -222,7 +230,8 @@ fn cluster_role() -> Value {
         "metadata": { "name": NAME },
         "rules": [
             { "apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "watch", "patch"] },
-            { "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] },
+            { "apiGroups": [""], "resources": ["pods"], "verbs": ["list", "delete"] },
+            { "apiGroups": ["apps"], "resources": ["daemonsets"], "verbs": ["get"] },
             { "apiGroups": [""], "resources": ["pods/eviction"], "verbs": ["create"] },
             { "apiGroups": [""], "resources": ["configmaps"], "resourceNames": [CONFIG_MAP], "verbs": ["get"] },
             {
@@ -374,10 +383,11 @@ mod tests {
     }
 
     #[test]
-    fn leader_may_read_no_config_maps_except_kubeadm_config_and_cluster_info() {
+    fn leader_may_read_no_config_maps_except_those_of_kubeadm() {
         let maps: Vec<_> = rules().into_iter().filter(|(resources, _, _)| resources == "configmaps").collect();
-        let reads = |name: &str| ("configmaps".to_owned(), vec!["get".to_owned()], vec![name.to_owned()]);
-        assert_eq!(maps, ["kubeadm-config", "cluster-info"].map(reads));
+        assert!(maps.iter().all(|(_, verbs, _)| verbs == &["get"]));
+        let names: Vec<String> = maps.iter().map(|(_, _, names)| names.join(",")).collect();
+        assert_eq!(names, ["kubelet-config,kube-proxy", "kubeadm-config", "cluster-info"]);
         let objects = objects("prod", true).unwrap();
         let roles = objects.iter().filter(|object| object["metadata"]["namespace"] == "kube-public");
         let kinds: Vec<_> = roles.map(|object| object["kind"].as_str().unwrap().to_owned()).collect();
@@ -395,11 +405,16 @@ mod tests {
 
     #[test]
     fn rules_for_drains_and_health_probes_allow_only_the_required_verbs() {
-        for (resource, verb) in
-            [("pods", "list"), ("pods/eviction", "create"), ("leases", "get"), ("endpointslices", "list")]
-        {
+        for (resource, verbs) in [
+            ("pods", "list,delete"),
+            ("pods/eviction", "create"),
+            ("leases", "get"),
+            ("endpointslices", "list"),
+            ("daemonsets", "get"),
+            ("deployments", "get"),
+        ] {
             let granted = rules().into_iter().filter(|rule| rule.0 == resource).flat_map(|rule| rule.1);
-            assert_eq!(granted.collect::<Vec<_>>(), [verb], "{resource}");
+            assert_eq!(granted.collect::<Vec<_>>().join(","), verbs, "{resource}");
         }
     }
 

@@ -20,7 +20,12 @@ use muster_cluster::{ClusterSpec, Fault};
 pub use networks::{address_overlap_warning, pod_subnet_mismatch, unusable_address};
 pub use nodes::check_node_name;
 
-use crate::node_specific_flags::{self, ClusterHosts};
+use crate::{
+    cluster_spec::kubelet_fields,
+    config::unknown_fields,
+    node_specific_flags::{self, ClusterHosts},
+    version::KubernetesVersion,
+};
 
 /// The severity of a validation problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,16 +65,45 @@ fn findings(spec: &ClusterSpec) -> Vec<(Severity, Fault)> {
     let mut found = Findings::default();
     networks::check(spec, &mut found);
     nodes::check(spec, &mut found);
-    if spec.kubeadm.trees().iter().any(|(_, tree)| !tree.is_null()) {
-        for one in node_specific_flags::find(&spec.kubeadm, &known(spec)) {
-            let severity = if one.is_certain { Severity::Refused } else { Severity::Warning };
-            found.add(severity, &format!("kubeadm.{}", one.path), one.reason);
-        }
-    }
-    values::check(&spec.kubeadm, &mut found);
+    check_values(spec, &mut found);
     components::check(spec, &mut found);
     kubelet::check(spec, &mut found);
+    check_pool_kubelets(spec, &mut found);
     found.0
+}
+
+/// Finds node-specific values, invalid values, and fields that Muster cannot validate.
+fn check_values(spec: &ClusterSpec, found: &mut Findings) {
+    if spec.kubeadm.trees().iter().all(|(_, tree)| tree.is_null()) {
+        return;
+    }
+    for one in node_specific_flags::find(&spec.kubeadm, &known(spec)) {
+        let severity = if one.is_certain { Severity::Refused } else { Severity::Warning };
+        found.add(severity, &format!("kubeadm.{}", one.path), one.reason);
+    }
+    values::check(&spec.kubeadm, found);
+    if let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) {
+        unknown_fields(&version, &spec.kubeadm).into_iter().for_each(|field| found.warn(&field.path, field.reason));
+    }
+}
+
+/// Validates each pool's effective kubelet settings. Records only the problems that the pool's
+/// overrides introduce.
+fn check_pool_kubelets(spec: &ClusterSpec, found: &mut Findings) {
+    let mut effective = None;
+    for (at, pool) in spec.pools.iter().enumerate().filter(|(_, pool)| pool.kubelet.is_object()) {
+        let effective = effective.get_or_insert_with(|| spec.clone());
+        effective.kubeadm.kubelet = kubelet_fields(spec, pool);
+        let mut own = Findings::default();
+        check_values(effective, &mut own);
+        kubelet::check(effective, &mut own);
+        own.0.retain(|finding| !found.0.contains(finding));
+        for (severity, Fault { field, problem }) in own.0 {
+            if let Some(rest) = field.strip_prefix("spec.kubeadm.kubelet") {
+                found.add(severity, &format!("pools[{at}].kubelet{rest}"), problem);
+            }
+        }
+    }
 }
 
 /// Collects the node names, node addresses and endpoint host from a spec.

@@ -100,20 +100,32 @@ pub(crate) fn needed_files(fields: &KubeadmFields) -> Vec<NeededFile> {
     all
 }
 
+/// Returns the host path of `file`, a path in the container of the component with these `settings`.
+fn host_path(settings: &Value, file: &str) -> String {
+    let volumes = settings["extraVolumes"].as_array().into_iter().flatten();
+    let mounted = volumes.filter_map(|volume| {
+        let rest = Path::new(file).strip_prefix(volume["mountPath"].as_str()?).ok()?.to_str()?;
+        Some((rest.len(), format!("{}/{rest}", volume["hostPath"].as_str()?.trim_end_matches('/'))))
+    });
+    // The innermost volume wins. kubeadm's own volumes use the same path on the host and in the
+    // container.
+    mounted.min().map_or_else(|| file.to_owned(), |(_, path)| path.trim_end_matches('/').to_owned())
+}
+
+/// Returns the host path of the file that the API server's `flag` names, or `None` if the
+/// `ClusterConfiguration` fields in `cluster` do not set the flag.
+#[must_use]
+pub fn api_server_file(cluster: &Value, flag: &str) -> Option<String> {
+    let settings = &cluster["apiServer"];
+    let flag = read_args(&settings["extraArgs"])?.into_iter().rfind(|arg| arg.name == flag)?;
+    (!flag.value.is_empty()).then(|| host_path(settings, &flag.value))
+}
+
 /// Returns the host paths of the files that must exist on a control-plane node: files named by
 /// flags, and the TLS files for external etcd.
 #[must_use]
 pub fn host_files(fields: &KubeadmFields) -> Vec<String> {
-    let on_machine = |NeededFile { program, file, .. }| {
-        let volumes = at(fields, program)["extraVolumes"].as_array().into_iter().flatten();
-        let mounted = volumes.filter_map(|volume| {
-            let rest = Path::new(&file).strip_prefix(volume["mountPath"].as_str()?).ok()?.to_str()?;
-            Some((rest.len(), format!("{}/{rest}", volume["hostPath"].as_str()?.trim_end_matches('/'))))
-        });
-        // The innermost volume wins. kubeadm's own volumes use the same path on the host and in the
-        // container.
-        mounted.min().map_or(file.clone(), |(_, path)| path.trim_end_matches('/').to_owned())
-    };
+    let on_machine = |NeededFile { program, file, .. }| host_path(at(fields, program), &file);
     let of_etcd = ["caFile", "certFile", "keyFile"].map(|name| fields.cluster["etcd"]["external"][name].as_str());
     needed_files(fields).into_iter().map(on_machine).chain(of_etcd.into_iter().flatten().map(str::to_owned)).collect()
 }

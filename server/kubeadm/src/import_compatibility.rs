@@ -10,6 +10,7 @@ mod control_planes;
 mod distributions;
 mod imported_fields;
 mod join_prerequisites;
+mod local_changes;
 #[cfg(test)]
 mod regression_tests;
 
@@ -17,7 +18,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use muster_cluster::{KubeadmFields, claim::word};
+use muster_cluster::{KubeadmFields, Role, claim::word};
 use rustls_pki_types::{SubjectPublicKeyInfoDer, pem::PemObject as _};
 use serde_json::Value;
 
@@ -64,12 +65,16 @@ pub struct Survey {
     pub configuration: Lookup<ClusterConfiguration>,
     /// The YAML in ConfigMap `kubelet-config`.
     pub kubelet: Lookup<String>,
+    /// The `KubeProxyConfiguration` YAML in ConfigMap `kube-proxy`.
+    pub proxy: String,
     /// The kubeconfig in ConfigMap `kube-proxy`.
     pub proxy_kubeconfig: String,
     /// The kubeconfig in ConfigMap `cluster-info`.
     pub cluster_info: String,
     /// A sample of the cluster's Nodes.
     pub nodes: Vec<Value>,
+    /// The name and role of each Node, or `None` if the Nodes could not be listed.
+    pub node_roles: Option<Vec<(String, Role)>>,
     /// The Nodes with the control-plane label, or `None` if they could not be listed.
     pub control_planes: Option<Vec<Value>>,
     /// The API server Pods.
@@ -92,7 +97,7 @@ pub struct Survey {
 impl From<ClusterConfiguration> for Survey {
     fn from(configuration: ClusterConfiguration) -> Self {
         let version = configuration.kubernetes_version.clone();
-        Self { version, configuration: Lookup::Found(configuration), ..Self::default() }
+        Self { version, configuration: Lookup::Found(configuration), node_roles: Some(Vec::new()), ..Self::default() }
     }
 }
 

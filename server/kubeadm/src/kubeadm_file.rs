@@ -177,7 +177,11 @@ fn pools(fields: &mut KubeadmFields, excluded: &mut Vec<String>) -> Vec<Pool> {
     let address = take(&mut fields.init, "/localAPIEndpoint/advertiseAddress");
     let address = address.filter(|address| !node_specific_flags::is_local_host(address)).unwrap_or_default();
     if name.is_none() && !address.is_empty() {
-        excluded.push("init.localAPIEndpoint.advertiseAddress: it differs from node to node, and this node has no name: write both in spec.pools[].nodes".to_owned());
+        excluded.push(
+            "init.localAPIEndpoint.advertiseAddress: it differs from node to node, and this node has no \
+            name: set its name and address in spec.pools[].nodes"
+                .to_owned(),
+        );
     }
     let node = name.map(|name| NamedNode { address, ..NamedNode::new(name) });
     let mut pools = Pool::one_per_role();
@@ -194,7 +198,7 @@ fn take(tree: &mut Value, pointer: &str) -> Option<String> {
 }
 
 /// Removes the kubeadm fields that are not allowed in a Muster cluster file.
-fn drop_unsupported_fields(
+pub(crate) fn drop_unsupported_fields(
     mut fields: KubeadmFields,
     version: &KubernetesVersion,
     known: &node_specific_flags::ClusterHosts,

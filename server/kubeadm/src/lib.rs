@@ -65,4 +65,4 @@ pub mod token_secret;
 pub mod user_rbac;
 pub mod version;
 
-pub use flags::host_files;
+pub use flags::{api_server_file, host_files};

@@ -1,9 +1,11 @@
-//! Detects changes to a cluster file's `kubeadm` fields that have no effect on a running cluster.
-//!
-//! `kubeadm init` stores the cluster, kubelet and kube-proxy configuration in ConfigMaps. Later
-//! joins and upgrades read those, not the cluster file.
+//! Classifies the changes between two cluster files by their effect on a running cluster.
 
-use muster_cluster::{ClusterSpec, KubeadmFields};
+use std::fmt;
+
+use muster_cluster::{
+    ClusterSpec, KubeadmFields, Role,
+    configuration::{CONTROL_PLANE_FIELDS, DEFERRED_FIELDS, REGISTRATION_FLAGS, Settings},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -11,26 +13,172 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// The `kubeadm` fields of a cluster file that Muster still uses after `kubeadm init`, for joins,
-/// certificate renewals and upgrades. Changes to other `kubeadm` fields are assumed to have no
-/// effect on a running cluster.
-const REREAD_FIELDS: [&str; 4] = [
-    "spec.kubeadm.join",
-    "spec.kubeadm.cluster.certificateValidityPeriod",
-    "spec.kubeadm.init.nodeRegistration.ignorePreflightErrors",
-    "spec.kubeadm.init.patches",
-];
+/// The effect of one change to the cluster file of a running cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// Nothing restarts.
+    Immediate,
+    /// The change takes effect only at later joins, certificate renewals and upgrades.
+    Deferred,
+    /// The affected static Pods restart, on one control plane at a time.
+    ControlPlaneRestart,
+    /// The affected nodes are drained, and their kubelets restart.
+    KubeletRestart,
+    /// Both the static Pods and the kubelets restart.
+    FullRestart,
+    /// The kube-proxy Pods restart, one at a time.
+    ProxyRestart,
+    /// Muster cannot apply the change to a running cluster.
+    Immutable,
+}
 
-/// Describes the `kubeadm` field changes between `old` and `new` that have no effect on a running
-/// cluster. Returns one line per change, formatted like [`ClusterSpec::changes`].
-#[must_use]
-pub fn ineffective_changes(old: &ClusterSpec, new: &ClusterSpec) -> Vec<String> {
+impl fmt::Display for Effect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Immediate => "immediate",
+            Self::Deferred => "later joins, renewals and upgrades",
+            Self::ControlPlaneRestart => "control-plane restart",
+            Self::KubeletRestart => "kubelet restart",
+            Self::FullRestart => "control-plane restart, kubelet restart",
+            Self::ProxyRestart => "kube-proxy restart",
+            Self::Immutable => "immutable",
+        })
+    }
+}
+
+/// The `ClusterConfiguration` fields that cannot change in a running cluster, because they locate
+/// its data, or because existing certificates, Services or Nodes depend on them.
+const IMMUTABLE_CLUSTER_FIELDS: [&str; 10] = [
+    "etcd.external",
+    "etcd.local.dataDir",
+    "etcd.local.extraArgs.data-dir",
+    "etcd.local.extraArgs.wal-dir",
+    "apiServer.extraArgs.etcd-servers",
+    "apiServer.extraArgs.etcd-prefix",
+    "apiServer.extraArgs.service-cluster-ip-range",
+    "controllerManager.extraArgs.cluster-cidr",
+    "featureGates.PublicKeysECDSA",
+    "featureGates.RootlessControlPlane",
+];
+/// The kubelet fields that cannot change in a running cluster, because they must match the
+/// container runtime, the kubelet's checkpoint files or the location of kubeadm's static Pods.
+const IMMUTABLE_KUBELET_FIELDS: [&str; 5] =
+    ["cgroupDriver", "cgroupRoot", "cpuManagerPolicy", "memoryManagerPolicy", "staticPodPath"];
+
+/// Returns the rest of `path` if it is the field `parent` or lies below it.
+fn below<'a>(path: &'a str, parent: &str) -> Option<&'a str> {
+    let rest = path.strip_prefix(parent)?;
+    if rest.is_empty() { Some(rest) } else { rest.strip_prefix('.') }
+}
+
+/// Returns the effect of one line of [`ClusterSpec::changes`] between `old` and `new`. `has_nodes`
+/// tells whether a pool has joined nodes.
+pub fn effect(line: &str, old: &ClusterSpec, new: &ClusterSpec, has_nodes: &dyn Fn(&str) -> bool) -> Effect {
+    let (path, values) = line.split_once(": ").unwrap_or((line, ""));
+    let item = |list: &str| path.strip_prefix(list)?.split_once(']');
+    if let Some((file, field)) = item("spec.files[") {
+        let is_moved = field == ".source" && !values.contains("(none)");
+        return if is_moved { Effect::Immediate } else { file_effect(file, old, new, has_nodes) };
+    }
+    if let Some((pool, field)) = item("spec.pools[") {
+        let field = below(field, ".kubelet").filter(|_| has_nodes(pool));
+        let is_worker = new.pool(pool).is_some_and(|pool| pool.role == Role::Worker);
+        return match field {
+            Some("staticPodPath") if is_worker => Effect::KubeletRestart,
+            field => field.map_or(Effect::Immediate, |field| kubelet_effect(field, values)),
+        };
+    }
+    // Flags are written as a map or as a list of names and values.
+    let path = path.replace('[', ".").replace(']', "");
+    let Some(path) = below(&path, "spec.kubeadm") else {
+        return if path == "spec.kubernetes.version" { Effect::FullRestart } else { Effect::Immediate };
+    };
+    let (section, field) = path.split_once('.').unwrap_or((path, ""));
+    let is_in = |parents: &[&str]| parents.iter().any(|parent| below(field, parent).is_some());
+    let flag = below(field, "nodeRegistration.kubeletExtraArgs");
+    let registers = |flag: &str| REGISTRATION_FLAGS.iter().any(|name| below(flag, name).is_some());
+    match section {
+        "kubelet" => kubelet_effect(field, values),
+        "proxy" => Effect::ProxyRestart,
+        "cluster" if is_in(&IMMUTABLE_CLUSTER_FIELDS) => Effect::Immutable,
+        "cluster" if is_in(&CONTROL_PLANE_FIELDS) => Effect::ControlPlaneRestart,
+        "cluster" if is_in(&DEFERRED_FIELDS) => Effect::Deferred,
+        "init" | "join" if is_in(&["patches"]) => Effect::FullRestart,
+        "init" | "join" if flag.is_some_and(|flag| below(flag, "pod-manifest-path").is_some()) => Effect::Immutable,
+        "init" | "join" if flag.is_some_and(|flag| !registers(flag)) => Effect::KubeletRestart,
+        "init" if is_in(&["nodeRegistration.ignorePreflightErrors"]) => Effect::Deferred,
+        "join" => Effect::Deferred,
+        _ => Effect::Immutable,
+    }
+}
+
+fn kubelet_effect(field: &str, values: &str) -> Effect {
+    let is_default = |value: &str| ["(none)", "systemd", "none", "None", "/etc/kubernetes/manifests"].contains(&value);
+    let keeps_default = values.split(" → ").all(is_default);
+    if IMMUTABLE_KUBELET_FIELDS.contains(&field) && !keeps_default { Effect::Immutable } else { Effect::KubeletRestart }
+}
+
+fn file_effect(path: &str, old: &ClusterSpec, new: &ClusterSpec, has_nodes: &dyn Fn(&str) -> bool) -> Effect {
+    let (mut control_plane, mut kubelet) = (false, false);
+    for spec in [old, new] {
+        let settings = Settings::from_spec(spec, |_| 0);
+        for pool in spec.pools.iter().filter(|pool| has_nodes(&pool.name)) {
+            for file in settings.files.iter().filter(|file| file.path == path && file.is_for(pool)) {
+                *if settings.is_kubelet_file(file, pool) { &mut kubelet } else { &mut control_plane } = true;
+            }
+        }
+    }
+    match (control_plane, kubelet) {
+        (false, false) => Effect::Immediate,
+        (true, false) => Effect::ControlPlaneRestart,
+        (false, true) => Effect::KubeletRestart,
+        (true, true) => Effect::FullRestart,
+    }
+}
+
+/// Returns the lines of [`ClusterSpec::changes`] that Muster cannot apply to a running cluster.
+/// Writing the same flags in another form is not a change.
+pub fn immutable_changes(old: &ClusterSpec, new: &ClusterSpec, has_nodes: &dyn Fn(&str) -> bool) -> Vec<String> {
     let version = KubernetesVersion::parse(&new.kubernetes.version).ok();
-    let [old, new] = [old, new]
-        .map(|spec| ClusterSpec { kubeadm: normalize(&spec.kubeadm, version.as_ref()), ..ClusterSpec::default() });
+    let [old, new] =
+        [old, new].map(|spec| ClusterSpec { kubeadm: normalize(&spec.kubeadm, version.as_ref()), ..spec.clone() });
     let mut changes = old.changes(&new);
-    changes.retain(|line| !REREAD_FIELDS.iter().any(|path| line.starts_with(path)));
+    changes.retain(|line| effect(line, &old, &new, has_nodes) == Effect::Immutable);
     changes
+}
+
+/// Checks that the API server still accepts the ServiceAccount tokens that Pods hold.
+///
+/// A token names the first `--service-account-issuer` and all `--api-audiences`, which default to
+/// the issuers (kube-apiserver reference).
+///
+/// # Errors
+/// Returns a message that names the flag value to keep.
+pub fn check_service_account_tokens(old: &ClusterSpec, new: &ClusterSpec) -> Result<(), String> {
+    let accepted = |spec: &ClusterSpec| {
+        let all = read_args(&spec.kubeadm.cluster["apiServer"]["extraArgs"]).unwrap_or_default();
+        let values = |name: &'static str| all.iter().filter(move |flag| flag.name == name).map(|flag| &flag.value);
+        let mut issuers: Vec<String> = values("service-account-issuer").cloned().collect();
+        if issuers.is_empty() {
+            let domain = Some(spec.kubernetes.dns_domain.as_str()).filter(|domain| !domain.is_empty());
+            issuers.push(format!("https://kubernetes.default.svc.{}", domain.unwrap_or("cluster.local")));
+        }
+        let audiences: Vec<String> =
+            values("api-audiences").flat_map(|list| list.split(',')).map(str::to_owned).collect();
+        (if audiences.is_empty() { issuers.clone() } else { audiences }, issuers)
+    };
+    let ((old_audiences, old_issuers), (audiences, issuers)) = (accepted(old), accepted(new));
+    let (flag, value) = if !issuers.contains(&old_issuers[0]) {
+        ("service-account-issuer", &old_issuers[0])
+    } else if !old_audiences.iter().any(|audience| audiences.contains(audience)) {
+        ("api-audiences", &old_audiences[0])
+    } else {
+        return Ok(());
+    };
+    Err(format!(
+        "the API server would reject the ServiceAccount tokens that Pods hold. Keep {value} as an additional value of \
+         {flag}, or pass --already-applied if the cluster already runs with the new value"
+    ))
 }
 
 /// Normalizes kubeadm fields for comparison. Converts flag maps to lists, and drops the feature
@@ -72,50 +220,91 @@ fn normalize_flags(value: &mut Value) {
 mod tests {
     use super::*;
 
-    fn ineffective(old: &Value, new: &Value) -> Vec<String> {
-        let spec = |fields: &Value| {
-            let spec = json!({ "kubernetes": { "version": "v1.34.3" }, "kubeadm": fields });
-            ClusterSpec::from_json(&spec.to_string()).unwrap()
-        };
-        ineffective_changes(&spec(old), &spec(new))
+    fn spec(fields: Value) -> ClusterSpec {
+        let mut spec = json!({
+            "kubernetes": { "version": "v1.34.3" },
+            "pools": [{ "name": "cp", "role": "control-plane" }, { "name": "big", "role": "worker" }],
+        });
+        fields.as_object().unwrap().iter().for_each(|(name, value)| spec[name] = value.clone());
+        serde_json::from_value(spec).unwrap()
+    }
+
+    fn effects(fields: Value) -> Vec<Effect> {
+        let (old, new) = (spec(json!({})), spec(fields));
+        let mut all: Vec<_> =
+            old.changes(&new).iter().map(|it| effect(it, &old, &new, &|pool| pool != "new")).collect();
+        all.dedup();
+        all
     }
 
     #[test]
-    fn changing_a_setting_that_only_kubeadm_init_reads_is_reported_as_having_no_effect() {
-        for (fields, path) in [
-            (json!({ "cluster": { "apiServer": { "extraArgs": { "profiling": "false" } } } }), "extraArgs[profiling]"),
-            (json!({ "cluster": { "apiServer": { "certSANs": ["k8s.example"] } } }), "cluster.apiServer.certSANs"),
-            (json!({ "cluster": { "caCertificateValidityPeriod": "24h" } }), "caCertificateValidityPeriod"),
-            (json!({ "cluster": { "featureGates": { "RootlessControlPlane": true } } }), "RootlessControlPlane"),
-            (json!({ "kubelet": { "maxPods": 200 } }), "kubelet.maxPods"),
-            (json!({ "proxy": { "mode": "ipvs" } }), "proxy.mode"),
-            (json!({ "init": { "skipPhases": ["addon/kube-proxy"] } }), "init.skipPhases"),
-            (json!({ "init": { "localAPIEndpoint": { "bindPort": 7443 } } }), "bindPort"),
+    fn each_kubeadm_field_is_classified_by_what_it_restarts() {
+        let flag = |name: &str| json!([{ "name": name, "value": "x" }]);
+        let kubelet_flag = |name| json!({ "nodeRegistration": { "kubeletExtraArgs": flag(name) } });
+        for (fields, expected) in [
+            (json!({ "cluster": { "apiServer": { "extraArgs": flag("event-ttl") } } }), Effect::ControlPlaneRestart),
+            (json!({ "cluster": { "apiServer": { "certSANs": ["a.example"] } } }), Effect::ControlPlaneRestart),
+            (json!({ "cluster": { "apiServer": { "extraArgs": flag("etcd-prefix") } } }), Effect::Immutable),
+            (json!({ "cluster": { "apiServer": { "extraArgs": { "etcd-prefix": "x" } } } }), Effect::Immutable),
+            (json!({ "cluster": { "etcd": { "local": { "dataDir": "/data" } } } }), Effect::Immutable),
+            (json!({ "cluster": { "caCertificateValidityPeriod": "1h" } }), Effect::Immutable),
+            (json!({ "cluster": { "certificateValidityPeriod": "1h" } }), Effect::Deferred),
+            (json!({ "kubelet": { "maxPods": 200, "cgroupDriver": "systemd" } }), Effect::KubeletRestart),
+            (json!({ "kubelet": { "cpuManagerPolicy": "static" } }), Effect::Immutable),
+            (json!({ "kubelet": { "staticPodPath": "/etc/kubelet.d" } }), Effect::Immutable),
+            (json!({ "init": kubelet_flag("pod-manifest-path") }), Effect::Immutable),
+            (json!({ "proxy": { "mode": "nftables" } }), Effect::ProxyRestart),
+            (json!({ "join": kubelet_flag("v") }), Effect::KubeletRestart),
+            (json!({ "join": kubelet_flag("node-labels") }), Effect::Deferred),
+            (json!({ "init": { "patches": { "directory": "/p" } } }), Effect::FullRestart),
+            (json!({ "init": { "skipPhases": ["addon"] } }), Effect::Immutable),
         ] {
-            for changes in [ineffective(&json!({}), &fields), ineffective(&fields, &json!({}))] {
-                assert!(changes.iter().any(|line| line.contains(path)), "{path}: {changes:?}");
-            }
+            assert_eq!(effects(json!({ "kubeadm": fields })), [expected], "{fields}");
         }
     }
 
     #[test]
-    fn changing_a_setting_that_is_still_used_after_kubeadm_init_causes_no_warning() {
-        let fields = json!({
-            "join": { "nodeRegistration": { "kubeletExtraArgs": { "resolv-conf": "/etc/dns" } } },
-            "cluster": { "certificateValidityPeriod": "24h" },
-            "init": { "patches": { "directory": "/p" }, "nodeRegistration": { "ignorePreflightErrors": ["Mem"] } },
-        });
-        assert_eq!(ineffective(&json!({}), &fields), [""; 0]);
-        assert_eq!(ineffective(&fields, &json!({})), [""; 0]);
+    fn kubelet_settings_of_a_pool_without_nodes_restart_nothing() {
+        let pools = |name: &str| {
+            let own = json!({ "name": name, "role": "worker", "kubelet": { "cpuManagerPolicy": "static" } });
+            let mut all = vec![json!({ "name": "cp", "role": "control-plane" }), own];
+            all.extend((name != "big").then(|| json!({ "name": "big", "role": "worker" })));
+            json!({ "pools": all })
+        };
+        assert_eq!(effects(pools("new")), [Effect::Immediate]);
+        assert_eq!(effects(pools("big")), [Effect::Immutable]);
     }
 
     #[test]
-    fn rewriting_the_same_settings_in_a_newer_kubeadm_format_causes_no_warning() {
-        let list = json!([{ "name": "v", "value": "2" }, { "name": "profiling", "value": "false" }]);
-        let old = json!({ "cluster": {
-            "scheduler": { "extraArgs": { "profiling": "false", "v": "2" } },
-            "featureGates": { "EtcdLearnerMode": true },
-        } });
-        assert_eq!(ineffective(&old, &json!({ "cluster": { "scheduler": { "extraArgs": list } } })), [""; 0]);
+    fn a_managed_file_restarts_the_component_that_uses_it() {
+        let first = |path: &str, pools: Value| {
+            *effects(json!({ "files": [{ "path": path, "source": "s", "pools": pools }] })).last().unwrap()
+        };
+        assert_eq!(first("/etc/kubernetes/audit.yaml", json!([])), Effect::ControlPlaneRestart);
+        assert_eq!(first("/etc/kubernetes/p/kubeletconfiguration.yaml", json!([])), Effect::KubeletRestart);
+        assert_eq!(first("/etc/kubernetes/credentials.yaml", json!(["cp", "big"])), Effect::FullRestart);
+    }
+
+    #[test]
+    fn existing_service_account_tokens_must_stay_valid() {
+        let (issuer, default) = ("service-account-issuer", "https://kubernetes.default.svc.cluster.local");
+        let with = |flags: &[(&str, &str)]| {
+            let flags: Value = flags.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect();
+            spec(json!({ "kubeadm": { "cluster": { "apiServer": { "extraArgs": flags } } } }))
+        };
+        let check = |old: &[_], new: &[_]| check_service_account_tokens(&with(old), &with(new));
+        let both = [(issuer, "https://new.example"), (issuer, default)];
+        assert!(check(&[], &both[..1]).unwrap_err().contains(default));
+        assert!(check(&[], &[("api-audiences", "a")]).unwrap_err().contains("api-audiences"));
+        assert_eq!((check(&[], &both), check(&both, &both[..1])), (Ok(()), Ok(())));
+    }
+
+    #[test]
+    fn rewriting_immutable_flags_as_a_list_is_not_a_change() {
+        let with = |flags: Value| spec(json!({ "kubeadm": { "cluster": { "apiServer": { "extraArgs": flags } } } }));
+        let (map, list) =
+            (with(json!({ "etcd-prefix": "/a" })), with(json!([{ "name": "etcd-prefix", "value": "/a" }])));
+        assert_eq!(immutable_changes(&map, &list, &|_| true), Vec::<String>::new());
+        assert_eq!(immutable_changes(&map, &with(json!({ "etcd-prefix": "/b" })), &|_| true).len(), 1);
     }
 }

@@ -1,8 +1,9 @@
 //! Detects secrets in a cluster spec. A spec must not contain any, because it is stored unencrypted
 //! and every user can read it.
 //!
-//! Every value is checked against known secret formats. In the `kubeadm` section, field names are
-//! checked too. The checks are conservative, because a false positive blocks cluster creation.
+//! Every value is checked against known secret formats. In the `kubeadm` section and in the pools'
+//! `kubelet`, field names are checked too. The checks are conservative, because a false positive
+//! blocks cluster creation.
 
 use std::sync::LazyLock;
 
@@ -12,7 +13,8 @@ use serde_json::Value;
 
 /// The validation message for a secret found in a cluster spec. It never includes the secret.
 pub const PROBLEM: &str = "this looks like a secret, but a cluster file is stored unencrypted and visible to every user: move it to a \
-     file on the machines and reference that (a file flag with extraVolumes, or patches.directory)";
+     file in spec.files, which is stored encrypted, and reference that (a file flag with extraVolumes, or \
+     patches.directory)";
 
 /// Name suffixes that mark a field as holding a secret. Matching ignores case and punctuation.
 const NAMES: [&str; 13] = [
@@ -67,6 +69,12 @@ pub(crate) fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     let mut spec = spec.clone();
     let mut found = remove_secrets(&mut spec.kubeadm);
     found.iter_mut().for_each(|fault| fault.field.insert_str(0, "spec.kubeadm."));
+    let mut search = Search { by_name: true, found: &mut found };
+    for (at, pool) in spec.pools.iter_mut().enumerate() {
+        if !search.keeps(&format!("spec.pools[{at}].kubelet"), "", &mut pool.kubelet) {
+            pool.kubelet = Value::Null;
+        }
+    }
     Search { by_name: false, found: &mut found }.keeps("spec", "", &mut spec.to_json());
     found
 }

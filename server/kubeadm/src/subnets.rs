@@ -173,7 +173,7 @@ pub(crate) fn check(spec: &ClusterSpec, faults: &mut Faults) {
 fn service_subnet_error(subnet: &Subnet<'_>) -> Option<String> {
     let text = subnet.text;
     match subnet.bits() {
-        ..SERVICE_BITS_MIN => Some(format!("{text} is too small for services: they need 10 addresses")),
+        ..SERVICE_BITS_MIN => Some(format!("{text} is too small for services: kubeadm requires at least 10 addresses")),
         SERVICE_BITS_MIN..=SERVICE_BITS_MAX => None,
         _ => {
             let largest = subnet.prefix + subnet.bits() - SERVICE_BITS_MAX;
@@ -187,7 +187,7 @@ fn service_subnet_error(subnet: &Subnet<'_>) -> Option<String> {
 fn pod_subnet_error(subnet: &Subnet<'_>, fields: &KubeadmFields) -> Option<String> {
     let Subnet { text, prefix, .. } = *subnet;
     if subnet.bits() < POD_BITS_MIN {
-        return Some(format!("{text} is too small for pods: they need 50 addresses"));
+        return Some(format!("{text} is too small for pods: kubeadm requires at least 50 addresses"));
     }
     let flags = Flags::for_component(fields, CONTROLLER_MANAGER);
     if flags.get("allocate-node-cidrs") == Some("false") {

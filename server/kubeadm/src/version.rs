@@ -13,7 +13,7 @@ pub const OLDEST_MINOR: u32 = 20;
 pub const NEWEST_MINOR: u32 = 36;
 /// The Kubernetes minor versions that Muster was tested with. A test compares this list with the
 /// table in docs/reference/support-matrix.md.
-pub const TESTED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 36];
+pub const TESTED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 35, 36];
 /// The maximum number of minor versions by which a kubelet may be older than kubeadm.
 const KUBELET_SKEW: u32 = 3;
 /// The maximum number of minor versions by which a joining machine's kubeadm may be newer than the
@@ -116,6 +116,12 @@ impl KubernetesVersion {
     /// Returns the minor version, such as 36 for `v1.36.2`.
     pub fn minor(&self) -> u32 {
         self.minor
+    }
+
+    /// Checks whether the minor version is newer than [`NEWEST_MINOR`], so that Muster's schemas may
+    /// lack some of its fields.
+    pub fn is_unknown(&self) -> bool {
+        self.minor > NEWEST_MINOR
     }
 
     /// Returns the patch version, such as 2 for `v1.36.2`.

@@ -61,7 +61,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/UpgradeCluster", Listener::Users),
     ("/muster.admin.v1.AdminService/PauseMaintenance", Listener::Users),
     ("/muster.admin.v1.AdminService/ResumeMaintenance", Listener::Users),
-    ("/muster.admin.v1.AdminService/CancelUpgrade", Listener::Users),
+    ("/muster.admin.v1.AdminService/CancelRollout", Listener::Users),
     ("/muster.admin.v1.AdminService/MaintainNodes", Listener::Users),
     ("/muster.admin.v1.AdminService/ListEvents", Listener::Users),
     ("/muster.admin.v1.AdminService/WatchEvents", Listener::Users),

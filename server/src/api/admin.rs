@@ -25,7 +25,7 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
 use muster_proto::admin::v1::{
-    MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, UpgradeClusterRequest, UpgradePlan,
+    MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, RolloutPlan, UpgradeClusterRequest,
 };
 use tonic::{Request, Response, Status};
 
@@ -63,7 +63,7 @@ impl AdminService for Admin {
     type WatchStream = ResponseStream<WatchResponse>;
     type WatchEventsStream = ResponseStream<Event>;
     type FollowLogsStream = ResponseStream<LogLine>;
-    type PlanUpgradeStream = ResponseStream<UpgradePlan>;
+    type PlanUpgradeStream = ResponseStream<RolloutPlan>;
     type TakeBackupStream = ResponseStream<BackupPart>;
     type ExportAuditStream = ResponseStream<AuditLine>;
     type TakeEtcdSnapshotStream = ResponseStream<EtcdSnapshot>;
@@ -179,7 +179,7 @@ impl AdminService for Admin {
         certificate_renewal::api::renew(&self.server, request).await
     }
 
-    async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<UpgradePlan>> {
+    async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<RolloutPlan>> {
         maintenance::api::plan(&self.server, request)
     }
 
@@ -195,8 +195,8 @@ impl AdminService for Admin {
         maintenance::api::control(&self.server, request, muster_state::command::MaintenanceAction::Resume).await
     }
 
-    async fn cancel_upgrade(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        maintenance::api::control(&self.server, request, muster_state::command::MaintenanceAction::CancelUpgrade).await
+    async fn cancel_rollout(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::api::control(&self.server, request, muster_state::command::MaintenanceAction::CancelRollout).await
     }
 
     async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {

@@ -48,8 +48,8 @@ use crate::{
 /// The maximum number of connections per listener that have not completed their handshake. Each may
 /// hold an incomplete handshake message in memory.
 pub(crate) const ARRIVING_MAX: usize = 6_144;
-/// The number of pending-handshake slots, out of [`ARRIVING_MAX`], that are reserved for clients
-/// with few pending handshakes. The reserve lets them connect while another client floods the
+/// The number of pending-handshake slots, out of [`ARRIVING_MAX`], that only clients with few
+/// pending handshakes may use. This lets ordinary clients connect while another client floods the
 /// listener. Clients are grouped by IPv4 address or IPv6 /64.
 const ARRIVING_RESERVE: usize = 1_024;
 /// The maximum number of pending TLS handshakes from one IPv4 address or IPv6 /64. It is high
@@ -67,11 +67,11 @@ const HANDSHAKES_MAX: usize = 1_024;
 /// enough for about 1,000 handshakes per second. A network that reaches this limit does not delay
 /// other networks.
 const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
-/// The maximum time for which a TLS handshake holds its concurrency permits. A slower handshake
+/// The maximum time for which a TLS handshake holds its semaphore permits. A slower handshake
 /// releases them and continues, so that a stalled client cannot block others.
 ///
-/// It is short enough that a new connection gets its permits within [`HANDSHAKE_STEP_TIMEOUT`],
-/// even if all other connections from its network stall.
+/// The value is low enough that a new connection gets its permits within
+/// [`HANDSHAKE_STEP_TIMEOUT`], even if all other connections from its network stall.
 const HANDSHAKE_LOCK_HOLD_MAX: Duration = Duration::from_millis(50);
 /// How long a connection that has sent its `ClientHello` may wait for the server to start the
 /// handshake. Clients give up after 10 s.
@@ -83,8 +83,8 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 const CLOSE_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// Time allowed for a finished response to reach the socket.
 const FLUSH_DELAY: Duration = Duration::from_millis(20);
-/// The maximum number of connections per node. A node needs 2, and dead connections left by an
-/// unreliable network close within 30 s.
+/// The maximum number of connections per node. A node needs only 2; the rest allow for dead
+/// connections, which take up to 30 s to close.
 pub(crate) const PER_NODE_MAX: usize = 32;
 /// The capacity of the queue of accepted connections that are waiting to be served.
 const ACCEPTED_QUEUE: usize = 64;

@@ -74,8 +74,8 @@ pub struct Guarded<S> {
 struct Checks {
     listener: Listener,
     refusals: RefusedCalls,
-    /// The server state and a token that is cancelled once the server is ready. Set only for the
-    /// admin listener.
+    /// The server state, and a `CancellationToken` whose cancellation signals that the server is
+    /// ready. Set only for the admin listener.
     users: Option<(Arc<Server>, CancellationToken)>,
 }
 

@@ -33,9 +33,10 @@ const STREAMS_PER_CONNECTION: u32 = 256;
 /// Raft log entries.
 const WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
-/// The maximum number of HTTP/2 streams that a peer may reset before this server accepts them. It
-/// allows for the calls that a peer cancels while this server is paused: 10 per second for 1
-/// minute.
+/// The maximum number of HTTP/2 streams that a peer may reset before this server has accepted them.
+///
+/// If this process is suspended, peers keep starting and cancelling calls. The limit covers 10 such
+/// calls per second for 1 minute.
 const RESETS_MAX: usize = 600;
 /// The maximum size of a request's headers, in bytes. Peer requests have small headers.
 const HEADERS_MAX: u32 = 8 * 1024;

@@ -25,7 +25,7 @@ const PAIRS_MAX: usize = 1024;
 /// client input.
 const REASON_MAX: usize = 200;
 
-/// The connection and URI of a call, kept until its response is available.
+/// The connection and URI of a call, kept so that the call can be logged if it is denied.
 pub(super) struct CallAttempt(Option<Connection>, Uri);
 
 impl CallAttempt {

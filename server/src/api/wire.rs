@@ -1,4 +1,5 @@
-//! Protobuf conversions that several features share. The others are in each feature's `wire` module.
+//! Protobuf conversions that several features share. Feature-specific conversions are in each
+//! feature's `wire` module.
 
 pub mod event;
 pub mod time;

@@ -9,8 +9,8 @@ use tokio::{sync::mpsc, time::sleep};
 use crate::{clusters::renew_ca_certificates, context::Server, peers::Peer, store::StateStore};
 use crate::{fleet::data_keys::reseal, servers::raft_group};
 
-/// The interval between checks that the CA certificates of uninitialised clusters are valid. A bad
-/// certificate is thus reissued before a newly booted machine runs `kubeadm init`.
+/// The interval between validity checks of the CA certificates of clusters that have not run
+/// `kubeadm init` yet. It is short, so that an invalid certificate is reissued before it is needed.
 const CA_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The minimum interval between reports of a cloned server (a second process with the same
 /// identity). It stops a clone in a restart loop from flooding the log.

@@ -88,15 +88,16 @@ impl LocalIdentity {
         Self::for_member(config, identity, key)
     }
 
-    /// Returns the identity that listeners and outgoing calls present.
+    /// Returns the shared TLS certificate and key that this server presents on incoming and
+    /// outgoing connections.
     pub(super) fn cell(&self) -> Arc<IdentityCell> {
         Arc::clone(&self.0.cell)
     }
 
     /// Issues a new certificate for this server's existing key, stores it and starts using it.
     ///
-    /// The new certificate keeps the old validity period unless renewal is due. This guards against
-    /// a wrong clock just after boot.
+    /// Unless renewal is due, the new certificate has the same validity period as the old one,
+    /// because the clock may be wrong just after boot.
     ///
     /// # Errors
     /// Fails if the certificate cannot be signed or stored. The old one then stays in use.

@@ -152,7 +152,8 @@ impl Group {
     }
 }
 
-/// Returns the recorded identity key of each server, by ID. A server's TLS key is its identity key.
+/// Returns each server's ID and the fingerprint of its registered identity key, which is also the
+/// key of its TLS certificate.
 pub(super) fn identity_keys(store: &StateStore) -> Vec<(String, Pin)> {
     store.read(|state| state.servers.values().map(|it| (it.id.to_string(), Pin::from_bytes(it.key.0))).collect())
 }

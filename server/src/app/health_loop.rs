@@ -122,14 +122,14 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
 /// Runs the readiness checks. `silence` is the time since a quorum was last confirmed.
 fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence: Option<Duration>) -> Vec<Check> {
     let Some(status) = status else {
-        return vec![Check::new("seal", sealed), Check::new("log", Some("not open yet".to_owned()))];
+        return vec![Check::new("seal", sealed), Check::new("log", Some("the Raft log is not open yet".to_owned()))];
     };
     let leader = status.leader.is_none().then(|| {
         let silent = status.members.iter().find_map(|(id, member)| Some((id, member.health_problem.as_ref()?)));
         silent.map_or("no leader is known".to_owned(), |(id, why)| format!("no leader is known; server {id}: {why}"))
     });
     let lag = status.last_log_index.unwrap_or_default().saturating_sub(status.applied_index.unwrap_or_default());
-    let behind = (lag > LAG_MAX).then(|| format!("the state is {lag} entries behind the log"));
+    let behind = (lag > LAG_MAX).then(|| format!("{lag} Raft log entries have not been applied yet"));
     let start = (!serves).then(|| "waiting for the other servers; not serving yet".to_owned());
     let silence = silence.map(|silence| {
         let since =

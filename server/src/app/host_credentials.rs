@@ -184,7 +184,8 @@ mod tests {
     use super::*;
     use crate::context::{testing::TestServer, urls::UrlSettings};
 
-    /// On a tmpfs, a reboot deletes the key file.
+    /// Checks that a missing key file does not restore a revoked user, because a reboot deletes the
+    /// file if it is on a tmpfs.
     #[tokio::test(flavor = "multi_thread")]
     async fn revoked_local_admin_user_is_restored_only_after_an_empty_key_file_is_created() {
         let test_server = TestServer::start(UrlSettings::default()).await;

@@ -76,8 +76,8 @@ const USERS_CALLS: u32 = 32;
 const MACHINES_CALLS: u32 = 2;
 /// The maximum concurrent calls per connection of an unapproved machine: one enrolment.
 const ENROLMENT_CALLS: u32 = 1;
-/// The HTTP/2 flow-control window for machines, per stream and per connection. It is small to bound
-/// memory use even if 10,000 machines are malicious.
+/// The HTTP/2 flow-control window for connections from machines, in bytes, per stream and per
+/// connection. It is small to bound memory use even if 10,000 machines are malicious.
 const MACHINES_WINDOW_BYTES: u32 = 64 * 1024;
 /// The maximum size of request headers in bytes.
 const HEADERS_MAX: u32 = 8 * 1024;

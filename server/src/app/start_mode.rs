@@ -77,7 +77,7 @@ fn decide(
         // The marker shows that this server ID had a log before. A marker with another ID is from
         // an earlier server on this host.
         (Some(identity), false, Some(marker)) if identity.membership().is_some_and(|own| marker.names(own)) => {
-            bail!("{data_dir} has a server identity but no Raft log any more. {}", lost_data_message(&marker, paths))
+            bail!("{data_dir} has a server identity, but its Raft log is gone. {}", lost_data_message(&marker, paths))
         }
         // If there is no log yet, the server has just joined or is creating the fleet.
         (Some(identity), _, _) => Ok(Start::Resume(Box::new(identity))),

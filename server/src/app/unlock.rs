@@ -56,8 +56,10 @@ pub(super) async fn wait(
     }
 }
 
-/// Makes one attempt to decrypt this server's private keys. The inner `Err` is a retryable failure
-/// and hands `start` back to the caller. The outer `Err` is fatal.
+/// Makes one attempt to decrypt this server's private keys.
+///
+/// Returns `Ok(Err(..))` if the attempt can be retried, passing `start` back for the next attempt.
+/// Returns `Err` if the failure is fatal.
 fn unlock(
     config: &Config,
     start: Start,

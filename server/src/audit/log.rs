@@ -107,8 +107,8 @@ fn follows(end: (u64, Digest), records: &[AuditRecord]) -> bool {
     before.zip(records).all(|((sequence, head), next)| (next.sequence, next.previous) == (sequence + 1, head))
 }
 
-/// Fetches the audit records that this server's log is missing from any other server that has them.
-/// If no server has them, the log continues with a gap, which `muster audit verify` reports.
+/// Asks the other servers for the audit records that are missing from this server's log. If no
+/// server has them, the log continues with a gap, which `muster audit verify` reports.
 async fn fetch_missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
     let status = server.store.status();
     let mut silent = None;

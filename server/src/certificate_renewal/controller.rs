@@ -17,6 +17,7 @@ pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedActi
             && (view.is_attached)(node)
             && state.renewal(node).is_none_or(|renewal| renewal.retry_at_ms <= now_ms)
             && state.renewal_blocker(node, now_ms).is_none()
+            && (state.has_expired(node, now_ms) || !state.is_evicting(cluster, now_ms))
     };
     let ends_ms = |node: &&Node| node.first_to_expire(CertificateKind::Renewable).map(|first| first.ends_ms);
     let node = state.control_planes(&cluster.id).filter(may_begin).min_by_key(ends_ms)?.id.clone();

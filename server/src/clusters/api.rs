@@ -1,5 +1,6 @@
 //! RPCs that create, apply, list and delete clusters, remove etcd members and list locks.
 
+pub(crate) mod apply;
 pub(crate) mod import;
 
 use muster_kubeadm::endpoint::Endpoint;
@@ -15,9 +16,9 @@ use muster_state::{
 use tonic::{Request, Response};
 use zeroize::Zeroizing;
 
-use super::{apply, create, wire::etcd};
+use self::apply::{Applied, ApplyClusterParams};
+use super::{create, wire::etcd};
 use super::{
-    apply::{Applied, ApplyClusterParams},
     create::PkiSource,
     manifests::{self, ValidatedManifests},
 };
@@ -31,7 +32,7 @@ use crate::{
     api::status::{operation_status, propose_status},
     context::{OperationError, Server},
     jobs::wire::lock,
-    kubernetes,
+    kubernetes, maintenance,
     store::ProposeError,
 };
 
@@ -39,6 +40,7 @@ pub(crate) async fn create(server: &Server, mut request: Request<CreateClusterRe
     let files = take_contents(request.get_mut().manifests.as_mut());
     let (request, body) = read_mutation(server, request)?;
     let spec = super::wire::parse_spec(body.spec).map_err(operation_status)?;
+    maintenance::generations::check_new(&spec, &Default::default()).map_err(operation_status)?;
     let manifests = validate_manifests(files).await.map_err(operation_status)?;
     let id = create::run(server, request.clone(), spec, NodeTokens::default(), PkiSource::Generated);
     let id = id.await.map_err(operation_status)?;
@@ -70,6 +72,8 @@ pub(crate) async fn apply(
     mut request: Request<ApplyClusterRequest>,
 ) -> RpcResult<ApplyClusterResponse> {
     let files = take_contents(request.get_mut().manifests.as_mut());
+    let mut managed = ManifestFiles { files: std::mem::take(&mut request.get_mut().files) };
+    let managed = take_contents(Some(&mut managed)).into_iter().flatten().collect();
     let (request, mut body) = read_mutation(server, request)?;
     let tokens = token::parse_node_tokens(&mut body).map_err(operation_status)?;
     let nodes: Vec<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
@@ -77,13 +81,25 @@ pub(crate) async fn apply(
     let wire_spec = (&spec).into();
     let endpoint_confirmed = confirm_endpoint_change(server, &spec).await.map_err(operation_status)?;
     let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
-    let params = ApplyClusterParams { spec, tokens, dry_run, force, endpoint_confirmed, already_applied };
+    let releases = maintenance::api::parse_releases(body.releases).map_err(operation_status)?;
+    let options = maintenance::api::parse_options(body.options).map_err(operation_status)?;
+    let params = ApplyClusterParams {
+        spec,
+        tokens,
+        dry_run,
+        force,
+        endpoint_confirmed,
+        already_applied,
+        files: managed,
+        releases,
+        options,
+    };
     let manifests = validate_manifests(files).await.map_err(operation_status)?;
-    let mut applied = apply::run(server, request.clone(), params).await.map_err(operation_status)?;
+    let mut applied = Box::pin(apply::run(server, request.clone(), params)).await.map_err(operation_status)?;
     if let Some(manifests) = manifests {
-        manifests.apply(server, request, &mut applied, body.dry_run).await.map_err(operation_status)?;
+        apply::manifests(server, request, manifests, &mut applied, body.dry_run).await.map_err(operation_status)?;
     }
-    let Applied { cluster, outcome, changes, notes } = applied;
+    let Applied { cluster, outcome, changes, notes, plan } = applied;
     let now_ms = server.store.now_ms();
     let live = cluster.as_ref().filter(|_| !nodes.is_empty());
     let live = live.map(|id| server.store.read(|state| state.live_node_tokens(id, now_ms))).unwrap_or_default();
@@ -98,6 +114,7 @@ pub(crate) async fn apply(
         changes,
         notes,
         live_tokens,
+        plan,
     }))
 }
 
@@ -115,7 +132,7 @@ async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<
     let was = &cluster.spec.kubernetes.endpoint;
     confirmed.map(|()| true).map_err(|why| {
         let problem = format!(
-            "is {was}; it can become {endpoint} once the cluster itself uses that endpoint \
+            "cannot change from {was} to {endpoint} until the running cluster uses the new endpoint \
              (docs/clusters/change-configuration.md): {why}"
         );
         OperationError::invalid("spec.kubernetes.endpoint", problem)

@@ -1,9 +1,9 @@
 //! Imports an existing cluster from its PKI, a kubeconfig, or both. The cluster's own configuration
 //! is authoritative: a spec that contradicts it is rejected.
 
-use muster_cluster::claim::word;
+use muster_cluster::{KubeadmFields, claim::word};
 use muster_kubeadm::{
-    import_compatibility::{self, CompatibilityReport, Survey},
+    import_compatibility::{CompatibilityReport, Survey},
     pin::pins_of_pem,
     version::KubernetesVersion,
 };
@@ -22,7 +22,8 @@ use crate::{
 
 /// A request to import an existing cluster.
 pub struct Import {
-    /// The cluster spec that the user supplied. Default pools are added if it has none.
+    /// The cluster spec that the user supplied. If it has no pools, default pools are added that
+    /// list the cluster's Nodes.
     pub spec: ClusterSpec,
     /// The cluster's PKI files. May be empty.
     pub files: PkiFiles,
@@ -34,8 +35,16 @@ pub struct Import {
 
 /// A hint that tells the user how to allow control-plane nodes to join an imported cluster that
 /// accepts only workers.
-const REIMPORT_HINT: &str = "to add control planes after fixing that, delete the cluster in Muster and import it again, ideally before \
-     machines join";
+const REIMPORT_HINT: &str = "existing control planes can still be adopted. To add new ones, \
+     fix the reported problem, then delete the cluster in Muster and import it again, ideally before machines join";
+/// The message shown to the user when a cluster is imported without a kubeconfig.
+const WITHOUT_KUBECONFIG: &str = "without --kubeconfig, the cluster's settings and Nodes were not imported, \
+     and Muster needs ca.key to reach the API. To import them, delete the cluster in Muster and import it \
+     with --kubeconfig too";
+/// The message shown to the user when a cluster is imported without its private keys.
+const WITHOUT_PKI: &str = "without the keys from --pki, Muster can neither remove etcd members nor issue kubeconfigs, \
+     and restoring a snapshot needs your own copy of /etc/kubernetes/pki. Adopted control planes still get etcd \
+     snapshots, certificate renewals and upgrades";
 
 /// Creates the record of an imported cluster. Returns its ID and messages for the user about the
 /// cluster's current state. The messages are not stored.
@@ -49,6 +58,10 @@ pub async fn run(
     import: Import,
 ) -> Result<(ClusterId, Vec<String>), OperationError> {
     let Import { mut spec, mut files, kubeconfig, found } = import;
+    let has_default_pools = spec.pools.is_empty();
+    if has_default_pools {
+        spec.pools = pools();
+    }
     let mut verdict = CompatibilityReport::default();
     if let Some(kubeconfig) = &kubeconfig {
         kubeconfig.check_dates(server.store.clock_ms()).map_err(|err| OperationError::invalid("kubeconfig", err))?;
@@ -56,15 +69,21 @@ pub async fn run(
         if let Some(problem) = found.refusal() {
             return Err(OperationError::invalid("kubeconfig", problem));
         }
-        merge_cluster_config(&mut spec, kubeconfig, &found)?;
+        let left_out = merge_cluster_config(&mut spec, kubeconfig, &found)?;
         verdict = assess_control_plane_support(&files, &found, &spec);
+        verdict.notes.extend(left_out);
+        if has_default_pools {
+            verdict.notes.extend(found.list_nodes(&mut spec));
+        }
         verdict.notes.extend(found.published_ca_mismatch(&kubeconfig.ca));
         ca(&mut files, kubeconfig)?;
+    } else {
+        verdict.notes.push(WITHOUT_KUBECONFIG.to_owned());
+    }
+    if !files.0.contains_key(file::SA_KEY) {
+        verdict.notes.push(WITHOUT_PKI.to_owned());
     }
     let CompatibilityReport { workers_only, mut notes } = verdict;
-    if spec.pools.is_empty() {
-        spec.pools = pools(workers_only.is_empty());
-    }
     let name = spec.name.clone();
     notes.extend(server.store.read(|state| shared_ca_note(state, &name, &files)));
     let brought = ImportedCluster { files, kubeconfig, workers_only: workers_only.join("; ") };
@@ -72,9 +91,15 @@ pub async fn run(
     Ok((id, notes))
 }
 
-/// Fills in the empty fields of `spec` from the running cluster's configuration. Fails if a field
-/// that is set differs from that configuration.
-fn merge_cluster_config(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Result<(), OperationError> {
+/// Fills in the empty fields of `spec` from the running cluster's configuration, and returns a note
+/// for each setting that a cluster file cannot hold. Fails if a field that is set differs from that
+/// configuration.
+fn merge_cluster_config(
+    spec: &mut ClusterSpec,
+    kubeconfig: &Kubeconfig,
+    found: &Survey,
+) -> Result<Vec<String>, OperationError> {
+    let mut left_out = Vec::new();
     let differs = |field: &str, own: &str, theirs: &str| {
         OperationError::invalid(field, format!("is {own:?} here, but {theirs:?} in the cluster: omit it"))
     };
@@ -96,7 +121,10 @@ fn merge_cluster_config(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: 
             }
             theirs.clone_into(own);
         }
-        import_compatibility::merge_imported_fields(&mut spec.kubeadm, &found.fields(), &spec.kubernetes.version);
+        if spec.kubeadm != KubeadmFields::default() {
+            return Err(OperationError::invalid("spec.kubeadm", "is read from the cluster: omit it"));
+        }
+        left_out = found.copy_settings(spec);
     }
     let own = &mut spec.kubernetes;
     if own.endpoint.is_empty() {
@@ -112,7 +140,7 @@ fn merge_cluster_config(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: 
         );
         return Err(OperationError::invalid(VERSION, problem));
     }
-    Ok(())
+    Ok(left_out)
 }
 
 /// Checks whether a value in the spec (`own`) equals the cluster's value (`theirs`). If both are
@@ -130,11 +158,11 @@ fn assess_control_plane_support(files: &PkiFiles, found: &Survey, spec: &Cluster
     let mut needed = vec![file::FRONT_PROXY_CA_CRT];
     needed.extend((!spec.has_external_etcd()).then_some(file::ETCD_CA_CRT));
     if !has_keys {
-        verdict.workers_only.push("its PKI keys, which a control plane needs, were not imported".into());
+        verdict.workers_only.push("the cluster's PKI keys, which a control plane needs, were not imported".into());
         return verdict;
     }
     if let Some(name) = needed.into_iter().find(|name| !files.0.contains_key(*name)) {
-        verdict.workers_only.push(format!("its PKI was imported without {name}, which a control plane needs"));
+        verdict.workers_only.push(format!("the PKI was imported without {name}, which a control plane needs"));
     }
     verdict.workers_only.extend(found.pki_mismatch(&files.0));
     if !verdict.workers_only.is_empty() {
@@ -168,18 +196,17 @@ fn ca(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationErro
     Err(OperationError::invalid("kubeconfig", problem))
 }
 
-/// Returns the default pools of an imported cluster: a worker pool and, if `control_planes` is set,
-/// a control-plane pool. Both require manual approval of each machine.
+/// Returns the default pools of an imported cluster: a control-plane pool and a worker pool. Both
+/// require manual approval of each machine.
 ///
 /// New control-plane nodes get the PKI directly from Muster, so no keys are uploaded to the
 /// cluster.
-fn pools(control_planes: bool) -> Vec<Pool> {
+fn pools() -> Vec<Pool> {
     let pool = |role: Role| Pool {
         certificates: if role == Role::ControlPlane { Certificates::Direct } else { Certificates::default() },
         ..Pool::new(role.word(), role)
     };
-    let control_planes = control_planes.then(|| pool(Role::ControlPlane));
-    control_planes.into_iter().chain([pool(Role::Worker)]).collect()
+    vec![pool(Role::ControlPlane), pool(Role::Worker)]
 }
 
 #[cfg(test)]

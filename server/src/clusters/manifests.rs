@@ -7,7 +7,6 @@ use muster_kubeadm::manifests::Objects;
 use muster_state::{ClusterId, Request, command::SetManifests, limits, record::Cluster};
 use zeroize::Zeroizing;
 
-use super::apply::{Applied, Outcome};
 use crate::context::{OperationError, Server, sealed_secret::Secret};
 use crate::store::ProposeError;
 
@@ -27,7 +26,7 @@ pub struct ValidatedManifests {
 /// Returns [`OperationError::Invalid`], naming the invalid file.
 pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<ValidatedManifests, OperationError> {
     if files.len() > limits::MANIFEST_FILES_MAX {
-        return Err(OperationError::invalid(FIELD, format!("may name {} files at most", limits::MANIFEST_FILES_MAX)));
+        return Err(OperationError::invalid(FIELD, format!("must list at most {} files", limits::MANIFEST_FILES_MAX)));
     }
     let read = move || {
         let names: Vec<String> = files.iter().map(|(name, _)| claim::word(name)).collect();
@@ -42,7 +41,7 @@ pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<ValidatedM
 impl ValidatedManifests {
     /// Compares these manifests with the cluster's stored ones. Returns a one-line summary of the
     /// changes, or `None` if there are none. The summary never includes manifest content.
-    fn change(&self, server: &Server, cluster: &Cluster) -> anyhow::Result<Option<String>> {
+    pub(crate) fn change(&self, server: &Server, cluster: &Cluster) -> anyhow::Result<Option<String>> {
         let list = |files: &[String]| if files.is_empty() { "(none)".to_owned() } else { files.join(", ") };
         let before = cluster.manifests().map_or(&[][..], |manifests| &manifests.files);
         if before != self.files.as_slice() {
@@ -75,33 +74,9 @@ impl ValidatedManifests {
         Ok(Some(change))
     }
 
-    /// Stores the manifests, except in a dry run, and adds a summary of the change to `applied`.
-    /// Call this after applying the cluster spec.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`ValidatedManifests::store`].
-    pub async fn apply(
-        self,
-        server: &Server,
-        request: Request,
-        applied: &mut Applied,
-        dry_run: bool,
-    ) -> Result<(), OperationError> {
-        let Some(id) = &applied.cluster else { return Ok(()) };
-        let is_empty = self.files.is_empty();
-        let change = if dry_run {
-            let cluster = server.store.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
-            self.change(server, &cluster)?
-        } else {
-            self.store(server, request, id).await?
-        };
-        if let Some(change) = change.filter(|_| applied.outcome != Outcome::Created) {
-            applied.outcome = Outcome::Configured;
-            applied.changes.push(change);
-            let note = "the objects of its manifests stay in the cluster; `kubectl delete -f FILE` removes them";
-            applied.notes.extend(is_empty.then(|| note.to_owned()));
-        }
-        Ok(())
+    /// Checks whether there are no manifest files.
+    pub fn is_empty(&self) -> bool {
+        self.files.is_empty()
     }
 }
 

@@ -1,5 +1,6 @@
 //! Validates a cluster's spec and derives warnings for users.
 
+use muster_cluster::claim::word;
 use muster_kubeadm::{
     cluster_spec::faults,
     config::{certificate_lifetime, external_etcd_files},
@@ -32,8 +33,10 @@ pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
     Ok(())
 }
 
-/// Checks that the fields of a spec do not conflict with each other. For an initialised cluster,
-/// `running` is the stored spec, and conflicts that it already has are ignored.
+/// Checks that the fields of a spec do not conflict with each other.
+///
+/// For an initialised cluster, pass its stored spec as `running`. Conflicts that already exist in
+/// the stored spec are ignored.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] with all conflicts in one message.
@@ -80,8 +83,10 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
         lifetime.is_some_and(|lifetime| u128::from(now_ms) + lifetime.as_millis() > u128::from(not_after_ms))
     };
     if ca.is_some_and(|ca| outlives(ca.not_after_ms)) {
-        warnings
-            .push("certificates valid for certificateValidityPeriod would outlive their CA, and expire with it".into());
+        warnings.push(
+            "certificateValidityPeriod exceeds the CA's remaining lifetime: certificates will expire with the CA"
+                .into(),
+        );
     }
     let missing = external_etcd_files(&cluster.spec.kubeadm);
     if let Some(files) = missing.filter(|_| !cluster.keys.contains_key(file::ETCD_CLIENT_KEY)) {
@@ -91,7 +96,7 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
         .is_ok_and(|it| !controller_rbac::supports_admission_policies(&it))
     {
         warnings.push(
-            "before Kubernetes 1.30 no admission policy confines Muster's writes to Secrets in kube-system".into(),
+            "restricting Muster's writes to Secrets in kube-system by admission policy requires Kubernetes 1.30".into(),
         );
     }
     for pool in cluster.spec.pools.iter().filter(|pool| pool.discovery == Discovery::TokenUnsafe) {
@@ -122,6 +127,18 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
         warnings.push(warning.to_string());
     }
     warnings
+}
+
+/// Returns a warning if a Node that Muster cannot upgrade runs an older kubelet than the API
+/// servers.
+pub fn unmanaged_kubelet_warning(cluster: &Cluster) -> Option<String> {
+    let (name, version) = cluster.health.outdated_unmanaged_node.as_ref()?;
+    Some(format!(
+        "Nodes that Muster does not manage run older kubelets than the API servers, such as {} on {}: adopt them \
+         with `muster node adopt` and upgrade again, or upgrade them by hand",
+        word(version),
+        word(name)
+    ))
 }
 
 /// Pairs of CA files that should contain different CAs, each with a description of the risk if they

@@ -31,8 +31,8 @@ pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError>
             "send the file contents in the request's `manifests` field instead",
         ));
     }
-    // These must be mappings: an imported cluster's own configuration is merged into them before
-    // the spec is checked.
+    // These must be mappings: an imported cluster's stored settings are merged into them before the
+    // spec is checked.
     for (field, value) in [("", &spec.kubeadm.cluster), (".featureGates", &spec.kubeadm.cluster["featureGates"])] {
         if !value.is_null() && !value.is_object() {
             return Err(OperationError::invalid(
@@ -81,6 +81,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         workers_desired: desired_count(&cluster.spec, Role::Worker),
         warnings: warnings
             .chain(cluster_version::spec_lag_warning(cluster))
+            .chain(spec::unmanaged_kubelet_warning(cluster))
             .chain(maintenance::wire::skipped(state, cluster))
             .collect(),
         cluster_info: match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
@@ -92,9 +93,11 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         credentials: cluster.credentials.as_ref().map(credentials),
         needs_muster_for_renewals: cluster.needs_muster_for_renewals(),
         renewals_restored: false,
+        spec_with_local_changes: None,
         workers_only: cluster.workers_only.clone(),
         manifests: manifests(cluster),
         issues_certificates: cluster.issues_certificates(),
+        configuration: cluster.initialised.then(|| maintenance::wire::configuration(state, cluster)),
         maintenance: maintenance::wire::of_cluster(state, cluster, now_ms),
         control_plane_certificates: certificate_renewal::wire::render(state, cluster, now_ms),
         snapshots: etcd_backup::wire::render_all(state, cluster),
@@ -112,7 +115,7 @@ fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
             (ManifestsState::Waiting, "the cluster has no control plane yet".to_owned())
         }
         ManifestsOutcome::Waiting => {
-            (ManifestsState::Waiting, "the leader applies them once it is connected".to_owned())
+            (ManifestsState::Waiting, "waiting for Muster to connect to the cluster's API".to_owned())
         }
     };
     let (files, objects, since) = (manifests.files.clone(), manifests.objects, timestamp(manifests.since_ms));

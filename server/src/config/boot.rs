@@ -86,13 +86,13 @@ impl BootProfile {
     fn check_args(&self) -> Result<(), (&'static str, String)> {
         let mut arguments = self.args.split_whitespace();
         let why = if self.args.len() > ARGS_MAX {
-            format!("is longer than {ARGS_MAX} bytes: the kernel would cut Muster's own arguments off")
+            format!("is longer than {ARGS_MAX} bytes: the kernel would drop the arguments that Muster appends")
         } else if !self.args.bytes().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace()) {
             "must be ASCII".to_owned()
         } else if self.args.contains("muster.token=") {
             "must not hold a token: anyone who can reach the port can read the script".to_owned()
         } else if arguments.any(|argument| ["||", "&&", ";"].contains(&argument) || argument.starts_with('#')) {
-            "has one of || && ; # as a word: Muster's own arguments, which follow, would be lost".to_owned()
+            "must not contain ||, &&, ; or a # comment: the arguments that Muster appends would be lost".to_owned()
         } else {
             return Ok(());
         };

@@ -127,8 +127,8 @@ impl Group {
         self.servers[server].process.0.lock().unwrap().first().cloned()
     }
 
-    /// Proposes entries through server `from` until `windows` windows have ended or that server
-    /// stops.
+    /// Proposes Raft entries through server `from` until it has applied `windows` hash intervals of
+    /// 256 entries each, or has stopped.
     async fn write(&self, from: usize, windows: u64) {
         let store = &self.servers[from].store;
         let until = store.status().applied_index.unwrap_or(0) + windows * 256;
@@ -174,8 +174,10 @@ async fn consistent_replicas_keep_running() {
     group.end().await;
 }
 
-/// Corrupts one replica and asserts that only that server stops. Server 1's record is sampled only
-/// once in 64 windows, so the test updates it to get it hashed.
+/// Corrupts one replica and asserts that only that server stops.
+///
+/// An unchanged record is hashed only once in 64 comparisons, so the test updates server 1's record
+/// to include it in the next hash.
 async fn assert_diverged_server_stops(wrong_leads: bool) {
     let group = mk_group(3).await;
     let leader = until(|| {

@@ -165,7 +165,7 @@ mod tests {
         state.fleet.unwrap()
     }
 
-    /// Seals every data key to server 2's sealing key, as the first server would.
+    /// Encrypts every data key with server 2's public key, as happens when it is promoted to voter.
     fn share_all_keys(fleet: &mut Fleet, from: &Keys, to: &OwnKeys) {
         for epoch in from.sealer.epochs() {
             let context = WrapContext { fleet: fleet.id.as_str(), server: "2" };

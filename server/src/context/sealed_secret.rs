@@ -24,6 +24,9 @@ pub enum Secret<'a> {
     BootstrapToken(&'a ClusterId, &'a TokenId),
     /// The manifests of a cluster.
     Manifests(&'a ClusterId),
+    /// The files that Muster manages on a cluster's nodes. The secret's revision is the number of
+    /// the configuration generation that contains them.
+    ManagedFiles(&'a ClusterId),
     /// The private key that decrypts an etcd snapshot, identified by cluster and key ID.
     SnapshotKey(&'a ClusterId, &'a str),
 }
@@ -37,6 +40,7 @@ impl<'a> From<&'a SecretName> for Secret<'a> {
             SecretName::Credentials(cluster) => Self::Credentials(cluster),
             SecretName::BootstrapToken(cluster, token) => Self::BootstrapToken(cluster, token),
             SecretName::Manifests(cluster) => Self::Manifests(cluster),
+            SecretName::ManagedFiles(cluster, _) => Self::ManagedFiles(cluster),
             SecretName::SnapshotKey(cluster, id) => Self::SnapshotKey(cluster, id),
         }
     }
@@ -51,6 +55,7 @@ impl Secret<'_> {
             Self::Credentials(cluster) => (cluster.as_str(), "credentials", "kubeconfig"),
             Self::BootstrapToken(cluster, token) => (cluster.as_str(), "bootstrap-token", token.as_str()),
             Self::Manifests(cluster) => (cluster.as_str(), "manifests", "manifests"),
+            Self::ManagedFiles(cluster) => (cluster.as_str(), "managed-files", "files"),
             Self::SnapshotKey(cluster, id) => (cluster.as_str(), "snapshot-key", id),
         };
         SecretContext { cluster, kind, object, revision }

@@ -74,7 +74,7 @@ struct Planning {
     found_work: bool,
 }
 
-/// Returns the minimum pause before the next plan.
+/// Returns the minimum pause before the next planning pass.
 fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) -> Duration {
     let for_nodes = PAUSE_PER_NODE.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX));
     let pause = if found_work { for_nodes / 2 } else { (2 * before).min(IDLE_PAUSE_MAX + for_nodes) };

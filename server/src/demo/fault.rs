@@ -49,8 +49,8 @@ pub(super) async fn inject(
     Ok(format!("the leader was {done} after {at:.1} s"))
 }
 
-/// Returns the fleet status in the watch item `item` if it shows a leader in a Raft term later than
-/// `term`.
+/// Returns the fleet status from a watch update, if it shows that a leader was elected after Raft
+/// term `term`.
 fn status_with_leader_after(term: u64, item: Item) -> Option<Status> {
     match item {
         Item::Status(status) if status.leader_id != 0 && status.raft_term > term => Some(status),

@@ -162,7 +162,7 @@ impl Machines {
         let why: &dyn Display = &tokio::select! {
             outcome = work => return outcome,
             Some(joined) = self.running.join_next() => match joined {
-                Ok(Ok(())) => "no stop was requested".to_owned(),
+                Ok(Ok(())) => "it stopped unexpectedly".to_owned(),
                 Ok(Err(error)) => format!("{error:#}"),
                 Err(error) => error.to_string(),
             },

@@ -10,8 +10,8 @@ use muster_cli::{
 };
 use muster_cluster::{ClusterSpec, Role};
 use muster_proto::admin::v1::{
-    ClusterMaintenance, Kind, ListNodesRequest, Node, NodeRequest, UpgradeClusterRequest, UpgradeRelease, WatchRequest,
-    node_maintenance::Step, put::Item,
+    ClusterMaintenance, Kind, ListNodesRequest, Node, NodeRequest, RolloutOptions, UpgradeClusterRequest,
+    UpgradeRelease, WatchRequest, node_maintenance::Step, put::Item,
 };
 use tokio::time::{sleep, timeout};
 
@@ -50,7 +50,7 @@ impl Upgrade<'_> {
         let workers = self.spec.pools.iter().find(|pool| pool.role == Role::Worker);
         // Use the last worker, because its name is not a prefix of any other name.
         let mut failing = workers.map(|pool| format!("{}-{}", pool.name, pool.count));
-        failing.iter().try_for_each(|name| machines.set_faults(name, "Fails=upgrade-kubelet"))?;
+        failing.iter().try_for_each(|name| machines.set_faults(name, "Fails=update-kubelet"))?;
         let blocks = format!("Blocks={BLOCKED}");
         machines.set_faults(CONTROL_PLANES, &blocks)?;
         machines.supervise(Box::pin(self.wait_for_fault_report(&blocks))).await?;
@@ -60,7 +60,7 @@ impl Upgrade<'_> {
         let (mut watch, mut is_blocked) = (Watch::new(&[Kind::Cluster], request), true);
         loop {
             let now = machines.supervise(Box::pin(self.next(&mut watch))).await?;
-            let Some(upgrade) = &now.upgrade else { continue };
+            let Some(upgrade) = &now.rollout else { continue };
             if upgrade.ended.is_some() {
                 break;
             }
@@ -120,7 +120,7 @@ impl Upgrade<'_> {
             request_id: request_id(),
             cluster: self.spec.name.clone(),
             releases: vec![UpgradeRelease { version: TARGET_VERSION.into(), ..UpgradeRelease::default() }],
-            ..UpgradeClusterRequest::default()
+            options: Some(RolloutOptions { allow_unknown_version: true, ..RolloutOptions::default() }),
         };
         let mut responses = self.session.call(async |mut client| client.plan_upgrade(request.clone()).await).await?;
         let plan = responses.message().await?.context("the server returned no upgrade plan")?;

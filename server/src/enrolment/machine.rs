@@ -95,8 +95,9 @@ async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -
     proof::check_known(server, is_for_log, Refusal::TokenUnknown).await
 }
 
-/// Detects and records a rollback of the replicated state. The evidence is a `certificate`, even an
-/// expired one, that this fleet issued but no longer has a record of.
+/// Detects and records that the replicated state was rolled back to an older copy. A rollback is
+/// detected when a machine presents a `certificate`, even an expired one, that this fleet issued
+/// but has no record of.
 async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
     let leaf = CertificateDer::from(certificate);
     let Ok(presented) = Peer::of_certificate(&leaf) else { return Ok(()) };

@@ -50,7 +50,7 @@ pub(crate) fn check_nonce(received: &[u8], nonce: &[u8; 32]) -> Result<(), SignE
     if received == nonce {
         return Ok(());
     }
-    Err(SignError::Statement("the signed statement has the wrong nonce; start again".to_owned()))
+    Err(SignError::Statement("the signed enrolment request has the wrong nonce; start again".to_owned()))
 }
 
 /// Verifies the signatures, CSR and keys in an enrolment request. Runs before the token is
@@ -63,7 +63,7 @@ pub(crate) fn verify(
 ) -> Result<ProvenIdentity, SignError> {
     let bad = |message: &str| SignError::Statement(message.to_owned());
     if fields.fleet != server.fleet.as_str() {
-        return Err(bad("the statement is for another fleet; start again"));
+        return Err(bad("the enrolment request is for another fleet; start again"));
     }
     let request =
         CertificateRequest::parse(fields.csr_der).and_then(|request| request.check_nameless().map(|()| request));

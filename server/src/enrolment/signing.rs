@@ -101,7 +101,7 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     let new_key = Digest(*request.pin().as_bytes());
     let command = RenewIdentity { node: node.clone(), key, generation, new_key, csr: csr.clone(), device_key };
     match server.store.propose(command).await? {
-        0 => Err(Refusal::Locked("two different keys tried to renew the same key generation".into()).into()),
+        0 => Err(Refusal::Locked("the node's key was renewed twice with different new keys".into()).into()),
         next => Ok((next, new_key, renewal.csr)),
     }
 }

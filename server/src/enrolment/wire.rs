@@ -40,7 +40,7 @@ pub fn parse_server(signed: &[u8]) -> Result<admit::Claims, String> {
         max_state_version,
     }) = ServerStatement::decode(signed)
     else {
-        return Err("the statement is not a valid server statement".to_owned());
+        return Err("the server's signed join request is malformed".to_owned());
     };
     let urls = ServerUrls { enrolment: enrolment_urls, nodes: node_urls, users: user_urls };
     Ok(admit::Claims {
@@ -78,7 +78,7 @@ pub fn parse_machine(signed: &[u8]) -> Result<machine::Claims, String> {
     let Ok(Statement { nonce, fleet, csr_der, sealing_public_key, facts, certificate, device_key }) =
         Statement::decode(signed)
     else {
-        return Err("the statement is not a valid enrolment statement".to_owned());
+        return Err("the machine's signed enrolment request is malformed".to_owned());
     };
     let facts = facts.unwrap_or_default().0.accepted()?;
     let (sealing_key, device_key) = (sealing_public_key, device_key.map(device_key_proof));

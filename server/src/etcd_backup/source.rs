@@ -105,7 +105,7 @@ pub(super) async fn verify_local_copy(server: &Server, snapshot: &Snapshot) -> b
 /// read.
 pub async fn read_for(server: &Server, from: u64, id: String, offset: u64) -> Result<Bytes, SignError> {
     if !server.store.read(|state| state.snapshot_keepers().contains(&from)) {
-        return Err(SignError::Request(format!("server {from} keeps no snapshots")));
+        return Err(SignError::Request(format!("server {from} is not assigned to store etcd snapshots")));
     }
     let chunk = server.snapshots.work(move |disk| disk.read(&id, offset)).await;
     chunk.map(Bytes).map_err(|error| SignError::Unavailable(error.to_string()))

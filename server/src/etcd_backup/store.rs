@@ -177,7 +177,7 @@ impl Disk {
         }
         // Check for every chunk, because other writers share this disk.
         if self.available_bytes()? < i128::from(total_bytes - offset) {
-            let why = format!("its disk has no room for {total_bytes} bytes in addition to snapshots.min_free_mib");
+            let why = format!("storing {total_bytes} bytes would leave less disk space than snapshots.min_free_mib");
             return Err(io::Error::new(io::ErrorKind::StorageFull, why));
         }
         let encrypted = it.verifier.as_mut().map(|verifier| verifier.push((offset, total_bytes), data)).transpose()?;

@@ -27,7 +27,7 @@ pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, Opera
     // The server that generates the key has seen it, so it must be a holder. If it is removed after
     // this check, the command is refused because the holders have changed.
     if !holders.contains(&server.store.status().id) {
-        let why = "this server will no longer hold data keys; another voter must start the new epoch";
+        let why = "this server is losing access to the data keys; rotate the data key on another voter";
         return Err(OperationError::FailedPrecondition(why.into()));
     }
     let epoch = present

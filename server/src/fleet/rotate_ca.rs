@@ -65,8 +65,8 @@ pub async fn finish(server: &Server, request: Request, force: bool) -> Result<()
         }
         if nodes > 0 {
             let why = format!(
-                "{nodes} machines have not switched to the new CAs ({}): those that are offline would need the new \
-                 pin; --force finishes the rotation anyway",
+                "{nodes} machines have not switched to the new CAs ({}): any that are offline would need the new \
+                 CA pin to reconnect; --force finishes the rotation anyway",
                 names.join(", ")
             );
             return Err(OperationError::FailedPrecondition(why));

@@ -15,7 +15,7 @@ const FILE: &str = "member";
 /// Maximum size of a valid marker file, in bytes.
 const BYTES_MAX: usize = 512;
 
-/// The server ID and fleet that a host belongs to.
+/// The contents of the marker file: the ID of the server that runs on this host, and its fleet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Marker {
     /// The server's ID within the fleet.

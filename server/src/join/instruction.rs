@@ -66,7 +66,7 @@ impl InstructionJob {
     /// Checks whether the job is runnable and needs a payload (files, objects or secrets) sent with
     /// it.
     pub fn needs_payload(&self) -> bool {
-        super::payload::is_needed(self.kind) && self.open && !self.done
+        super::payload::is_needed(self.kind, &self.input) && self.open && !self.done
     }
 }
 

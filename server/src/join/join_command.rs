@@ -195,6 +195,8 @@ fn check(cluster: &Cluster, role: Role, params: &JoinCommandParams) -> Result<()
             "Muster does not have the keys of cluster {name}, so kubeadm-certs can't be uploaded; import its whole \
              PKI"
         )
+    } else if role == Role::ControlPlane && !cluster.workers_only.is_empty() {
+        format!("no control plane can join cluster {name}: {}", cluster.workers_only)
     } else {
         return Ok(());
     };

@@ -3,6 +3,7 @@
 //! Payloads contain secrets. The server records in the Raft log that a node will receive a payload
 //! before building it, and encrypts it with that node's key.
 
+mod configuration;
 mod init;
 mod join;
 mod node_inputs;
@@ -13,7 +14,7 @@ use anyhow::{Context as _, anyhow};
 use muster_kubeadm::{certificate_key::CertificateKey, endpoint::Endpoint, token, version::KubernetesVersion};
 use muster_state::{
     ClusterId, JobId, NodeId, TokenId,
-    record::{BootstrapToken, Cluster, Job, JobKind, Node, Placement},
+    record::{BootstrapToken, Cluster, Job, JobInput, JobKind, Node, Placement, Pool},
 };
 use zeroize::Zeroizing;
 
@@ -65,27 +66,45 @@ struct Records {
     job: Job,
 }
 
-/// Checks whether jobs of this kind have a payload.
-pub(super) fn is_needed(kind: JobKind) -> bool {
-    kind.is_join_call() || kind == JobKind::Adopt
+/// Checks whether a job with this kind and input has a payload.
+pub(super) fn is_needed(kind: JobKind, input: &JobInput) -> bool {
+    kind.is_join_call() || kind == JobKind::Adopt || configuration::target(input).is_some()
 }
 
 /// Builds the payload for one job of a node.
 pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Payload> {
     let records = records(server, node, job)?;
-    match records.job.kind {
+    if let Some(target) = configuration::target(&records.job.input) {
+        return configuration::render(server, &records, &target);
+    }
+    let mut payload = match records.job.kind {
         JobKind::Init => init::render(server, &records),
         JobKind::Adopt => Ok(restore::adopt(&records.cluster)),
         kind if kind.is_join_call() => join::render(server, &records, kind),
-        _ => Ok(Payload::default()),
+        _ => return Ok(Payload::default()),
+    }?;
+    // Later steps of a join must not mix in a generation that was published since the first one.
+    if records.job.kind.begins_join() || records.job.kind == JobKind::Adopt {
+        payload.files.extend(configuration::initial_files(server, &records)?);
     }
+    Ok(payload)
+}
+
+/// Replaces the `init` and `join` settings in the cluster's spec with the last ones that were
+/// completely rolled out. The spec may hold a newer change that has not been proven to work.
+fn use_published_settings(cluster: &mut Cluster, pool: &str) {
+    let Some(pool) = cluster.spec.pool(pool).cloned() else { return };
+    let (settings, fields) = (&cluster.configuration.published.settings, &mut cluster.spec.kubeadm);
+    settings.local(&pool, true).write_to(&mut fields.init);
+    settings.local(&pool, false).write_to(&mut fields.join);
 }
 
 fn records(server: &Server, id: &NodeId, job: &JobId) -> anyhow::Result<Records> {
     server.store.read(|state| {
         let node = state.node(id)?.clone();
         let placement = node.placement().cloned().ok_or_else(|| anyhow!("node {id} has not been admitted"))?;
-        let cluster = state.cluster(&placement.cluster)?.clone();
+        let mut cluster = state.cluster(&placement.cluster)?.clone();
+        use_published_settings(&mut cluster, &placement.pool);
         let job = node.job(job).cloned().ok_or_else(|| anyhow!("node {id} has no job {job}"))?;
         let wanted = node.bootstrap_token.iter().chain(&cluster.first_token);
         let tokens = wanted.filter_map(|id| state.bootstrap_tokens.get(id)).cloned().collect();
@@ -94,6 +113,11 @@ fn records(server: &Server, id: &NodeId, job: &JobId) -> anyhow::Result<Records>
 }
 
 impl Records {
+    fn pool(&self) -> anyhow::Result<&Pool> {
+        let name = &self.placement.pool;
+        self.cluster.spec.pool(name).ok_or_else(|| anyhow!("pool {name} no longer exists"))
+    }
+
     fn version(&self) -> anyhow::Result<KubernetesVersion> {
         Ok(KubernetesVersion::parse(&self.cluster.spec.kubernetes.version)?)
     }

@@ -81,7 +81,8 @@ fn subnet_overlap_problem(cluster: &Cluster, node: &Node) -> Option<String> {
 }
 
 /// Returns a message if another machine also has `address`, which `node` would use for etcd and its
-/// API server. This is typical of virtual machines with a NAT adapter.
+/// API server. This is typical of virtual machines with a NAT adapter. The conflict is reported
+/// only if each of the two machines also has an address of its own.
 ///
 /// Nothing is reported unless each of the two machines also has an address that the other lacks.
 fn duplicate_address_problem<'a>(

@@ -3,9 +3,12 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 
-use muster_cluster::{Discovery, KubeadmFields, Requirements, Role, requirements::Stage};
-use muster_kubeadm::{config::flag, host_files, subnets, version::KubernetesVersion};
+use muster_cluster::configuration::Settings;
+use muster_cluster::{ClusterSpec, Discovery, KubeadmFields, Pool, Requirements, Role, requirements::Stage};
+use muster_kubeadm::{cluster_spec::kubelet_fields, config::flag, host_files, subnets, version::KubernetesVersion};
+use muster_secrets::pki::file::CA_CRT;
 use muster_state::State;
 use muster_state::record::{Cluster, Node, Origin, Placement};
 use serde_json::Value;
@@ -55,15 +58,17 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
     let pool = spec.pool(&placement.pool);
     let settings = NodeSettings { spec, pool, name: &placement.name, machine: Some(node) };
     let is_control_plane = placement.role == Role::ControlPlane;
-    let own = if is_control_plane && !cluster.initialised { &fields.init } else { &fields.join };
+    let runs_init = is_control_plane && !cluster.initialised;
+    let kubelet = pool.map_or_else(|| fields.kubelet.clone(), |pool| kubelet_fields(spec, pool));
+    let own = if runs_init { &fields.init } else { &fields.join };
     let registration = &own["nodeRegistration"];
     let kubelet_flag = |name| flag(&registration["kubeletExtraArgs"], name);
-    // An imported cluster may have settings that the cluster file lacks, and patches can override
-    // any setting.
+    // A cluster that was imported without a kubeconfig may have settings that the cluster file
+    // lacks, and patches can override any setting.
     let is_unpatched = own["patches"]["directory"].is_null();
-    let is_all_known = cluster.origin == Origin::Created && is_unpatched;
+    let is_all_known = (cluster.origin == Origin::Created || cluster.credentials.is_some()) && is_unpatched;
     let kubelet_is = |field: &str, value: Value, is_usual: bool| {
-        is_unpatched && fields.kubelet[field] == value || is_all_known && is_usual && fields.kubelet[field].is_null()
+        is_unpatched && kubelet[field] == value || is_all_known && is_usual && kubelet[field].is_null()
     };
     let flags = settings
         .node_inputs()
@@ -88,6 +93,7 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
         // On workers, kubeadm checks IP forwarding only for token discovery with an IP endpoint.
         forwarding_is_optional: !(is_control_plane || by_token && spec.endpoint_host().parse::<IpAddr>().is_ok()),
         paths: text(&own["patches"]["directory"]).into_iter().collect(),
+        ca_pins: ca_pins(cluster),
         ..Requirements::default()
     };
     if registration["imagePullPolicy"] != "Never" {
@@ -95,8 +101,7 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
             text(&fields.cluster["imageRepository"]).unwrap_or_else(|| IMAGE_REPOSITORY.to_owned());
     }
     if is_unpatched {
-        required.resolv_conf =
-            kubelet_flag("resolv-conf").or_else(|| text(&fields.kubelet["resolvConf"])).unwrap_or_default();
+        required.resolv_conf = kubelet_flag("resolv-conf").or_else(|| text(&kubelet["resolvConf"])).unwrap_or_default();
         required.paths.push(required.resolv_conf.clone());
         required.paths.extend(
             ["image-credential-provider-config", "image-credential-provider-bin-dir"]
@@ -105,23 +110,43 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
         );
     }
     if is_control_plane {
-        let api = settings.local_api();
-        required.api_address = api.advertise_address.map(|address| address.to_string()).unwrap_or_default();
-        required.api_port = api.bind_port;
-        if !fields.has_external_etcd() {
-            required.etcd_dir =
-                text(&fields.cluster["etcd"]["local"]["dataDir"]).unwrap_or_else(|| ETCD_DIR.to_owned());
-        }
-        let version = KubernetesVersion::parse(&spec.kubernetes.version);
-        if is_all_known && version.is_ok_and(|version| version.minor() <= VOLUME_PLUGINS_UNTIL) {
-            let named = flag(&fields.cluster["controllerManager"]["extraArgs"], "flex-volume-plugin-dir");
-            required.volume_plugin_dir = named.unwrap_or_else(|| VOLUME_PLUGIN_DIR.to_owned());
-        }
+        add_control_plane(&mut required, &settings, is_all_known);
         required.paths.extend(control_plane_paths(fields, is_unpatched));
-        required.etcd = list(&fields.cluster["etcd"]["external"]["endpoints"]).filter_map(ca).collect();
     }
-    required.paths.retain(|path| path.starts_with('/'));
+    let delivered = pool.map(|pool| delivered_files(spec, pool, runs_init)).unwrap_or_default();
+    let is_delivered = |path: &String| delivered.iter().any(|file| Path::new(file).starts_with(path));
+    required.paths.retain(|path| path.starts_with('/') && !is_delivered(path));
     required
+}
+
+/// Adds the API server, etcd and controller manager settings of a control-plane node. `is_all_known`
+/// says whether the cluster file describes all of the node's settings.
+fn add_control_plane(required: &mut Requirements, settings: &NodeSettings<'_>, is_all_known: bool) {
+    let (spec, fields) = (settings.spec, &settings.spec.kubeadm);
+    let api = settings.local_api();
+    required.api_address = api.advertise_address.map(|address| address.to_string()).unwrap_or_default();
+    required.api_port = api.bind_port;
+    if !fields.has_external_etcd() {
+        required.etcd_dir = text(&fields.cluster["etcd"]["local"]["dataDir"]).unwrap_or_else(|| ETCD_DIR.to_owned());
+    }
+    let version = KubernetesVersion::parse(&spec.kubernetes.version);
+    if is_all_known && version.is_ok_and(|version| version.minor() <= VOLUME_PLUGINS_UNTIL) {
+        let named = flag(&fields.cluster["controllerManager"]["extraArgs"], "flex-volume-plugin-dir");
+        required.volume_plugin_dir = named.unwrap_or_else(|| VOLUME_PLUGIN_DIR.to_owned());
+    }
+    required.etcd = list(&fields.cluster["etcd"]["external"]["endpoints"]).filter_map(ca).collect();
+}
+
+/// Returns the paths of the files that Muster writes on a node in `pool` when it joins: those from
+/// `spec.files`, and the kubeadm patch with the pool's kubelet settings.
+fn delivered_files(spec: &ClusterSpec, pool: &Pool, runs_init: bool) -> Vec<String> {
+    let settings = Settings::from_spec(spec, |_| 0);
+    let managed = settings.files.iter().filter(|file| file.is_for(pool)).map(|file| file.path.clone());
+    managed.chain(settings.pool_patch(pool, runs_init).map(|(path, _)| path)).collect()
+}
+
+fn ca_pins(cluster: &Cluster) -> Vec<String> {
+    cluster.certificates.iter().filter(|ca| ca.name == CA_CRT).flat_map(|ca| ca.pins.clone()).collect()
 }
 
 fn stage(cluster: &Cluster, placement: &Placement) -> Stage {

@@ -32,7 +32,7 @@ fn step(job: &InstructionJob) -> WireStep {
     let argument = match &job.input {
         JobInput::Step => String::new(),
         JobInput::Task(task) => match &**task {
-            Task::TakeSnapshot(id) => id.clone(),
+            Task::TakeSnapshot(argument) | Task::CheckUpdate(argument) => argument.clone(),
             Task::ReconcileMachine(settings) => serde_json::json!(settings).to_string(),
         },
         JobInput::Order(argument) | JobInput::Maintenance(argument) => argument.clone(),

@@ -116,7 +116,7 @@ impl Access {
 
 /// Checks whether a cluster is simulated. That is the case if all its joined control-plane nodes
 /// are simulated and Muster has no kubeconfig for it.
-pub(super) fn is_simulated(state: &State, cluster: &Cluster) -> bool {
+pub(crate) fn is_simulated(state: &State, cluster: &Cluster) -> bool {
     let mut planes = state.control_planes(&cluster.id).filter(|node| node.has_joined()).peekable();
     cluster.credentials.is_none() && planes.peek().is_some() && planes.all(|node| node.simulated)
 }

@@ -135,7 +135,7 @@ impl Requests<'_> {
     }
 }
 
-/// Whether a CSR evaluation is a regular one, or the final one for a CSR whose approval was
+/// The kind of a CSR evaluation: a regular one, or the final one after the CSR's approval was
 /// postponed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Round {

@@ -17,14 +17,17 @@ use muster_cluster::condition::{
     ClusterCondition,
     ConditionStatus::{False, True, Unknown},
 };
+use muster_cluster::release::VersionNumbers;
 use muster_state::{
+    ClusterId, NodeName, State,
     command::RecordHealth,
     record::{ClusterHealth, Condition},
 };
 use tokio::time::sleep;
 
+pub(crate) use self::components::read_leases;
 use self::{api_servers::ApiServers, components::Components};
-use super::{cluster_change_filter, etcd::Observed, task::Shared};
+use super::{cluster_change_filter, etcd::Observed, nodes::Nodes, task::Shared};
 use crate::{maintenance::cluster_version, store::Watch};
 
 /// The minimum interval between probes, however often the cluster's record changes.
@@ -94,9 +97,16 @@ pub(super) async fn expire(shared: &Shared) {
     let store = &shared.server.store;
     let known = store.read(|state| Some(state.clusters.get(&shared.id)?.health.conditions.clone()));
     let observed = known.into_iter().flatten().filter(|(_, condition)| condition.status == True);
-    let stale = || Condition::new(Unknown, "Stale", "not probed since Muster was without a leader");
+    let stale = || {
+        Condition::new(
+            Unknown,
+            "Stale",
+            "the last probe is outdated, because Muster had no leader for a \
+        while",
+        )
+    };
     let conditions = observed.map(|(kind, _)| (kind, stale())).collect();
-    propose(shared, ClusterHealth { conditions, api_server_versions: BTreeMap::new() }).await;
+    propose(shared, ClusterHealth { conditions, ..ClusterHealth::default() }).await;
 }
 
 /// Checks whether a probe has ever found this condition to be True or False. A stale condition
@@ -143,9 +153,31 @@ async fn record(shared: &Shared, observed: Conditions, versions: Option<BTreeMap
     let admitted =
         observed.into_iter().filter(|(kind, new)| recorder.admits(*kind, new, known.conditions.get(kind), now));
     let conditions = admitted.collect();
-    propose(shared, ClusterHealth { conditions, api_server_versions: versions.unwrap_or(known.api_server_versions) })
-        .await;
+    let api_server_versions = versions.unwrap_or(known.api_server_versions);
+    let outdated_unmanaged_node = shared.nodes.lock().current().map_or(known.outdated_unmanaged_node, |nodes| {
+        shared.server.store.read(|state| find_outdated_unmanaged_node(state, &shared.id, nodes, &api_server_versions))
+    });
+    propose(shared, ClusterHealth { conditions, api_server_versions, outdated_unmanaged_node }).await;
     is_healthy
+}
+
+/// Returns the name and kubelet version of the oldest Node that has neither joined through Muster
+/// nor been adopted, if that kubelet is older than all API servers.
+fn find_outdated_unmanaged_node(
+    state: &State,
+    cluster: &ClusterId,
+    nodes: &Nodes,
+    api_server_versions: &BTreeMap<String, String>,
+) -> Option<(String, String)> {
+    let running = api_server_versions.values().filter_map(|version| VersionNumbers::of(version)).min()?;
+    let is_managed = |name: &str| {
+        NodeName::parse(name).is_ok_and(|name| state.node_named(cluster, &name).is_some_and(|node| node.has_joined()))
+    };
+    let outdated = nodes.iter().filter_map(|(name, node)| {
+        let version = VersionNumbers::of(&node.status.kubelet_version)?;
+        (version < running && !is_managed(name)).then_some((version, name, &node.status.kubelet_version))
+    });
+    outdated.min().map(|(_, name, version)| (name.clone(), version.clone()))
 }
 
 async fn propose(shared: &Shared, health: ClusterHealth) {

@@ -23,6 +23,11 @@ const READYZ_TIMEOUT: Duration = Duration::from_secs(8);
 /// The length to which API server messages are truncated.
 const MESSAGE_BYTES_MAX: usize = 300;
 
+/// The number of objects in one page of a list, which keeps a page below the response size limit.
+const PAGE_SIZE: usize = 250;
+/// The maximum number of pages in one list. Kubernetes supports 150,000 Pods in a cluster.
+const PAGES_MAX: usize = 1000;
+
 const JSON: &str = "application/json";
 /// The media type for a list that contains only object metadata.
 pub(crate) const METADATA: &str = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
@@ -135,7 +140,8 @@ impl JsonResponse {
     }
 }
 
-/// Sends a `POST`, or a `PATCH` with a merge patch. The caller must check the status code.
+/// Sends a `POST`, a `DELETE`, or a `PATCH` with a merge patch. The caller must check the status
+/// code.
 pub(crate) async fn send(client: &Client, method: Method, path: &str, body: &Value) -> Result<JsonResponse, LinkError> {
     let media_type = if method == Method::PATCH { "application/merge-patch+json" } else { JSON };
     let sent = exchange(client, (method, path), ("content-type", media_type), body.to_string().into(), REQUEST_TIMEOUT);
@@ -171,6 +177,30 @@ pub(crate) async fn list(client: &Client, path: &str) -> Result<Vec<Value>, Link
 pub(crate) async fn list_as(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, LinkError> {
     let mut list = find_as(client, path, accept).await?.unwrap_or_default();
     Ok(if let Some(Value::Array(items)) = list.get_mut("items") { std::mem::take(items) } else { Vec::new() })
+}
+
+/// Lists the objects at `path` page by page with a consistent read, and passes each one to `visit`.
+/// `path` must have a query string.
+pub(crate) async fn for_each(client: &Client, path: &str, mut visit: impl FnMut(&Value)) -> Result<(), LinkError> {
+    let mut next = String::new();
+    for _ in 0..PAGES_MAX {
+        let page = find(client, &format!("{path}&limit={PAGE_SIZE}{next}")).await?.unwrap_or_default();
+        items(&page["items"]).iter().for_each(&mut visit);
+        match text(&page["metadata"]["continue"]) {
+            "" => return Ok(()),
+            token => next = format!("&continue={}", percent_encode(token)),
+        }
+    }
+    Err(LinkError::down(LinkCondition::Failing, format!("the list at {path} has more than {PAGES_MAX} pages")))
+}
+
+/// Encodes `value` for use in a query string.
+pub(crate) fn percent_encode(value: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    value
+        .bytes()
+        .map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
+        .collect()
 }
 
 /// Lists the EndpointSlices of a Service, from the API server's cache.

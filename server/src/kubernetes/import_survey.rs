@@ -10,14 +10,17 @@ use muster_kubeadm::{
     version::KubernetesVersion,
 };
 use muster_secrets::pki::kubeconfig::Kubeconfig;
-use muster_state::record::{Cluster, LinkCondition};
+use muster_state::{
+    limits::NAMED_NODES_MAX,
+    record::{Cluster, LinkCondition, Role},
+};
 use serde_json::Value;
 
 use super::{
     access::{self, Access, Identity},
     cluster_info,
     error::LinkError,
-    http_calls::{object, with_timeout},
+    http_calls::{items, object, text, with_timeout},
     route::{Destination, Target},
     transport::Transport,
 };
@@ -26,6 +29,10 @@ use crate::context::Server;
 
 /// The path that lists a sample of Nodes, used only to detect the cluster's installer and subnets.
 const NODES: &str = "/api/v1/nodes?limit=20";
+/// The path that lists all Nodes, in pages of a few MiB.
+const NODE_PAGE: &str = "/api/v1/nodes?limit=200";
+/// The label that kubeadm puts on control plane Nodes.
+const CONTROL_PLANE_LABEL: &str = "node-role.kubernetes.io/control-plane";
 /// The path that lists control plane Nodes by kubeadm's label.
 const CONTROL_PLANES: &str = "/api/v1/nodes?limit=20&labelSelector=node-role.kubernetes.io%2Fcontrol-plane";
 /// The path that lists API server Pods by kubeadm's label.
@@ -51,7 +58,9 @@ pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
         Err(error) if error.is_forbidden() => Lookup::Hidden,
         Err(error) => return Err(failed(error)),
     };
-    Ok(Survey { configuration, ..Box::pin(inspect_components(&client, version)).await })
+    let node_roles = Box::pin(list_node_roles(&client)).await.ok();
+    let proxy = entry(&client, "kube-proxy", "config.conf").await.unwrap_or_default();
+    Ok(Survey { configuration, proxy, node_roles, ..Box::pin(inspect_components(&client, version)).await })
 }
 
 /// Returns advice on how to fix a kubeconfig with which this server failed to connect, or an empty
@@ -83,6 +92,25 @@ async fn absent(client: &Client) -> Vec<&'static str> {
     absent
 }
 
+/// Returns the name and role of each Node. Stops fetching pages once it has more Nodes than a pool
+/// in a cluster file may list.
+async fn list_node_roles(client: &Client) -> Result<Vec<(String, Role)>, LinkError> {
+    let (mut roles, mut path) = (Vec::new(), NODE_PAGE.to_owned());
+    loop {
+        let page = object(client, &path).await?;
+        roles.extend(items(&page["items"]).iter().map(|node| {
+            let is_worker = node["metadata"]["labels"][CONTROL_PLANE_LABEL].is_null();
+            (text(&node["metadata"]["name"]).to_owned(), if is_worker { Role::Worker } else { Role::ControlPlane })
+        }));
+        // The token is URL-safe base64.
+        let token = text(&page["metadata"]["continue"]);
+        if token.is_empty() || items(&page["items"]).is_empty() || roles.len() > NAMED_NODES_MAX {
+            return Ok(roles);
+        }
+        path = format!("{NODE_PAGE}&continue={token}");
+    }
+}
+
 async fn inspect_components(client: &Client, version: String) -> Survey {
     let kubelet_config = match KubernetesVersion::parse(&version).map(|version| version.minor()) {
         Ok(minor) if minor < UNVERSIONED_KUBELET_CONFIG_MINOR => format!("kubelet-config-1.{minor}"),
@@ -106,7 +134,6 @@ async fn inspect_components(client: &Client, version: String) -> Survey {
     let keys = keys["keys"].as_array().into_iter().flatten();
     Survey {
         version,
-        configuration: Lookup::Hidden,
         kubelet: match kubelet {
             Ok(text) => Lookup::Found(text),
             Err(LinkError::Absent) => Lookup::Absent,
@@ -122,6 +149,7 @@ async fn inspect_components(client: &Client, version: String) -> Survey {
         api_service: service["spec"]["clusterIP"].as_str().and_then(|address| address.parse().ok()),
         signing_keys: keys.filter_map(|key| key["kid"].as_str()).map(str::to_owned).collect(),
         front_proxy_ca: front_proxy.unwrap_or_default(),
+        ..Survey::default()
     }
 }
 

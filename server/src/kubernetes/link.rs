@@ -48,7 +48,7 @@ const REPAIR_INTERVAL: Duration = Duration::from_secs(300);
 struct Link<'a> {
     shared: &'a Shared,
     nodes: Option<NodeWatch<'a>>,
-    /// A label change that may have been applied to only some Nodes.
+    /// An unfinished change of a pool's labels or taints, which only some Nodes may have received.
     relabel: Option<Relabel>,
     /// The API server that was last used. It is tried first when reconnecting.
     destination: Option<Destination>,
@@ -113,7 +113,8 @@ fn read<T>(shared: &Shared, value: fn(&State, &Cluster) -> T) -> Option<T> {
     shared.server.store.read(|state| Some(value(state, state.clusters.get(&shared.id)?)))
 }
 
-/// Waits until `value(state, cluster)` differs from `known`.
+/// Waits until the value that `value` reads from the state and the cluster's record differs from
+/// `known`.
 async fn changed<T: PartialEq>(shared: &Shared, known: Option<T>, value: fn(&State, &Cluster) -> T) {
     let differs = |state: &State| (state.clusters.get(&shared.id).map(|it| value(state, it)) != known).then_some(());
     if shared.server.store.until(is_cluster_or_node_change, differs).await.is_err() {
@@ -153,6 +154,7 @@ impl Link<'_> {
                 Box::pin(manifests::reconcile(server, id)),
                 Box::pin(settings::run(&client, server, id)),
                 Box::pin(maintenance::kubernetes::reconcile(&client, server, id)),
+                Box::pin(maintenance::kubernetes::publish::reconcile(&client, server, id)),
                 Box::pin(heartbeat(shared, &access, &client)),
                 only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repaired))),
                 Box::pin(async {

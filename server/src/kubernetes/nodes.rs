@@ -73,7 +73,8 @@ pub(super) struct NodeWatch<'a> {
     cache: &'a Mutex<NodeCache>,
     /// The Nodes received so far while a list is in progress.
     listing: Option<Nodes>,
-    /// The pool labels that are missing from each Node and that its kubelet is not allowed to set.
+    /// The labels that Muster must add to each Node: those of its pool that the Node lacks, and
+    /// that a kubelet is not allowed to set.
     missing_labels: BTreeMap<String, BTreeMap<String, String>>,
 }
 
@@ -163,8 +164,8 @@ fn cached(node: &Node) -> (String, CachedNode) {
     (limits::clip_to(&node.name_any(), limits::CLAIM_MAX), cached)
 }
 
-/// Returns the pool labels that are missing from this Node and that its kubelet is not allowed to
-/// set.
+/// Returns the labels that Muster must add to this Node: those of its pool that the Node lacks, and
+/// that a kubelet is not allowed to set.
 fn missing_pool_labels(
     store: &StateStore,
     cluster: &ClusterId,
@@ -172,9 +173,10 @@ fn missing_pool_labels(
 ) -> Option<(String, BTreeMap<String, String>)> {
     let name = name(node)?;
     let wanted = store.read(|state| {
-        // If Muster's node has not been instructed to join yet, the Node with this name is another
+        // Until Muster's node starts to join or is adopted, the Node with this name may be another
         // machine.
-        let record = state.node_named(cluster, &name).filter(|record| !record.steps.is_empty())?;
+        let owns_node = |it: &&Record| it.has_joined() || it.steps.iter().any(|step| step.kind.is_join_call());
+        let record = state.node_named(cluster, &name).filter(owns_node)?;
         Some(state.clusters.get(cluster)?.spec.pool(&record.placement()?.pool)?.labels.clone())
     })?;
     let is_set = |key: &str, value: &str| node.labels().get(key).is_some_and(|is| is == value);

@@ -148,7 +148,11 @@ impl ConnectError {
     /// Merges the errors that have the most informative [`Evidence`] into one.
     pub(super) fn combine(errors: &[Self]) -> Self {
         let Some(evidence) = errors.iter().map(|error| error.evidence).max() else {
-            return Self::unreachable("no address is known, and no agent is connected".to_owned());
+            return Self::unreachable(
+                "cannot connect: no address is known, and no agent is connected to provide a \
+                tunnel"
+                    .to_owned(),
+            );
         };
         let best = errors.iter().filter(|error| error.evidence == evidence).map(|error| error.message.as_str());
         let distinct: BTreeSet<_> = best.collect();

@@ -34,8 +34,8 @@ const INTERVAL: Duration = Duration::from_secs(30);
 /// The delay before retrying a failed reconciliation of a cluster's settings.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 const KUBEADM_CONFIG: &str = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config";
-/// The annotation on a kubeadm role binding that Muster has restored in order to stop managing the
-/// cluster. It keeps drift correction from deleting the binding again.
+/// The annotation that Muster sets when it restores one of kubeadm's role bindings, before it stops
+/// managing a cluster. Muster does not delete a binding with this annotation again.
 const RESTORED: &str = "muster/restored";
 /// The versions of kubeadm's configuration in which an add-on cannot be disabled.
 const WITHOUT_DISABLED: [&str; 2] = ["kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v1beta3"];

@@ -143,8 +143,8 @@ impl ClusterInfoData {
     }
 }
 
-/// Reads `cluster-info`. A 403 is not an error, because the RBAC that an older Muster installed may
-/// lack this permission.
+/// Reads `cluster-info`. A 403 is not an error, because older Muster releases may not have granted
+/// themselves permission to read it.
 async fn read(client: &Client) -> Result<ClusterInfoData, LinkError> {
     let all: Api<ConfigMap> = Api::namespaced(client.clone(), CLUSTER_INFO_NAMESPACE);
     match with_timeout(CLUSTER_INFO, all.get(CLUSTER_INFO)).await {

@@ -89,7 +89,7 @@ where
                 }
                 Some(Err(Error::WatchError(status))) => kube::Error::Api(status).into(),
                 Some(Err(Error::NoResourceVersion)) | None => {
-                    LinkError::down(LinkCondition::Failing, "a response has no resourceVersion")
+                    LinkError::down(LinkCondition::Failing, "the API server's response has no resourceVersion")
                 }
             };
             self.is_watching.store(false, Ordering::Relaxed);

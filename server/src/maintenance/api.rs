@@ -4,16 +4,18 @@ use std::collections::BTreeSet;
 
 use muster_cluster::release::Release;
 use muster_proto::admin::v1::{
-    Cluster, MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, UpgradeClusterRequest, UpgradePlan,
-    UpgradeRelease, maintain_nodes_request::Action, upgrade_plan::Step,
+    Cluster, MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, RolloutOptions as WireOptions,
+    RolloutPlan, UpgradeClusterRequest, UpgradeRelease, maintain_nodes_request::Action, rollout_plan::Step,
 };
 use muster_state::{
     ClusterId, State,
-    command::{ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction, UpgradeCluster},
+    command::{ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction, StartRollout},
+    maintenance::record::RolloutOptions,
+    record::Cluster as Record,
 };
 use tonic::{Request, Response, Status};
 
-use super::upgrade_plan;
+use super::{download_check, rollout_plan};
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
@@ -27,7 +29,7 @@ use crate::{
     kubernetes,
 };
 
-pub(crate) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<UpgradePlan>> {
+pub(crate) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<RolloutPlan>> {
     server.keys().map_err(|error| operation_status(error.into()))?;
     let (upgrade_command, own) = (parse(server, read_request(request)?)?, server.clone());
     server
@@ -35,36 +37,65 @@ pub(crate) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> 
         .read(|state| state.check_version(&upgrade_command.clone().into()))
         .map_err(|it| propose_status(it.into()))?;
     Ok(stream::start(&server.stopping, move |reader| async move {
-        let inspection = Box::pin(kubernetes::check_upgrade(&own, &upgrade_command.cluster)).await;
-        match build_plan(&own, &upgrade_command) {
-            Ok(mut plan) => {
-                plan.blockers.extend(inspection.err().map(|why| format!("the cluster could not be inspected: {why}")));
+        match own.store.read(|state| state.cluster(&upgrade_command.cluster).cloned().map(Box::new)) {
+            Ok(cluster) => {
+                let plan = Box::pin(inspect_and_plan(&own, cluster, &upgrade_command)).await;
                 reader.send(render(plan, &upgrade_command)).await
             }
-            Err(status) => Err(reader.fail(status).await),
+            Err(refusal) => Err(reader.fail(propose_status(refusal.into())).await),
         }
     }))
+}
+
+/// Builds the plan for `request` after inspecting the cluster and asking its machines whether they
+/// can download the releases. `cluster` may have a spec that is not stored yet.
+pub(crate) async fn inspect_and_plan(
+    server: &Server,
+    mut cluster: Box<Record>,
+    request: &StartRollout,
+) -> rollout_plan::RolloutPlan {
+    let build = |cluster: &Record| {
+        let now_ms = server.store.now_ms();
+        server.store.read(|state| rollout_plan::plan(state, cluster, request, now_ms))
+    };
+    let first = build(&cluster);
+    if !first.disruptive {
+        return first;
+    }
+    let downloads = Box::pin(download_check::run(server, &cluster.id, &cluster.spec, &request.releases));
+    let (inspection, downloads) = tokio::join!(Box::pin(kubernetes::check_upgrade(server, &cluster.id)), downloads);
+    if let Some(record) = server.store.read(|state| Some(state.clusters.get(&cluster.id)?.maintenance.clone())) {
+        cluster.maintenance = record;
+    }
+    let mut plan = build(&cluster);
+    if let Err(why) = inspection {
+        plan.blockers.retain(|blocker| blocker != rollout_plan::NOT_INSPECTED);
+        plan.blockers.push(format!("the cluster could not be inspected: {why}"));
+    }
+    plan.blockers.extend(downloads.blockers);
+    plan.warnings.extend(downloads.warnings);
+    plan
 }
 
 pub(crate) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
     let (request, body) = read_mutation(server, request)?;
     let upgrade_command = parse(server, body)?;
     let (id, plan) = (upgrade_command.cluster.clone(), build_plan(server, &upgrade_command)?);
-    // If maintenance is already running, this request may be a retry. The state machine returns the
-    // original result for a retry and rejects any other request.
-    let runs = server.store.read(|state| state.clusters.get(&id).is_some_and(|it| it.maintenance.running().is_some()));
-    if !runs && !plan.blockers.is_empty() {
+    let runs = server.store.read(|state| state.clusters.get(&id).is_some_and(|it| upgrade_command.is_running(it)));
+    if plan.unchanged && !runs {
+        return cluster_response(server, &id);
+    } else if !plan.blockers.is_empty() {
         return Err(operation_status(OperationError::FailedPrecondition(plan.blockers.join("; "))));
     }
     server
         .store
-        .propose_for(request, UpgradeCluster { from: plan.from, ..upgrade_command })
+        .propose_for(request, StartRollout { from: plan.from, ..upgrade_command })
         .await
         .map_err(propose_status)?;
     cluster_response(server, &id)
 }
 
-/// Pauses or resumes a cluster's maintenance, or cancels its upgrade.
+/// Pauses or resumes a cluster's maintenance, or cancels its rollout.
 pub(crate) async fn control(
     server: &Server,
     request: Request<MaintenanceRequest>,
@@ -87,11 +118,13 @@ pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest
         Action::Reboot => NodeAction::Reboot,
         Action::Uncordon => NodeAction::Uncordon,
         Action::Skip => NodeAction::Skip,
+        Action::Retry => NodeAction::Retry,
         Action::Unspecified => return Err(unknown_action()),
     };
     let find = |text: &String| server.store.read(|state| resolve::node_id(state, "nodes", text));
     let nodes = body.nodes.iter().map(find).collect::<Result<BTreeSet<_>, _>>().map_err(operation_status)?;
-    let command = MaintainNodes { nodes, action, force: body.force, now: body.now };
+    let drain = super::wire::parse_drain_options(body.drain).map_err(operation_status)?;
+    let command = MaintainNodes { nodes, action, drain, now: body.now };
     server.store.propose_for(request, command).await.map_err(propose_status)?;
     Ok(Response::new(MaintainNodesResponse {}))
 }
@@ -107,40 +140,53 @@ fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
         .map_err(operation_status)
 }
 
-fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<UpgradeCluster, Status> {
-    let release = |UpgradeRelease { version, files_json }| {
-        let files = if files_json.is_empty() { Ok(Vec::new()) } else { serde_json::from_str(&files_json) };
-        files
-            .map(|files| Release { version, files })
-            .map_err(|it| operation_status(OperationError::invalid("files_json", it)))
-    };
-    Ok(UpgradeCluster {
+fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<StartRollout, Status> {
+    if body.releases.is_empty() {
+        return Err(operation_status(OperationError::invalid("releases", "must list at least one version")));
+    }
+    Ok(StartRollout {
         cluster: cluster(server, &body.cluster)?,
         from: String::new(),
-        releases: body.releases.into_iter().map(release).collect::<Result<_, _>>()?,
-        any_hour: body.now,
-        no_snapshot: body.no_snapshot,
+        releases: parse_releases(body.releases).map_err(operation_status)?,
+        options: parse_options(body.options).map_err(operation_status)?,
     })
 }
 
-fn build_plan(server: &Server, upgrade_command: &UpgradeCluster) -> Result<upgrade_plan::UpgradePlan, Status> {
+pub(crate) fn parse_releases(releases: Vec<UpgradeRelease>) -> Result<Vec<Release>, OperationError> {
+    let release = |UpgradeRelease { version, files_json }| {
+        let files = if files_json.is_empty() { Ok(Vec::new()) } else { serde_json::from_str(&files_json) };
+        files.map(|files| Release { version, files }).map_err(|it| OperationError::invalid("files_json", it))
+    };
+    releases.into_iter().map(release).collect()
+}
+
+pub(crate) fn parse_options(options: Option<WireOptions>) -> Result<RolloutOptions, OperationError> {
+    let WireOptions { now, no_snapshot, overwrite_drift, allow_unknown_version, drain } = options.unwrap_or_default();
+    let drain = super::wire::parse_drain_options(drain)?;
+    Ok(RolloutOptions { any_hour: now, no_snapshot, overwrite_drift, allow_unknown_version, drain })
+}
+
+fn build_plan(server: &Server, upgrade_command: &StartRollout) -> Result<rollout_plan::RolloutPlan, Status> {
     let now_ms = server.store.now_ms();
     let plan = |state: &State| {
-        state.cluster(&upgrade_command.cluster).map(|it| upgrade_plan::plan(state, it, upgrade_command, now_ms))
+        state.cluster(&upgrade_command.cluster).map(|it| rollout_plan::plan(state, it, upgrade_command, now_ms))
     };
     server.store.read(plan).map_err(|refusal| propose_status(refusal.into()))
 }
 
-fn render(plan: upgrade_plan::UpgradePlan, upgrade_command: &UpgradeCluster) -> UpgradePlan {
-    UpgradePlan {
+pub(crate) fn render(plan: rollout_plan::RolloutPlan, upgrade_command: &StartRollout) -> RolloutPlan {
+    RolloutPlan {
+        to: upgrade_command.releases.last().map_or(&plan.from, |release| &release.version).clone(),
         from: plan.from,
-        to: upgrade_command.releases.last().map(|release| release.version.clone()).unwrap_or_default(),
         control_planes: plan.machines.0,
         workers: plan.machines.1,
         seconds: plan.steps.iter().map(|step| step.2).sum(),
         steps: plan.steps.into_iter().map(|(version, text, seconds)| Step { version, text, seconds }).collect(),
         warnings: plan.warnings,
         blockers: plan.blockers,
+        keep: plan.keep,
+        disruptive: plan.disruptive,
+        unchanged: plan.unchanged,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Rules for changing the recorded Kubernetes version of a running cluster. The recorded version
-//! tracks what the control planes run, and determines which machines may join. Changing it in the
-//! cluster file upgrades nothing. All functions here are pure functions of the state.
+//! tracks what the control planes run, and determines which machines may join. A newer version in
+//! the cluster file starts an upgrade instead. All functions here are pure functions of the state.
 
 use std::collections::BTreeMap;
 
@@ -75,7 +75,7 @@ pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, Stri
 
 /// Returns the first validation error that the cluster's spec would have at `version`. kubeadm's
 /// configuration fields differ between versions.
-pub(super) fn spec_error_at_version(cluster: &Cluster, version: &KubernetesVersion) -> Option<String> {
+fn spec_error_at_version(cluster: &Cluster, version: &KubernetesVersion) -> Option<String> {
     let mut spec = cluster.spec.clone();
     spec.kubernetes.version = version.to_string();
     faults(&spec).into_iter().next().map(|fault| format!("{}: {}", fault.field, fault.problem))
@@ -88,7 +88,8 @@ pub fn keep_upgraded_version(cluster: &Cluster, file: &mut ClusterSpec) -> Optio
     (cluster.drift.has_followed && parse_release(&file.kubernetes.version)? < parse_release(is)?).then(|| {
         let stated = std::mem::replace(&mut file.kubernetes.version, is.clone());
         format!(
-            "the file says {stated}, but the cluster was upgraded, and its version stays {is}: update {FIELD} to match"
+            "the file says {stated}, but the cluster was upgraded to {is} and keeps that version: update {FIELD} to \
+             match"
         )
     })
 }
@@ -118,12 +119,7 @@ pub fn change(
     let (was, is) = (parse(from)?, parse(to)?);
     let problem = match observed(cluster) {
         Some(oldest) if Some(&oldest) == parse_release(to).as_ref() => None,
-        Some(oldest) if is > oldest => Some(format!(
-            "the cluster runs {oldest}, and applying a file upgrades nothing. Run `muster cluster upgrade {} --to \
-             {is}` or `kubeadm upgrade` first (docs/clusters/upgrade-kubernetes.md). Muster then updates the version \
-             automatically",
-            cluster.spec.name,
-        )),
+        Some(oldest) if is > oldest => Some(format!("the cluster runs {oldest}, and has not been upgraded to {is}")),
         Some(oldest) => Some(format!("the cluster runs {oldest}, and Kubernetes cannot be downgraded")),
         None if is.minor() > was.minor() + 1 => Some(format!(
             "is {was}, and Kubernetes is upgraded one minor version at a time: v1.{}.x is next",
@@ -132,7 +128,7 @@ pub fn change(
         None if is.minor() < was.minor() => Some(format!("is {was}, and Kubernetes cannot be downgraded")),
         None if already_applied => None,
         None => Some(format!(
-            "is {was}, applying a file upgrades nothing, and no API server reports its version. If \
+            "is {was}, and no API server reports its version, so no upgrade can start. If \
              they all run {is}, record that with --already-applied"
         )),
     };
@@ -158,10 +154,12 @@ pub fn spec_lag_warning(cluster: &Cluster) -> Option<String> {
     let file = KubernetesVersion::parse(&cluster.spec.kubernetes.version).ok()?;
     let oldest = observed(cluster)?;
     (oldest.minor() > file.minor()).then(|| {
-        let why = spec_error_at_version(cluster, &oldest).map(|why| format!("; with that version, {why}")).unwrap_or_default();
+        let why = spec_error_at_version(cluster, &oldest)
+            .map(|why| format!("; with that version, {why}"))
+            .unwrap_or_default();
         format!(
-            "its control planes run {oldest}, its file says {file}: new machines with {oldest} are held back until {FIELD} is set to it and \
-             applied{why}"
+            "its control planes run {oldest}, its file says {file}: new machines with {oldest} are held back until \
+             you set {FIELD} to that version and apply the file{why}"
         )
     })
 }
@@ -212,7 +210,7 @@ mod tests {
     fn spec_cannot_be_changed_to_a_patch_version_that_the_cluster_does_not_run() {
         let mut state = mk_running(&["v1.36.3"], &[]);
         state.clusters.get_mut(&CLUSTER.into()).unwrap().health.api_server_versions = by_name(&["v1.36.2"]);
-        assert!(changed(&state, "v1.36.3").unwrap_err().contains("muster cluster upgrade prod --to v1.36.3"));
+        assert!(changed(&state, "v1.36.3").unwrap_err().contains("has not been upgraded to v1.36.3"));
         assert!(changed(&state, "v1.36.1").unwrap_err().contains("cannot be downgraded"));
     }
 
@@ -229,10 +227,6 @@ mod tests {
         let before = mk_running(&["v1.36.2", "v1.37.0"], &["v1.36.2"]);
         let refused = changed(&before, "v1.37.0").unwrap_err();
         assert!(refused.starts_with("spec.kubernetes.version: the cluster runs v1.36.2"), "{refused}");
-        assert!(
-            refused.contains("kubeadm upgrade") && refused.contains("updates the version automatically"),
-            "{refused}"
-        );
         assert_eq!(spec_lag_warning(&before.clusters[&CLUSTER.into()]), None, "one is still to be upgraded");
 
         let after = mk_running(&["v1.37.0", "v1.37.0"], &["v1.36.2"]);

@@ -1,8 +1,13 @@
 //! Drains Nodes and inspects the cluster as maintenance requires, and records the results. A
 //! failure is recorded and does not close the leader's connection to the cluster.
 
+mod blocking_pods;
 pub(crate) mod drain;
+pub(crate) mod encryption;
+mod gates;
+mod pod;
 pub(crate) mod preflight;
+pub(crate) mod publish;
 
 use std::{convert::Infallible, time::Duration};
 

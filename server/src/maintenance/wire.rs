@@ -1,26 +1,51 @@
 //! Renders the status of upgrades, drains and reboots for the admin API, including the reasons why
 //! they are waiting.
 
-use muster_cluster::release::{EtcdVerdict, VersionNumbers};
+use muster_cluster::configuration::difference::{Difference, keep_lines};
+use muster_cluster::maintenance::{drain::DrainOptions, label_selector::LabelSelector, seconds::Seconds};
+use muster_cluster::release::{EtcdStep, EtcdVerdict, VersionNumbers};
 use muster_proto::admin::v1::{
-    ClusterMaintenance, ClusterUpgrade as WireUpgrade, NodeMaintenance, SafetyPause,
-    cluster_upgrade::Stage as WireStage, node_maintenance::Step as WireStep,
+    ClusterConfiguration, ClusterMaintenance, DrainOptions as WireDrainOptions, NodeMaintenance,
+    Rollout as WireUpgrade, SafetyPause, node_maintenance::Step as WireStep, rollout::Stage as WireStage,
 };
 use muster_state::{
     PauseReason, State,
+    command::Publication,
     maintenance::{
         Machine, MaintenancePlan, Wait,
-        record::{ClusterUpgrade, Purpose, StageEntry, Step},
+        record::{Purpose, Rollout, StageEntry, Step},
     },
     record::{Cluster, JobKind, Node},
 };
 
 use crate::api::wire::time::timestamp;
+use crate::context::OperationError;
 
 /// The maximum number of reasons shown for why a cluster's maintenance is waiting.
 /// `LISTED_NAMES_MAX` limits the node names in each reason.
 const LISTED_WAITS_MAX: usize = 8;
 const LISTED_NAMES_MAX: usize = 3;
+/// The maximum number of manual configuration changes (drift) shown for a cluster.
+const LISTED_DRIFT_MAX: usize = 50;
+
+/// Converts the drain options of a request.
+///
+/// # Errors
+/// Returns an error if the Pod selector is malformed.
+pub(crate) fn parse_drain_options(options: Option<WireDrainOptions>) -> Result<DrainOptions, OperationError> {
+    let options = options.unwrap_or_default();
+    let pod_selector = options.pod_selector.map(LabelSelector::try_from).transpose();
+    Ok(DrainOptions {
+        skip: options.skip,
+        force: options.force,
+        disable_eviction: options.disable_eviction,
+        delete_emptydir_data: options.delete_emptydir_data,
+        grace_period: options.grace_period_seconds.map(Seconds),
+        timeout: options.timeout_seconds.map(Seconds),
+        skip_wait_for_delete_timeout: options.skip_wait_for_delete_timeout_seconds.map(Seconds),
+        pod_selector: pod_selector.map_err(|problem| OperationError::invalid("pod_selector", problem))?,
+    })
+}
 
 /// Renders a cluster's maintenance status, or returns `None` if there is nothing to report.
 pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<ClusterMaintenance> {
@@ -29,8 +54,8 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
     let mut rendered = ClusterMaintenance {
         paused: record.paused,
         safety_pauses: safety_pauses(state, cluster),
-        upgrade: record.upgrade.as_ref().map(|it| upgrade(it, machines)),
-        cordoned: count(machines, |machine| machine.turn.is_some()),
+        rollout: record.rollout.as_ref().map(|it| upgrade(it, machines)),
+        cordoned: count(machines, |machine| machine.turn.is_some_and(|(_, step)| step != Step::Verifying)),
         ..ClusterMaintenance::default()
     };
     if let Some(maintenance_plan) = &maintenance_plan {
@@ -49,6 +74,24 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         }
     }
     (rendered != ClusterMaintenance::default()).then_some(rendered)
+}
+
+/// Renders the versions of a cluster's configuration, and the manual changes (drift) found in it.
+pub fn configuration(state: &State, cluster: &Cluster) -> ClusterConfiguration {
+    let stored = &cluster.configuration;
+    let of_nodes =
+        state.nodes_of(&cluster.id).flat_map(|node| node.local_changes().iter().map(move |it| (Some(node), it)));
+    let all: Vec<_> =
+        of_nodes.chain(stored.config_map_drift.iter().map(|it| (None, it))).take(LISTED_DRIFT_MAX).collect();
+    let line = |(node, it): &(Option<&Node>, &Difference)| {
+        node.map_or(it.to_string(), |node| format!("{}: {it}", node.label()))
+    };
+    ClusterConfiguration {
+        generation: stored.desired().number,
+        published_generation: stored.published.number,
+        drift: all.iter().map(line).collect(),
+        keep: keep_lines(all.iter().map(|(node, it)| (node.and_then(Node::placement).map_or("", |at| &at.pool), *it))),
+    }
 }
 
 fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
@@ -70,10 +113,14 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
                 )
             }
             PauseReason::ClockMismatch => {
-                format!("correct the wrong clock, which ends the pause; to continue with the servers' clock: {resume}")
+                format!(
+                    "correct the clock that is wrong, and the pause ends automatically; or, to accept the \
+                    servers' clock, run: {resume}"
+                )
             }
             PauseReason::ClockMovedBackwards => format!(
-                "check the servers' clock; if it is correct now: {resume}; otherwise correct it. Without either, the pause ends in {} h",
+                "check the servers' clock; if it is correct now: {resume}; otherwise correct it. If you do neither, \
+                 the pause ends in {} h",
                 // The state's time runs at half speed until the clock has caught up.
                 state.clock_lead_ms.saturating_mul(2).div_ceil(3_600_000)
             ),
@@ -87,7 +134,7 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
 
 /// Returns a warning if the last upgrade skipped nodes that still run an older version.
 pub fn skipped(state: &State, cluster: &Cluster) -> Option<String> {
-    let upgrade = cluster.maintenance.upgrade.as_ref()?;
+    let upgrade = cluster.maintenance.rollout.as_ref().filter(|rollout| !rollout.releases.is_empty())?;
     let is_behind = |node: &&Node| {
         node.maintenance.skipped_in == upgrade.number && !node.runs_at_least(VersionNumbers::of(upgrade.to()))
     };
@@ -100,9 +147,10 @@ fn count(machines: &[Machine], counts: impl Fn(&Machine) -> bool) -> u32 {
     u32::try_from(machines.iter().filter(|machine| counts(machine)).count()).unwrap_or(u32::MAX)
 }
 
-fn upgrade(upgrade: &ClusterUpgrade, machines: &[Machine]) -> WireUpgrade {
+fn upgrade(upgrade: &Rollout, machines: &[Machine]) -> WireUpgrade {
     let stage = |entry: &StageEntry| WireStage {
         version: entry.version.clone(),
+        generation: entry.generation,
         name: entry.stage.to_string(),
         began: timestamp(entry.at_ms),
     };
@@ -113,6 +161,7 @@ fn upgrade(upgrade: &ClusterUpgrade, machines: &[Machine]) -> WireUpgrade {
         began: timestamp(upgrade.began_ms),
         ended: timestamp(upgrade.ended_ms),
         cancelled: upgrade.cancelled,
+        generation: upgrade.last_generation,
         machines: count(machines, |machine| machine.upgraded || machine.needs.kubelet),
         machines_done: count(machines, |machine| machine.upgraded),
     }
@@ -130,12 +179,16 @@ impl WaitFormatter<'_> {
         let (name, pool) = (&cluster.spec.name, |at: usize| &cluster.spec.pools[at].name);
         match wait {
             Wait::Pods(at) if !cluster.is_connected() => format!(
-                "{} cannot be drained while the cluster's API is unavailable; if a reboot is the repair, reboot it by hand",
+                "{} cannot be drained while the cluster's API is unavailable; if rebooting it would restore the API, \
+                 do so by hand",
                 maintenance_plan.nodes[at].label()
             ),
-            Wait::Failed(at) | Wait::Pods(at) | Wait::Return(at) | Wait::Job(at) | Wait::Uncordon(at) => {
-                format!("{}: {}", maintenance_plan.nodes[at].label(), current_activity(maintenance_plan.nodes[at]))
-            }
+            Wait::Leases => self.cluster_gate(&state.lease_wait(cluster).to_string()),
+            Wait::Addons => self.cluster_gate(self.addon_wait()),
+            Wait::Drains(at) => format!("{} restarts after the running drains", maintenance_plan.nodes[at].label()),
+            Wait::Workers(at) => format!("the only control plane, {}, goes last", maintenance_plan.nodes[at].label()),
+            Wait::Failed(at) | Wait::Pods(at) | Wait::Return(at) | Wait::Job(at) => self.activity(at),
+            Wait::Uncordon(at) | Wait::Verify(at) => self.activity(at),
             Wait::Unable(at) => {
                 let node = maintenance_plan.nodes[at];
                 let may_skip = !node.is_control_plane() && maintenance_plan.view.stage.is_some() && node.has_joined();
@@ -148,12 +201,12 @@ impl WaitFormatter<'_> {
                 )
             }
             Wait::Hindered(at) => {
-                let blocker = state.blocker(maintenance_plan.nodes[at], JobKind::UpgradeControlPlane, false);
+                let blocker = state.blocker(maintenance_plan.nodes[at], JobKind::UpdateControlPlane, false);
                 let why = blocker.map_or("control planes are maintained one at a time".to_owned(), |it| it.to_string());
                 format!("{} waits: {why}", maintenance_plan.nodes[at].label())
             }
             Wait::Budget(at) => self.budget(at),
-            Wait::First(at) => format!("pool {} waits until its first machine runs the new version", pool(at)),
+            Wait::First(at) => format!("pool {} waits until its first machine is updated", pool(at)),
             Wait::Paused => match cluster.safety_pause() {
                 Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
                 None => format!("the cluster is paused; to continue, run `muster cluster resume {name}`"),
@@ -162,8 +215,10 @@ impl WaitFormatter<'_> {
             Wait::Etcd | Wait::EtcdTooOld => match cluster.etcd_verdict() {
                 Some(EtcdVerdict::TooOld(why) | EtcdVerdict::Unhealthy(why)) => why,
                 Some(EtcdVerdict::Old(members)) => {
+                    let step = cluster.maintenance.running().and_then(|rollout| EtcdStep::before(rollout.version()));
                     format!(
-                        "after their upgrade, these etcd members still report a version below 3.5.26: {}",
+                        "after their upgrade, these etcd members still report a version below {}: {}",
+                        step.map_or("the minimum", |step| step.minimum),
                         members.join(", ")
                     )
                 }
@@ -178,10 +233,33 @@ impl WaitFormatter<'_> {
                     why => format!("no etcd snapshot yet: {why}"),
                 }
             }
-            Wait::Settings => self.through_link("the API servers must report the version, and settings are reconciled"),
+            Wait::Publication | Wait::PublicationFailed => {
+                match cluster.maintenance.running().map(|it| &it.publication) {
+                    Some(Publication::Waiting(what) | Publication::Failed(what)) if !what.is_empty() => what.clone(),
+                    _ => self.through_link("updating kubeadm's ConfigMaps"),
+                }
+            }
+            Wait::Settings => self.through_link(
+                "waiting for the API servers to report the new version, and \
+                reconciling cluster settings",
+            ),
             Wait::Unhealthy(at) => self.unhealthy(at),
             Wait::Round => self.through_link("checking which Nodes are unavailable"),
         }
+    }
+
+    fn activity(&self, at: usize) -> String {
+        let node = self.maintenance_plan.nodes[at];
+        format!("{}: {}", node.label(), current_activity(node))
+    }
+
+    fn cluster_gate(&self, why: &str) -> String {
+        self.through_link(&format!("waiting for the cluster's health gate: {why}"))
+    }
+
+    fn addon_wait(&self) -> &str {
+        let problem = self.cluster.maintenance.gate.addons.as_ref();
+        problem.map_or("checking that kube-proxy and CoreDNS have rolled out", |problem| &problem.message)
     }
 
     fn through_link(&self, what: &str) -> String {
@@ -221,12 +299,32 @@ impl WaitFormatter<'_> {
     /// Returns the command that a user should run to unblock maintenance. `wait` is the reason why
     /// it is blocked.
     fn suggested_command(&self, wait: Wait) -> String {
-        let cancel = format!("muster cluster upgrade {} --cancel", self.cluster.spec.name);
+        let cancel = format!("muster cluster cancel {}", self.cluster.spec.name);
+        let has_local_changes = |at: usize| {
+            let job = self.maintenance_plan.nodes[at].jobs.iter().rfind(|job| job.is_maintenance());
+            job.is_some_and(|job| job.kind == JobKind::PrepareUpdate)
+                && !self.maintenance_plan.nodes[at].local_changes().is_empty()
+        };
+        let configures = self.maintenance_plan.view.configures;
+        let is_draining = |at: usize| matches!(self.maintenance_plan.view.machines[at].turn, Some((_, Step::Draining)));
         match wait {
+            Wait::Failed(at) if is_draining(at) => {
+                let node = self.maintenance_plan.nodes[at].label();
+                format!("fix the Pod or repeat the command with other drain options, then: muster node retry {node}")
+            }
+            Wait::Failed(at) if has_local_changes(at) => format!(
+                "muster cluster describe {} prints the lines that keep the local changes; --overwrite-drift discards them",
+                self.cluster.spec.name
+            ),
+            Wait::Failed(at) if configures => format!(
+                "correct the cluster file and apply it; or fix the node, then: muster node retry {}",
+                self.maintenance_plan.nodes[at].label()
+            ),
             Wait::Failed(at) => {
                 let node = self.maintenance_plan.nodes[at].label();
                 format!("muster logs {node}, and once it is fixed: muster node retry {node}")
             }
+            Wait::PublicationFailed => "correct the cluster file, then: muster cluster apply -f FILE".to_owned(),
             Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
             _ => format!("upgrade those members by hand, or: {cancel}"),
         }
@@ -248,10 +346,14 @@ fn current_activity(node: &Node) -> String {
         };
     }
     let Some(turn) = &own.turn else {
-        return own.asked.map(|requested| format!("its {} has not begun yet", requested.purpose)).unwrap_or_default();
+        return own
+            .asked
+            .as_ref()
+            .map(|requested| format!("its {} has not begun yet", requested.purpose))
+            .unwrap_or_default();
     };
     match turn.step {
-        Step::Draining if !turn.waits_for.is_empty() => return turn.waits_for.to_string(),
+        Step::Draining | Step::Verifying if !turn.waits_for.is_empty() => return turn.waits_for.to_string(),
         Step::Draining => "it is being drained",
         Step::Drained | Step::Working => "it is drained, and waits for its job",
         Step::Returning if node.is_control_plane() => {
@@ -259,6 +361,7 @@ fn current_activity(node: &Node) -> String {
         }
         Step::Returning => "it has rebooted, and is not Ready yet",
         Step::Uncordoning => "it is being uncordoned",
+        Step::Verifying => "its health gates are being checked",
         Step::Held => "it is cordoned until `muster node uncordon`",
     }
     .to_owned()
@@ -277,14 +380,15 @@ pub fn of_node(node: &Node) -> Option<NodeMaintenance> {
         Some(Step::Drained | Step::Working) => WireStep::Working,
         Some(Step::Returning) => WireStep::Returning,
         Some(Step::Uncordoning) => WireStep::Uncordoning,
+        Some(Step::Verifying) => WireStep::Verifying,
         Some(Step::Held) => WireStep::Drained,
     };
     let last = own.last.as_ref().filter(|_| step == WireStep::Idle);
-    let requested = own.asked.map(|requested| requested.purpose).filter(|_| step == WireStep::Queued);
+    let requested = own.asked.as_ref().map(|requested| requested.purpose).filter(|_| step == WireStep::Queued);
     let rendered = turn.or(last);
     Some(NodeMaintenance {
         // Only an upgrade runs jobs outside a maintenance turn.
-        purpose: requested.or(rendered.map(|turn| turn.purpose)).unwrap_or(Purpose::Upgrade).to_string(),
+        purpose: requested.or(rendered.map(|turn| turn.purpose)).unwrap_or(Purpose::Update).to_string(),
         step: step.into(),
         message: current_activity(node),
         began: rendered.and_then(|turn| timestamp(turn.began_ms)),

@@ -77,8 +77,8 @@ pub fn plan(view: View<'_>) -> Vec<Step> {
     keys.into_iter().chain(view.change()).chain(epoch.or_else(|| view.rotation())).collect()
 }
 
-/// Returns the ids and addresses of the learners that need only one more thing for promotion: to
-/// present a TLS certificate with the voter role.
+/// Returns the ids and addresses of the learners that are ready for promotion, except that they
+/// have yet to present a TLS certificate with the voter role.
 #[must_use]
 pub fn uncertified_learners(view: View<'_>) -> Vec<(u64, String)> {
     let address = |id: &u64| view.status.members.get(id).map(|member| member.peer.address.clone());
@@ -197,7 +197,7 @@ impl View<'_> {
     }
 
     /// Returns whether the server was removed from the fleet. A server without a record counts as
-    /// removed, unless it holds a data key or its id has not been assigned yet.
+    /// removed if its id was assigned earlier and it holds no data key.
     fn is_leaving(self, id: u64) -> bool {
         match self.state.servers.get(&id) {
             Some(record) => record.approval_status.is_removed(),

@@ -45,7 +45,12 @@ pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decis
     let decided = match decision {
         NodeOperation::Deny => store.propose_for(request, DenyNode { node, reason }).await,
         NodeOperation::Retry if workers_only && may_stop_control_plane(server, &id).await => {
-            Err(Refusal::NeedsAdministrator("the upgrade or reboot of a control plane would run again".into()).into())
+            Err(Refusal::NeedsAdministrator(
+                "a retry would repeat the upgrade or reboot of a control \
+                plane"
+                    .into(),
+            )
+            .into())
         }
         NodeOperation::Retry => store.propose_for(request, RetryNode { node, automatic: false }).await,
         NodeOperation::Remove => store.propose_for(request, RemoveNode { node, reason, force }).await,
@@ -57,7 +62,12 @@ pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decis
         NodeOperation::Lock => store.propose_for(request, LockNode { node, reason }).await,
         // The node may be locked because its key was copied.
         NodeOperation::Unlock if workers_only && !is_confirmed_worker(server, &id).await => {
-            Err(Refusal::NeedsAdministrator("an unlocked control plane receives its cluster's secrets".into()).into())
+            Err(Refusal::NeedsAdministrator(
+                "unlocking a control plane gives it access to its cluster's \
+                secrets"
+                    .into(),
+            )
+            .into())
         }
         NodeOperation::Unlock => store.propose_for(request, UnlockNode { node }).await,
     };
@@ -65,8 +75,8 @@ pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decis
     Ok(Response::new(render_node(server, &id, before, workers_only)))
 }
 
-/// Checks whether the node is a joined control-plane node that has not failed. Retrying the join of
-/// such a node could stop it. Returns `true` if the state cannot be read.
+/// Checks whether a retry could disrupt a working control plane: the node is a joined control-plane
+/// node that has not failed. Returns `true` if the state cannot be read.
 async fn may_stop_control_plane(server: &Server, id: &NodeId) -> bool {
     let is_joined = |node: &Record| node.is_control_plane() && node.has_joined() && node.failure.is_none();
     server.store.linearizable_read(|state: &State| state.nodes.get(id).is_some_and(is_joined)).await.unwrap_or(true)

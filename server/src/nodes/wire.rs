@@ -4,6 +4,7 @@
 mod network;
 mod waiting;
 
+use muster_cluster::facts::CLUSTER_MEMBER;
 use muster_proto::admin::v1::{
     CsrRecord, Disconnection as WireDisconnected, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus,
     disconnection::Cause as DisconnectCause, node::HealthProblem as WireProblem, step_status::State as StepState,
@@ -69,6 +70,8 @@ pub fn render(state: &State, node: &Node) -> Wire {
         node_uid: node_uid(node),
         requests: node.requests.iter().map(|request| render_csr(state, request)).collect(),
         maintenance: maintenance::wire::of_node(node),
+        configuration_generation: (node.placement().and_then(|place| state.clusters.get(&place.cluster)))
+            .map_or(0, |cluster| cluster.generation_of(node)),
         probed: node.probed_ms.is_some(),
         only_control_plane: state.is_only_control_plane(node),
         device_key: device_key(state, node),
@@ -101,7 +104,7 @@ fn device_key(state: &State, node: &Node) -> String {
     let location = if device.proved.in_firmware { "firmware" } else { "TPM" };
     let note = match (device.copied, node.placement().is_some() && state.device_key_of(node).is_none()) {
         (true, _) => "; it was copied and is no longer accepted",
-        (false, true) => "; its pool does not allow that, so it is ignored",
+        (false, true) => "; the node's pool does not allow this kind of key, so it is ignored",
         (false, false) => "",
     };
     format!("{} in its {location}{note}", device.proved.key)
@@ -290,8 +293,12 @@ fn timeline(node: &Node) -> Vec<PhaseTime> {
 /// contains machine-reported text.
 fn next(node: &Node) -> String {
     let stopped = node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms == 0);
+    let is_member = node.preflight.as_ref().is_some_and(|report| report.finding(CLUSTER_MEMBER).is_some());
     match node.phase {
         Phase::Locked => format!("muster node unlock {}", node.id),
+        Phase::Preflight | Phase::Failed if is_member && node.steps.is_empty() => {
+            format!("muster node adopt {}", node.id)
+        }
         _ if node.maintenance.failure.is_some() => format!("muster node retry {}", node.id),
         Phase::Failed if stopped => format!("muster node retry {}", node.id),
         Phase::Failed

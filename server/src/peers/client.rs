@@ -217,7 +217,7 @@ impl Client {
     ) -> Result<(Arc<Connection>, Envelope), TransportError> {
         let unreachable = |why: &str| TransportError::Unreachable(why.to_owned());
         if matches!(peer_request, PeerRequest::Raft(_)) && !self.inner.access.allows(to) {
-            return Err(unreachable("it has not yet answered the caller's start announcement"));
+            return Err(unreachable("the peer has not yet answered this server's start announcement"));
         }
         let credentials = self.credentials().ok_or_else(|| unreachable("this server has no certificate yet"))?;
         if credentials.id == to && !matches!(peer_request, PeerRequest::ConfirmStart(..)) {

@@ -159,7 +159,7 @@ pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) ->
         let index = before.map_or(0, |before| before.index.saturating_add(1));
         let entry = codec::parse_entry::<M>(index, bytes).map_err(|error| Malformed::wrong("an entry", error))?;
         if before.is_some_and(|before| entry.log_id < before) {
-            return Err(Malformed::wrong("an entry", "does not follow the one before it"));
+            return Err(Malformed::wrong("an entry", "has a lower term than the previous entry"));
         }
         before = Some(entry.log_id);
         entries.push(entry);

@@ -271,8 +271,7 @@ impl<M: Machine> PeerServer<M> {
         Ok(())
     }
 
-    /// Rejects a sender that is not a known member of the Raft group, unless this server has no
-    /// leader.
+    /// Rejects a sender from outside the Raft group while this server knows a leader.
     ///
     /// A server without a leader may be lagging, and must be able to follow a leader that it does
     /// not know yet. At other times, unknown senders are a risk: a removed voter could issue itself

@@ -202,7 +202,7 @@ impl Applicant<'_> {
         let root = CertificateDer::from(admitted.fleet_root.clone());
         if admitted.fleet != expected_fleet || Pin::of_certificate(&root).ok() != Some(self.pin) {
             return Err(JoinError::Protocol(
-                "the certificate does not match the challenge's fleet or the pinned root CA",
+                "the join response has an unexpected fleet ID, or a root CA that does not match the pin",
             ));
         }
         let membership = Membership {

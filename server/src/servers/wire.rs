@@ -52,7 +52,7 @@ pub fn upgrade(state: &State) -> String {
         Upgrade::Waits(servers) => {
             let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
             format!(
-                "the upgrade waits for the new version on server {}; until it is finished, each server can be \
+                "the upgrade waits for the new version on server {}; until the upgrade is finished, each server can be \
                  rolled back",
                 servers.join(", ")
             )

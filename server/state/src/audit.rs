@@ -41,7 +41,10 @@ impl Action {
         let what = match command {
             Command::CreateFleet(it) => msg::fleet(&it.id),
             Command::CreateCluster(it) => msg::cluster(&it.spec.name),
-            Command::UpdateCluster(it) => msg::cluster(&cluster(&it.id)),
+            Command::UpdateCluster(it) => match &it.rollout {
+                Some(rollout) => msg::upgrade_target(&cluster(&it.id), &rollout.describe()),
+                None => msg::cluster(&cluster(&it.id)),
+            },
             Command::DeleteCluster(it) => msg::cluster(&cluster(&it.id)),
             Command::SetCredentials(it) => msg::cluster(&cluster(&it.cluster)),
             Command::SetManifests(it) => msg::manifest_files(
@@ -77,7 +80,7 @@ impl Action {
             Command::RenewCertificates(it) => {
                 msg::cluster_with_options(&cluster(&it.cluster), &it.force.then(msg::forced))
             }
-            Command::UpgradeCluster(it) => msg::upgrade_target(&cluster(&it.cluster), &it.describe()),
+            Command::StartRollout(it) => msg::upgrade_target(&cluster(&it.cluster), &it.describe()),
             Command::ControlMaintenance(it) => msg::action_on_cluster(&it.action, &cluster(&it.cluster)),
             Command::MaintainNodes(it) => it.describe(state),
             Command::ReleaseLock(it) => msg::held_lock(&it.kind, &cluster(&it.cluster), &node(&it.holder)),
@@ -132,10 +135,13 @@ impl Action {
             | Command::ReconcileMachine(_)
             | Command::RecordClusterVersion(_)
             | Command::AdvanceMaintenance(_)
+            | Command::CheckUpdate(_)
             | Command::RecordApplied(_)
             | Command::RecordDrain(_)
             | Command::RecordHealth(_)
             | Command::RecordSettings(_)
+            | Command::RecordPublication(_)
+            | Command::RecordConfigMapDrift(_)
             | Command::RecordSurvey(_)
             | Command::BeginSnapshot(_)
             | Command::RecordSnapshot(_)

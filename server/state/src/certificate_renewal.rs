@@ -64,7 +64,8 @@ impl State {
         (cluster.maintenance.paused || cluster.safety_pause().is_some()) && !is_exempt
     }
 
-    fn has_expired(&self, node: &Node, now_ms: u64) -> bool {
+    /// Checks whether one of the node's renewable certificates has expired.
+    pub fn has_expired(&self, node: &Node, now_ms: u64) -> bool {
         node.first_to_expire(CertificateKind::Renewable).is_some_and(|first| first.ends_ms <= self.wall_ms(now_ms))
     }
 

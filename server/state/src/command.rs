@@ -184,10 +184,11 @@ commands! {
     RecordDriftCheck: Changes -> (),
     ReconcileMachine: Changes -> u64,
     RecordClusterVersion: Changes -> (),
-    UpgradeCluster: Changes -> (),
+    StartRollout: Changes -> (),
     ControlMaintenance: Spares -> (),
     MaintainNodes: Changes -> (),
     AdvanceMaintenance: Changes -> (),
+    CheckUpdate: Changes -> (u64, u64),
     ReplaceCertificateKey: Changes -> (),
     ReleaseLock: Spares -> (),
     RecordTokenMisuse: Spares -> (),
@@ -222,6 +223,8 @@ commands! {
     RecordDrain: Changes -> (),
     RecordHealth: Changes -> (),
     RecordSettings: Changes -> (),
+    RecordPublication: Changes -> (),
+    RecordConfigMapDrift: Changes -> (),
     RecordSurvey: Changes -> (),
     ReleaseClusterCertificate: Changes -> (),
     DeleteCluster: Spares -> (),
@@ -252,6 +255,7 @@ pub use crate::clusters::commands::SetCredentials;
 pub use crate::clusters::commands::SetManifests;
 pub use crate::clusters::commands::create_cluster::CreateCluster;
 pub use crate::clusters::commands::update_cluster::UpdateCluster;
+pub use crate::configuration::commands::{Publication, RecordConfigMapDrift, RecordPublication};
 pub use crate::csr::commands::decide_csr::DecideCsr;
 pub use crate::drift::commands::ReconcileMachine;
 pub use crate::drift::commands::RecordDriftCheck;
@@ -314,10 +318,11 @@ pub use crate::maintenance::commands::MaintenanceAction;
 pub use crate::maintenance::commands::RecordClusterVersion;
 pub use crate::maintenance::commands::RecordDrain;
 pub use crate::maintenance::commands::RecordSurvey;
-pub use crate::maintenance::commands::UpgradeCluster;
 pub use crate::maintenance::commands::advance_maintenance::AdvanceMaintenance;
+pub use crate::maintenance::commands::check_update::CheckUpdate;
 pub use crate::maintenance::commands::maintain_nodes::MaintainNodes;
 pub use crate::maintenance::commands::maintain_nodes::NodeAction;
+pub use crate::maintenance::commands::start_rollout::StartRollout;
 pub use crate::nodes::commands::LockNode;
 pub use crate::nodes::commands::ObserveNodes;
 pub use crate::nodes::commands::RecordDisconnection;

@@ -69,7 +69,7 @@ impl State {
     /// nothing blocks it.
     pub fn machine_due(&self, node: &Node, now_ms: u64) -> Option<MachineSettings> {
         let cluster = self.clusters.get(&node.placement().filter(|_| node.drift.settings.is_outdated())?.cluster)?;
-        let patches = cluster.spec.patches(node.steps.iter().any(|step| step.kind == JobKind::Init)).to_owned();
+        let patches = cluster.patches_of(node);
         let settings = MachineSettings { patches, control_plane: node.is_control_plane() };
         let has_work = !settings.patches.is_empty() || node.preflight.as_ref().is_some_and(lacks_ca);
         let is_in_the_way = |job: &Job| {
@@ -98,6 +98,7 @@ impl State {
                 .all(|other| ago_ms(other) >= QUIET_MS && (other.has_joined() || other.has_stopped()));
         let is_upgraded_by_muster = cluster.maintenance.running().is_some() && !cluster.maintenance.paused;
         !is_upgraded_by_muster
+            && !self.is_evicting(cluster, now_ms)
             && (is_over || ago_ms(node) >= MANUAL_UPGRADE_IDLE_MS)
             && self.blocker(node, JobKind::ReconcileControlPlane, false).is_none()
     }
@@ -151,8 +152,8 @@ impl State {
         names.iter().filter_map(note).min()
     }
 
-    /// Returns the opening words of an event message about corrected drift. They state the time
-    /// elapsed since `last_ms`, when the setting was last known to be correct.
+    /// Returns the start of the event message for corrected drift, which says how long ago the
+    /// setting was last known to be correct (`last_ms`).
     pub(crate) fn drift_corrected_message(&self, last_ms: u64) -> Message {
         let span = match self.now_ms.saturating_sub(last_ms).div_ceil(MINUTE_MS).max(1) {
             minutes @ ..120 => msg::minutes(&minutes),
@@ -162,7 +163,7 @@ impl State {
     }
 }
 
-/// Checks whether the job is a drift check of the machine that runs it.
+/// Checks whether the job checks its node's local settings for drift.
 pub(crate) fn is_machine_drift_check(job: &Job) -> bool {
     matches!(job.task(), Some(Task::ReconcileMachine(_)))
 }

@@ -74,8 +74,8 @@ pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     if declared.is_empty() { node.facts.addresses.clone() } else { declared }
 }
 
-/// Checks whether `node` has an etcd address that is recorded in `lock`. Returns `false` unless the
-/// lock's last holder was removed or reset.
+/// Checks whether `node` would run etcd at the same address as the last holder of the `etcd-join`
+/// lock. Returns `false` unless that holder was removed or reset.
 pub fn reuses_abandoned_address(cluster: &Cluster, lock: &ClusterLock, node: &Node) -> bool {
     lock.abandoned && addresses(cluster, node).iter().any(|address| lock.addresses.contains(address))
 }

@@ -53,8 +53,8 @@ impl State {
     }
 }
 
-/// Returns the node fields that are hashed after every change. Large fields that are copied
-/// unchanged from commands are left to [`State::hash_part`].
+/// Returns the node fields that are hashed after every change, to detect diverged replicas. Large
+/// fields that are copied unchanged from commands are hashed only by [`State::hash_part`].
 ///
 /// A new field may be hashed only once its state version is active.
 #[rustfmt::skip]

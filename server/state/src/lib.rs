@@ -39,6 +39,7 @@ pub mod bytes;
 mod certificate_renewal;
 pub mod clusters;
 pub mod command;
+pub mod configuration;
 pub mod csr;
 pub mod drift;
 pub mod enrolment;

@@ -22,9 +22,9 @@ pub const PENDING_PER_ADDRESS_MAX: usize = 512;
 /// token may replace it: 2 minutes. This is longer than an agent needs to switch to another server,
 /// with a backoff of at most 30 seconds.
 pub const NODE_DISCONNECTED_MS: u64 = 2 * 60 * 1000;
-/// How long Muster waits after an agent's connection closes before it re-admits a machine with the
-/// same device key (a key in a TPM or firmware) as that node. This allows for an agent restart,
-/// which takes 5 seconds.
+/// How long Muster waits after an agent's connection closes before another enrolment with that
+/// node's device key (a key in a TPM or firmware) may take over the node. This allows for an agent
+/// restart, which takes 5 seconds.
 pub const RETURN_AFTER_MS: u64 = 10_000;
 /// How long Muster waits before it re-admits a machine with a disconnected node's device key (a key
 /// in a TPM or firmware), if the cause of the disconnection is unknown. This gives the node's agent
@@ -117,6 +117,9 @@ pub const ROUND_NODES_MAX: usize = 50;
 /// skip the intermediate versions, and a kubelet may be at most 3 minor versions behind the API
 /// server.
 pub const RELEASES_MAX: usize = 3;
+/// The maximum number of configuration generations per cluster whose rollout was started but then
+/// replaced by a newer one. Their encrypted files stay in the state until a rollout completes.
+pub const SUPERSEDED_GENERATIONS_MAX: usize = 16;
 /// The maximum number of nodes that one cluster status condition names as its cause.
 pub const CONDITION_NODES_MAX: usize = 16;
 /// The maximum number of bootstrap tokens that one state machine command may update.
@@ -186,9 +189,9 @@ pub const ETCD_ADDRESSES_MAX: usize = 64;
 /// The number of CSRs that are remembered per bootstrap token, and the number of serving
 /// certificate CSRs that are remembered per node.
 pub const REQUESTS_KEPT: usize = 4;
-/// How long a bootstrap token is kept after its machine reports that the kubelet is starting, in
-/// milliseconds. This gives the kubelet time to submit its CSR. Applies only with strict CSR
-/// approval.
+/// How long Muster waits, after a machine reports that its kubelet is starting, before it revokes
+/// the machine's bootstrap token, in milliseconds. This gives the kubelet time to submit its CSR.
+/// Applies only with strict CSR approval.
 pub const CSR_GRACE_PERIOD_MS: u64 = 3_000;
 /// How long a bootstrap token may still work after its Secret is deleted, in milliseconds. API
 /// servers cache a token for 10 seconds (kube-apiserver,

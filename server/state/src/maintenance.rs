@@ -1,9 +1,9 @@
 //! Kubernetes upgrades, drains and reboots (docs/clusters/upgrade-kubernetes.md,
 //! docs/clusters/drain-reboot.md).
 //!
-//! A *turn* is the period in which one node is cordoned for maintenance. A *round* is one pass in
-//! which the leader cordons, drains and uncordons Nodes. A *survey* is one inspection of the
-//! cluster and its etcd.
+//! A *turn* is the maintenance of one node, from its cordon until its health gates (`gates`) pass. A
+//! *round* is one pass in which the leader cordons, drains and uncordons Nodes, and checks those
+//! gates. A *survey* is one inspection of the cluster and its etcd.
 //!
 //! Start with [`record::maintenance`](crate::maintenance::record), then read `view`, `planner` and
 //! `observe`, which builds the planner's view of a cluster. The `AdvanceMaintenance` command
@@ -13,6 +13,7 @@
 //! Changing its rules therefore requires a new state version.
 
 pub(crate) mod commands;
+mod gates;
 pub(crate) mod messages;
 mod observe;
 mod planner;
@@ -27,21 +28,21 @@ use muster_cluster::{
 };
 
 pub use planner::plan;
-pub use view::{Etcd, Machine, Move, Needs, Plan, View, Wait};
+pub use view::{Etcd, Machine, Move, Needs, Plan, Request, View, Wait};
 
 use crate::{
     State,
     message::{Message, msg},
     record::{Cluster, Job, JobKind, Node},
 };
-use record::{ClusterUpgrade, Step, Turn};
+use record::{Rollout, Step, Turn};
 
 /// The kinds of jobs that an agent must support to take part in maintenance.
 pub const MAINTENANCE_JOB_KINDS: [JobKind; 5] = [
-    JobKind::FetchBinaries,
+    JobKind::PrepareUpdate,
     JobKind::UpgradeEtcd,
-    JobKind::UpgradeControlPlane,
-    JobKind::UpgradeKubelet,
+    JobKind::UpdateControlPlane,
+    JobKind::UpdateKubelet,
     JobKind::Reboot,
 ];
 
@@ -73,7 +74,7 @@ impl MaintenancePlan<'_> {
         let snapshots_fail =
             snapshots.failures >= SNAPSHOT_FAILURES_MAX && snapshots.asked_ms >= cluster.maintenance.stage_ms();
         let stops = |wait: &Wait| {
-            matches!(wait, Wait::Failed(_) | Wait::EtcdTooOld)
+            matches!(wait, Wait::Failed(_) | Wait::PublicationFailed | Wait::EtcdTooOld)
                 || (*wait == Wait::Snapshot && snapshots_fail && snapshots.pending.is_none())
         };
         self.plan.waits.iter().copied().find(stops)
@@ -144,7 +145,7 @@ impl Node {
         (reboots && own.failure.is_none()).then(|| own.rebooted_ms + JobKind::Reboot.limit_ms())
     }
 
-    pub(crate) fn has_done(&self, upgrade: &ClusterUpgrade, kind: JobKind) -> bool {
+    pub(crate) fn has_done(&self, upgrade: &Rollout, kind: JobKind) -> bool {
         self.maintenance.run == upgrade.run && self.maintenance.done.contains(&kind)
     }
 }
@@ -156,7 +157,7 @@ impl Turn {
 
     pub(crate) fn is_round_due(&self, now_ms: u64) -> bool {
         let pause_ms = poll_interval_ms(now_ms.saturating_sub(self.step_ms));
-        matches!(self.step, Step::Draining | Step::Uncordoning) && now_ms.saturating_sub(self.round_ms) >= pause_ms
+        (self.step == Step::Draining || self.is_ending()) && now_ms.saturating_sub(self.round_ms) >= pause_ms
     }
 }
 
@@ -181,7 +182,7 @@ impl Cluster {
     /// out, or `None` while that is unknown.
     pub fn etcd_verdict(&self) -> Option<EtcdVerdict> {
         let upgrade = self.maintenance.running()?;
-        if self.spec.has_external_etcd() {
+        if self.spec.has_external_etcd() || upgrade.generation().is_some() {
             return Some(EtcdVerdict::Fit);
         }
         Some(self.survey_since(upgrade.survey_from_ms)?.etcd_verdict(upgrade.version()))
@@ -209,8 +210,10 @@ impl State {
         let may_ask = now_ms >= record.retry_at_ms;
         let is_outdated = record.running().is_some_and(|upgrade| record.survey_ms < upgrade.survey_from_ms);
         let pause_ms = poll_interval_ms(now_ms.saturating_sub(record.moved_ms));
-        let is_round_due =
-            now_ms.saturating_sub(record.round_ms) >= pause_ms || view.machines.iter().any(|it| it.round_due);
+        // The cluster gate cannot open while a control plane restarts, so it is not polled.
+        let is_poll_due =
+            now_ms.saturating_sub(record.round_ms) >= pause_ms && self.exclusive_job(&cluster.id).is_none();
+        let is_round_due = is_poll_due || view.machines.iter().any(|it| it.round_due);
         let is_survey_due = is_outdated
             || record.survey_ms < record.moved_ms.min(now_ms.saturating_sub(FAST_POLL_INTERVAL_MS))
             || now_ms.saturating_sub(record.survey_ms) >= pause_ms.max(POLL_INTERVAL_RANGE_MS.0);
@@ -219,8 +222,8 @@ impl State {
         Some(MaintenancePlan { nodes, view, plan })
     }
 
-    /// Checks whether a new node has the name of a node that was removed during maintenance. The
-    /// new node must then finish that maintenance.
+    /// Checks whether a new node has the same name as a node that was removed in the middle of a
+    /// drain, reboot or upgrade. The new node takes over that unfinished operation.
     pub fn has_orphaned_turn(&self, cluster: &Cluster) -> bool {
         cluster.maintenance.left_turns.keys().any(|name| self.node_named(&cluster.id, name).is_some())
     }

@@ -21,7 +21,7 @@ use crate::{
     version::Version,
 };
 use crate::{
-    audit, certificate_renewal, clusters, csr,
+    audit, certificate_renewal, clusters, configuration, csr,
     enrolment::{
         self,
         messages::{identity, tokens},
@@ -72,14 +72,15 @@ pub(crate) use messages;
 
 mod common;
 
-/// The constructors of all messages. A code that is declared twice is ambiguous here, and so fails
-/// to compile.
+/// The constructors of all messages. They share this namespace, so a message code that is declared
+/// twice fails to compile.
 pub(crate) mod msg {
     pub(crate) use super::common::*;
     pub(crate) use crate::{
         audit::messages::*,
         certificate_renewal::messages::*,
         clusters::messages::*,
+        configuration::messages::*,
         csr::messages::*,
         enrolment::messages::{identity::*, tokens::*, *},
         etcd::messages::*,
@@ -101,6 +102,7 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         certificate_renewal::messages::render,
         clusters::messages::render,
         common::render,
+        configuration::messages::render,
         csr::messages::render,
         data_keys::render,
         enrolment::messages::render,
@@ -143,7 +145,8 @@ impl Message {
         }
     }
 
-    /// Marks `reason` as given by a user, or returns `default` if it is empty.
+    /// Returns `reason` as a message that is tagged as user input, or `default` if `reason` is
+    /// empty.
     pub(crate) fn user_reason_or(reason: &str, default: Self) -> Self {
         if reason.is_empty() { default } else { msg::user_reason(&limits::clip_to(reason, USER_REASON_MAX)) }
     }
@@ -228,7 +231,8 @@ impl<T: ToMessage> ToMessage for Option<T> {
     }
 }
 
-/// Implements [`ToMessage`] for types whose formatted value is data or an identifier, not prose.
+/// Implements [`ToMessage`] for types that are inserted into a message as they are displayed, such
+/// as numbers and IDs.
 macro_rules! data {
     ($format:literal: $($type:ty),*) => {
         $(impl ToMessage for $type {

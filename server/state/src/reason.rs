@@ -84,11 +84,11 @@ pub enum Reason {
     /// A setting that Muster manages had drifted and was corrected.
     DriftCorrected,
     /// A user started a Kubernetes upgrade.
-    ClusterUpgradeStarted,
+    RolloutStarted,
     /// A Kubernetes upgrade entered another stage.
-    ClusterUpgradeAdvanced,
+    RolloutAdvanced,
     /// A Kubernetes upgrade completed or was cancelled.
-    ClusterUpgradeEnded,
+    RolloutEnded,
     /// A cluster's maintenance was paused.
     MaintenancePaused,
     /// A cluster's maintenance was resumed.

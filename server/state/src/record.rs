@@ -9,6 +9,7 @@ pub use crate::clusters::record::manifests::{Manifests, ManifestsOutcome};
 pub use crate::clusters::record::{
     CaCertificate, Cluster, ClusterLock, Credentials, CsrEventCounter, Origin, PastNames, Renewal,
 };
+pub use crate::configuration::record::{Configuration, Generation};
 pub use crate::drift::record::{ClusterDrift, DriftCheck, NodeDrift};
 pub use crate::enrolment::record::device_key::{DeviceKey, VerifiedDeviceKey};
 pub use crate::enrolment::record::removed_node::RemovedNode;

@@ -66,7 +66,11 @@ impl Effect {
         }
         if let Command::UpdateCluster(update) = command {
             let present = state.clusters.get(&update.id).map_or(0, |cluster| bytes_of(&cluster.spec));
-            return if bytes_of(&update.spec) <= present { Self::Spares } else { Self::Adds };
+            return if bytes_of(&update.spec) <= present && update.generations.is_empty() {
+                Self::Spares
+            } else {
+                Self::Adds
+            };
         }
         command.effect()
     }

@@ -186,7 +186,7 @@ fn node_condition(world: &World, id: &str, kind: NodeCondition) -> String {
 fn node_ready_condition_mirrors_the_kubernetes_node_while_the_api_server_is_reachable() {
     let mut world = formed();
     let count = |id: &str| world.state.node_conditions(world.node(&id.into())).len();
-    assert_eq!(["01node", "04node", "06node"].map(count), [5, 2, 0]);
+    assert_eq!(["01node", "04node", "06node"].map(count), [6, 3, 0]);
     let ready = |world: &World| node_condition(world, "04node", NodeCondition::NodeReady);
     assert_eq!(ready(&world), "NotApplicable/Simulated");
     world.state.nodes.get_mut(&"04node".into()).unwrap().simulated = false;

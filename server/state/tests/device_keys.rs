@@ -66,7 +66,7 @@ fn allow_firmware(world: &mut World, is_allowed: bool) {
     let (mut spec, revision) = (cluster.spec.clone(), cluster.revision);
     spec.pools[1].firmware_keys = is_allowed;
     let (id, tokens) = ("c1".into(), Default::default());
-    world.done(UpdateCluster { id, revision, spec, tokens, endpoint_confirmed: false });
+    world.done(UpdateCluster { tokens, ..UpdateCluster::new(id, revision, spec) });
 }
 
 fn renewal(world: &World, id: &NodeId, device_key: Option<VerifiedDeviceKey>) -> RenewIdentity {

@@ -4,7 +4,7 @@ use muster_state::{
     JobId, NodeId, Reason,
     command::{JobOutcome, ReconcileMachine, RecordDriftCheck, RecordHello, RecordSettings, Report},
     facts::Preflight,
-    record::{Attachment, Cluster},
+    record::{Attachment, Cluster, Configuration},
 };
 use serde_json::json;
 
@@ -30,13 +30,19 @@ fn runs(world: &mut World, id: &str, version: &str) {
     world.done(RecordHello { stream: Some(Attachment { server: 1, start: 1, stream: 1 }), preflight, ..hello });
 }
 
+/// Gives the cluster a kubeadm patches directory, as if it had been created with one.
+pub(crate) fn add_patches(world: &mut World) {
+    let cluster = world.state.clusters.get_mut(&"c1".into()).unwrap();
+    let patches = json!({ "patches": { "directory": "/etc/patches" } });
+    (cluster.spec.kubeadm.init, cluster.spec.kubeadm.join) = (patches.clone(), patches);
+    cluster.configuration = Configuration::new(&cluster.spec);
+}
+
 /// Returns a formed cluster with kubeadm patches, whose machines have reported their versions.
 fn formed() -> World {
     let mut world = World::busy();
     world.settle();
-    let kubeadm = &mut world.state.clusters.get_mut(&"c1".into()).unwrap().spec.kubeadm;
-    let patches = json!({ "patches": { "directory": "/etc/patches" } });
-    (kubeadm.init, kubeadm.join) = (patches.clone(), patches);
+    add_patches(&mut world);
     for id in PLANES.into_iter().chain([WORKER]) {
         runs(&mut world, id, "v1.36.2");
     }

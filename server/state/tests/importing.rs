@@ -29,21 +29,12 @@ fn kubeconfig_can_be_supplied_only_for_an_imported_cluster() {
 }
 
 #[test]
-fn cluster_imported_for_adding_workers_only_cannot_have_a_control_plane_pool() {
+fn cluster_imported_for_adding_workers_only_can_have_a_control_plane_pool() {
     let mut world = World::new();
-    let workers_only = "its keys are not here";
-    let with = CreateCluster {
-        workers_only: workers_only.into(),
-        spec: ClusterSpec { pools: world::spec("c7").pools, ..world::import_cluster("c7").spec },
-        ..world::import_cluster("c7")
-    };
-    let said = refused(&mut world, with);
-    assert!(said.contains("only workers can be added: its keys are not here"), "{said}");
-    let brought = CreateCluster { workers_only: workers_only.into(), ..world::import_cluster("c7") };
-    let spec = ClusterSpec { pools: world::spec("c7").pools, ..brought.spec.clone() };
-    world.done(brought);
-    let update = UpdateCluster::new(id(), 1, spec);
-    assert!(world.apply(update).unwrap_err().to_string().contains("only workers can be added"));
+    let imported = CreateCluster { workers_only: "its keys are not here".into(), ..world::import_cluster("c7") };
+    let spec = ClusterSpec { pools: world::spec("c7").pools, ..imported.spec.clone() };
+    world.done(imported);
+    assert_eq!(world.done(UpdateCluster::new(id(), 1, spec)), 2);
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Tests of the data from the link to a cluster's API: node readiness and CSR approval, including
-//! attacks.
+//! Tests of the data that the leader reads from a cluster's API: node readiness and CSR approval,
+//! including attacks.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,13 +1,18 @@
 //! Tests of upgrades, drains and reboots through the real commands. `histories` tests the planner
 //! in isolation.
 
+mod configuration;
+mod gates;
 mod health;
 mod histories;
 mod reboots;
+mod update_checks;
 
 use muster_cluster::{
+    condition::ClusterCondition::{ControllerManagerReady, SchedulerReady},
     maintenance::{
-        drain::{Drain, Drained, PodsLeft},
+        drain::{Drain, DrainOptions, Drained, DrainedNode, PodsLeft},
+        gates::{AddonProblem, Lease},
         upgrade::{EtcdStatus, Survey, Target},
     },
     release::Release,
@@ -16,8 +21,8 @@ use muster_state::{
     NodeId, Phase, Reason, Refusal,
     command::{
         AdvanceMaintenance, ControlMaintenance, GrantLock, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction,
-        RecordDisconnection, RecordDrain, RecordHealth, RecordHello, RecordSurvey, Report, RetryNode, UpdateCluster,
-        UpgradeCluster,
+        Publication, RecordDisconnection, RecordDrain, RecordHealth, RecordHello, RecordPublication, RecordSurvey,
+        Report, RetryNode, StartRollout, UpdateCluster,
     },
     maintenance::{
         Wait,
@@ -29,15 +34,23 @@ use serde_json::json;
 
 use crate::world::driver::{done, failed};
 use crate::world::{self, World};
-use crate::{conditions::healthy, drift_correction::reconciled};
+use crate::{
+    conditions::healthy,
+    drift_correction::{add_patches, reconciled},
+};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 const OLD: &str = "v1.36.2";
 const NEW: &str = "v1.37.0";
 
-pub(crate) fn upgrade(versions: &[&str]) -> UpgradeCluster {
+pub(crate) fn upgrade(versions: &[&str]) -> StartRollout {
     let releases = versions.iter().map(|version| Release { version: (*version).into(), files: Vec::new() }).collect();
-    UpgradeCluster { cluster: "c1".into(), from: OLD.into(), releases, any_hour: false, no_snapshot: true }
+    StartRollout {
+        cluster: "c1".into(),
+        from: OLD.into(),
+        releases,
+        options: muster_state::maintenance::record::RolloutOptions { no_snapshot: true, ..Default::default() },
+    }
 }
 
 pub(crate) fn steer(action: MaintenanceAction) -> ControlMaintenance {
@@ -45,7 +58,7 @@ pub(crate) fn steer(action: MaintenanceAction) -> ControlMaintenance {
 }
 
 pub(crate) fn ask(action: NodeAction, node: &NodeId) -> MaintainNodes {
-    MaintainNodes { nodes: [node.clone()].into(), action, force: false, now: false }
+    MaintainNodes { nodes: [node.clone()].into(), action, drain: DrainOptions::default(), now: false }
 }
 
 fn id(machine: u8) -> NodeId {
@@ -65,6 +78,16 @@ struct Fleet {
     done: Vec<(NodeId, JobKind, String)>,
     /// Whether an API server reports its new version after its upgrade.
     reports_versions: bool,
+    /// The state of the Leases, or `None` if they are being renewed.
+    lease: Option<Lease>,
+    /// The add-on that has not rolled out, if any.
+    addons: Option<AddonProblem>,
+    /// The name of a Pod that is not Ready and fails the health check of every node, if any.
+    unready_pod: Option<String>,
+    /// Whether a PodDisruptionBudget protects a Pod on every Node.
+    has_budget: bool,
+    /// The result of writing a generation to kubeadm's ConfigMaps.
+    publication: Publication,
 }
 
 impl Fleet {
@@ -78,11 +101,16 @@ impl Fleet {
         let joined: Vec<NodeId> = world.state.nodes_of(&"c1".into()).map(|node| node.id.clone()).collect();
         let mut fleet = Self {
             world,
-            etcd: ["3.6.5"; 3],
+            etcd: ["3.7.0"; 3],
             not_ready: Vec::new(),
             cordoned: Vec::new(),
             done: Vec::new(),
             reports_versions: true,
+            lease: None,
+            addons: None,
+            unready_pod: None,
+            has_budget: false,
+            publication: Publication::Done,
         };
         joined.iter().for_each(|node| fleet.send_hello(node, OLD, |_| {}));
         fleet
@@ -91,6 +119,11 @@ impl Fleet {
     fn send_hello(&mut self, node: &NodeId, version: &str, change: impl FnOnce(&mut RecordHello)) {
         let mut hello = RecordHello { stream: Some(STREAM), ..world::hello(node, self.world.node(node).facts.clone()) };
         hello.preflight.kubelet_version = version.into();
+        if let Some(last) = self.world.node(node).preflight.clone() {
+            hello.preflight.generation = last.generation;
+            hello.preflight.control_plane_digest = last.control_plane_digest;
+            hello.preflight.kubelet_digest = last.kubelet_digest;
+        }
         change(&mut hello);
         self.world.done(hello);
     }
@@ -128,14 +161,32 @@ impl Fleet {
     fn execute(&mut self, job: &Job) {
         if let JobInput::Maintenance(argument) = &job.input {
             self.done.push((job.node.clone(), job.kind, argument.clone()));
-            let version = || serde_json::from_str::<Target>(argument).unwrap().version;
-            if job.kind == JobKind::UpgradeKubelet {
-                self.send_hello(&job.node, &version(), |_| {});
-            } else if job.kind == JobKind::UpgradeControlPlane && self.reports_versions {
-                self.api_server_reports(&job.node, &version());
+            let Target { version, generation, .. } = serde_json::from_str(argument).unwrap_or_default();
+            if generation > 0 {
+                self.apply_generation(&job.node, job.kind, generation);
+            } else if job.kind == JobKind::UpdateKubelet {
+                self.send_hello(&job.node, &version, |_| {});
+            } else if job.kind == JobKind::UpdateControlPlane && self.reports_versions {
+                self.api_server_reports(&job.node, &version);
             }
         }
         self.end(job, done(None));
+    }
+
+    /// Makes `node` report the part of generation `number` that a job of this `kind` applies.
+    fn apply_generation(&mut self, node: &NodeId, kind: JobKind, number: u64) {
+        let generation = self.cluster().configuration.generation(number).unwrap();
+        let applied = self.cluster().configuration_of(self.world.node(node), generation).unwrap();
+        if kind != JobKind::PrepareUpdate {
+            self.send_hello(node, OLD, |RecordHello { preflight, .. }| {
+                preflight.generation = number;
+                if kind == JobKind::UpdateKubelet {
+                    preflight.kubelet_digest = applied.kubelet.digest;
+                } else {
+                    preflight.control_plane_digest = applied.control_plane.digest;
+                }
+            });
+        }
     }
 
     fn api_server_reports(&mut self, node: &NodeId, version: &str) {
@@ -148,12 +199,20 @@ impl Fleet {
         self.world.done(AdvanceMaintenance { cluster: "c1".into() });
     }
 
-    /// Returns the result of a round that starts now and evicts every Pod.
+    /// Returns the result of a drain pass that starts now and evicts every Pod that can be evicted.
     fn round(&self) -> RecordDrain {
         let round: Drain = self.world.state.drain_round(self.cluster(), self.world.now_ms);
-        let nodes = round.drain.iter().map(|it| PodsLeft { node: it.name.clone(), ..PodsLeft::default() });
+        let left = |node: &DrainedNode| {
+            let pods = u32::from(self.has_budget && node.options.disable_eviction != Some(true));
+            PodsLeft { node: node.name.clone(), pods, waits_for: "shop/db".into(), daemons: None }
+        };
+        let lease = self.lease.clone().unwrap_or_else(|| Lease::Held(self.world.now_ms.to_string()));
+        let leases = [(ControllerManagerReady, lease.clone()), (SchedulerReady, lease)];
         let found = Drained {
-            nodes: nodes.collect(),
+            nodes: round.drain.iter().map(left).collect(),
+            verified: round.verify.iter().map(|check| (check.name.clone(), self.unready_pod.clone())).collect(),
+            leases: round.reads_leases.then(|| Ok(leases.into())),
+            addons: self.addons.clone(),
             uncordoned: round.uncordon.clone(),
             not_ready: self.not_ready.clone(),
             cordoned_by_others: self.cordoned.clone(),
@@ -162,7 +221,7 @@ impl Fleet {
         RecordDrain { cluster: "c1".into(), round, started_ms: self.world.now_ms, result: Ok(found) }
     }
 
-    /// Returns the result of a survey that starts now.
+    /// Returns the result of a cluster inspection that starts now.
     fn survey(&self) -> RecordSurvey {
         let member = |(at, version): (usize, &str)| EtcdStatus {
             name: format!("cp{}", at + 1),
@@ -173,7 +232,7 @@ impl Fleet {
         RecordSurvey { cluster: "c1".into(), started_ms: self.world.now_ms, result: Ok(survey) }
     }
 
-    /// Returns whether a round and a survey are due.
+    /// Returns whether a drain pass is due, and whether a cluster inspection is due.
     fn due(&self) -> (bool, bool) {
         let outlook = self.world.state.plan_maintenance(self.cluster(), self.world.now_ms);
         outlook.map(|it| (it.plan.round, it.plan.survey)).unwrap_or_default()
@@ -187,6 +246,10 @@ impl Fleet {
         }
         if survey {
             self.world.done(self.survey());
+        }
+        if self.waits().contains(&Wait::Publication) && self.publication != Publication::default() {
+            let run = self.cluster().maintenance.running().unwrap().run;
+            self.world.done(RecordPublication { cluster: "c1".into(), run, result: self.publication.clone() });
         }
         let is_due = self.world.state.settings_due(self.cluster(), self.world.now_ms).is_some();
         if is_due && self.cluster().maintenance.stage() == Some(Stage::Settings) {
@@ -212,7 +275,7 @@ impl Fleet {
         None
     }
 
-    /// Starts the node's due maintenance turn, without evicting its Pods.
+    /// Starts the node's pending maintenance operation, without evicting its Pods.
     fn begin_turn(&mut self, node: &NodeId) {
         self.world.done(self.round());
         self.advance();
@@ -234,7 +297,8 @@ impl Fleet {
 fn upgrade_across_two_minor_versions_finishes_the_first_before_starting_the_second() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW, "v1.38.1"]));
-    assert!(matches!(fleet.world.apply(upgrade(&[NEW])), Err(Refusal::Exists { .. })));
+    let refusal = fleet.world.apply(upgrade(&[NEW])).unwrap_err();
+    assert!(matches!(refusal, Refusal::Invalid { .. }) && refusal.to_string().contains("v1.38.1"), "{refusal}");
     fleet.run();
     assert_eq!(fleet.cluster().maintenance.running(), None, "{:?}", fleet.waits());
     let told = fleet.done.iter().map(|(_, kind, argument)| (*kind, serde_json::from_str::<Target>(argument).unwrap()));
@@ -242,8 +306,8 @@ fn upgrade_across_two_minor_versions_finishes_the_first_before_starting_the_seco
     assert_eq!(order.len(), 2 * (5 + 3 + 5));
     order.dedup();
     let of = |version: &str| {
-        let plane = "upgrade-control-plane";
-        [("fetch-binaries", false), (plane, true), (plane, false), ("upgrade-kubelet", false)]
+        let plane = "update-control-plane";
+        [("prepare-update", false), (plane, true), (plane, false), ("update-kubelet", false)]
             .map(|(kind, first)| (version.to_owned(), kind.to_owned(), first))
     };
     assert_eq!(order, [of(NEW), of("v1.38.1")].concat());
@@ -252,36 +316,36 @@ fn upgrade_across_two_minor_versions_finishes_the_first_before_starting_the_seco
 #[test]
 fn control_plane_upgrade_is_blocked_until_all_etcd_members_run_at_least_3_5_26() {
     let mut fleet = Fleet::new();
-    fleet.etcd = ["3.5.24", "3.5.30", "3.5.9"];
+    fleet.etcd = ["3.6.8", "3.6.12", "3.6.5"];
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
     assert_eq!(fleet.jobs(JobKind::UpgradeEtcd), [id(1), id(3)]);
-    assert!(fleet.done.iter().all(|(.., argument)| argument.contains("3.5.26-0")));
-    assert_eq!((fleet.waits(), fleet.jobs(JobKind::UpgradeControlPlane)), (vec![Wait::EtcdTooOld], vec![]));
-    fleet.etcd = ["3.5.26", "", "3.5.26"];
+    assert!(fleet.done.iter().all(|(.., argument)| argument.contains("3.6.11-0")));
+    assert_eq!((fleet.waits(), fleet.jobs(JobKind::UpdateControlPlane)), (vec![Wait::EtcdTooOld], vec![]));
+    fleet.etcd = ["3.6.11", "", "3.6.11"];
     fleet.run();
     assert_eq!(fleet.waits(), [Wait::Etcd]);
-    fleet.etcd[1] = "3.5.30";
-    fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
+    fleet.etcd[1] = "3.6.12";
+    fleet.run_to(&id(1), JobKind::UpdateControlPlane);
 }
 
 #[test]
 fn upgrade_halts_at_a_failed_job_until_a_user_retries_it() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
-    let job = fleet.run_until(|job| job.kind == JobKind::UpgradeKubelet && job.node > id(3)).unwrap();
+    let job = fleet.run_until(|job| job.kind == JobKind::UpdateKubelet && job.node > id(3)).unwrap();
     let (worker, steps) = (job.node.clone(), fleet.world.node(&job.node).steps.clone());
     // The new kubelet is installed but fails to start.
     fleet.send_hello(&worker, NEW, |_| {});
     fleet.end(&job, failed("no cgroups"));
     fleet.run();
     assert!(matches!(fleet.waits()[..], [Wait::Failed(_)]), "{:?}", fleet.waits());
-    assert_eq!((fleet.jobs(JobKind::UpgradeKubelet), fleet.step(&worker)), (vec![id(1)], Some(Step::Working)));
+    assert_eq!((fleet.jobs(JobKind::UpdateKubelet), fleet.step(&worker)), (vec![id(1)], Some(Step::Working)));
     fleet.world.done(RetryNode { node: worker.clone(), automatic: false });
     fleet.run();
     let node = fleet.world.node(&worker);
     assert_eq!((node.attempt, node.phase, &node.steps), (1, Phase::Ready, &steps));
-    assert_eq!((fleet.jobs(JobKind::UpgradeKubelet).len(), fleet.waits()), (5, vec![]));
+    assert_eq!((fleet.jobs(JobKind::UpdateKubelet).len(), fleet.waits()), (5, vec![]));
 }
 
 #[test]
@@ -295,14 +359,14 @@ fn node_is_still_upgraded_if_the_new_version_is_installed_but_not_running() {
     (1..=5).for_each(|machine| fleet.send_hello(&id(machine), NEW, |_| {}));
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
-    assert_eq!(fleet.jobs(JobKind::FetchBinaries), [1, 2, 3, 4].map(id), "only the last has joined with it");
-    assert_eq!(fleet.jobs(JobKind::UpgradeKubelet).len(), 4);
+    assert_eq!(fleet.jobs(JobKind::PrepareUpdate), [1, 2, 3, 4].map(id), "only the last has joined with it");
+    assert_eq!(fleet.jobs(JobKind::UpdateKubelet).len(), 4);
 }
 
 #[test]
 fn control_plane_upgrade_never_overlaps_with_joins_renewals_or_drift_checks() {
     let mut fleet = Fleet::new();
-    fleet.configure(|spec| spec.kubeadm.join = json!({ "patches": { "directory": "/etc/patches" } }));
+    add_patches(&mut fleet.world);
     let fourth = fleet.world.control_plane(7, "cp4");
     fleet.world.advance_to(&fourth, JobKind::JoinPrepare);
     fleet.world.done(upgrade(&[NEW]));
@@ -312,14 +376,14 @@ fn control_plane_upgrade_never_overlaps_with_joins_renewals_or_drift_checks() {
     fleet.world.done(GrantLock { cluster: "c1".into(), kind: LockKind::EtcdJoin, node: fourth.clone() });
     fleet.world.settle();
     fleet.send_hello(&fourth, OLD, |_| {});
-    let job = fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
+    let job = fleet.run_to(&id(1), JobKind::UpdateControlPlane);
     fleet.execute(&job);
     fleet.send_hello(&id(2), OLD, |hello| hello.preflight.upgraded_ms = 1);
     let (state, later_ms) = (&fleet.world.state, fleet.world.now_ms + 3_600_000);
     assert!(state.renewal_blocker(fleet.world.node(&id(2)), later_ms).is_some());
     assert_eq!(state.machine_due(fleet.world.node(&id(2)), later_ms), None);
     fleet.run();
-    assert_eq!(fleet.jobs(JobKind::UpgradeControlPlane), [1, 2, 3, 7].map(id));
+    assert_eq!(fleet.jobs(JobKind::UpdateControlPlane), [1, 2, 3, 7].map(id));
     assert!(fleet.world.state.machine_due(fleet.world.node(&id(2)), later_ms).is_some());
 }
 
@@ -333,11 +397,11 @@ fn upgrade_checks_etcd_versions_again_after_a_new_control_plane_joins() {
     assert_eq!(fleet.cluster().maintenance.stage(), Some(Stage::ControlPlanes));
     fleet.world.settle();
     fleet.send_hello(&fourth, OLD, |hello| hello.facts.ephemeral_state = true);
-    fleet.etcd[2] = "3.5.24";
+    fleet.etcd[2] = "3.6.8";
     let job = fleet.run_until(|job| job.kind.lock().is_some()).unwrap();
     assert_eq!(job.kind, JobKind::UpgradeEtcd);
-    fleet.etcd[2] = "3.5.26";
-    fleet.run_to(&fourth, JobKind::UpgradeKubelet);
+    fleet.etcd[2] = "3.6.11";
+    fleet.run_to(&fourth, JobKind::UpdateKubelet);
 }
 
 #[test]
@@ -348,14 +412,14 @@ fn user_can_exclude_a_disconnected_worker_from_an_upgrade_but_not_a_control_plan
     fleet.run();
     assert!(matches!(
         (fleet.cluster().maintenance.stage(), &fleet.waits()[..]),
-        (Some(Stage::Fetch), [Wait::Unable(_)])
+        (Some(Stage::Prepare), [Wait::Unable(_)])
     ));
     assert!(fleet.world.apply(ask(NodeAction::Skip, &id(1))).is_err());
     fleet.world.done(ask(NodeAction::Skip, &id(5)));
     fleet.run();
     let last = fleet.world.state.events.back().unwrap();
     assert!(
-        last.reason == Reason::ClusterUpgradeEnded && last.message.to_string().ends_with("skipped machines: 1"),
+        last.reason == Reason::RolloutEnded && last.message.to_string().ends_with("skipped machines: 1"),
         "{last:?}"
     );
 }
@@ -373,22 +437,22 @@ fn upgrade_respects_maintenance_window_and_pause() {
     fleet.run();
     assert_eq!((fleet.done.len(), fleet.waits()), (5, vec![Wait::Paused]));
     fleet.world.done(steer(MaintenanceAction::Resume));
-    fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
+    fleet.run_to(&id(1), JobKind::UpdateControlPlane);
 }
 
 #[test]
 fn node_stays_cordoned_if_its_upgrade_job_fails_after_the_upgrade_was_cancelled() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
-    let job = fleet.run_to(&id(1), JobKind::UpgradeKubelet);
-    fleet.world.done(steer(MaintenanceAction::CancelUpgrade));
+    let job = fleet.run_to(&id(1), JobKind::UpdateKubelet);
+    fleet.world.done(steer(MaintenanceAction::CancelRollout));
     assert!(fleet.world.apply(upgrade(&["v1.37.1"])).is_err(), "that job is of another version");
     fleet.end(&job, failed("no cgroups"));
     fleet.run();
     assert_eq!([1, 2, 3, 4, 5].map(|it| fleet.step(&id(it))), [Some(Step::Held), None, None, None, None]);
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
-    assert_eq!((fleet.jobs(JobKind::UpgradeKubelet).len(), fleet.step(&id(1))), (5, Some(Step::Held)));
+    assert_eq!((fleet.jobs(JobKind::UpdateKubelet).len(), fleet.step(&id(1))), (5, Some(Step::Held)));
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Tests of node names taken from a machine's claims: a claimed name is granted only if it cannot
-//! belong to another node.
+//! Tests of node names derived from the facts that a machine reports. Such a name is granted only
+//! if it cannot belong to another node.
 
 use muster_state::{
     ClaimedName, NodeId,

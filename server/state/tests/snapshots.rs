@@ -128,19 +128,33 @@ fn newest_replicated_etcd_snapshot_is_kept_when_snapshots_are_deleted_to_free_sp
 }
 
 #[test]
-fn node_can_be_adopted_only_if_it_is_a_control_plane_that_has_not_started_joining() {
+fn control_planes_and_workers_can_be_adopted_unless_they_have_started_joining() {
     let mut world = formed();
     let (new, worker) = (world.control_plane(7, "cp4"), world.worker(8));
     for node in [&new, &worker] {
         world.done(world::hello(node, world.node(node).facts.clone()));
     }
-    for node in [worker, "01node".into()] {
-        assert!(matches!(world.apply(AdoptNode { node }), Err(Refusal::WrongPhase { .. })));
+    assert!(matches!(world.apply(AdoptNode { node: "01node".into() }), Err(Refusal::WrongPhase { .. })));
+    for node in [&new, &worker] {
+        world.done(AdoptNode { node: node.clone() });
+        assert!(!world.node(node).has_joined());
+        world.done(driver::report(world.node(node), JobKind::Adopt, driver::done(None)));
+        world.done(AdoptNode { node: node.clone() });
+        assert!(world.node(node).has_joined(), "repeating the request does not restart the adoption");
     }
-    world.done(AdoptNode { node: new.clone() });
-    assert!(!world.node(&new).has_joined());
-    world.done(driver::report(world.node(&new), JobKind::Adopt, driver::done(None)));
     assert!(world.state.joined_control_planes(&"c1".into()).any(|node| node.id == new));
+}
+
+#[test]
+fn failed_adoption_is_not_retried_automatically_but_can_be_requested_again() {
+    let mut world = formed();
+    let node = world.worker(8);
+    world.done(world::hello(&node, world.node(&node).facts.clone()));
+    world.done(AdoptNode { node: node.clone() });
+    world.done(driver::report(world.node(&node), JobKind::Adopt, driver::failure("ApiServerUnreachable", true)));
+    assert_eq!(world.node(&node).failure.as_ref().map(|failure| failure.retry_at_ms), Some(0));
+    world.done(AdoptNode { node: node.clone() });
+    assert!(world.node(&node).failure.is_none() && !world.node(&node).has_stopped());
 }
 
 #[test]

@@ -54,7 +54,7 @@ fn fails(world: &mut World, id: &NodeId) {
     report(world, id, "join", outcome);
 }
 
-/// Simulates the link deleting the Secrets of revoked tokens.
+/// Simulates the leader deleting the Secrets of revoked tokens from the cluster.
 fn delete(world: &mut World) {
     let ending = |state: &BootstrapTokenState| *state == BootstrapTokenState::Ending;
     let tokens = world.state.bootstrap_tokens.values().filter(|token| ending(&token.state));

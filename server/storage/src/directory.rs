@@ -129,7 +129,7 @@ impl DataDirectory {
         // The server may have crashed between writing the marker and this rename.
         if !log.exists() {
             if !unfinished.exists() {
-                return Err(Error::damaged(marker.display().to_string(), "the log beside it is missing"));
+                return Err(Error::damaged(marker.display().to_string(), "the Raft log directory is missing"));
             }
             fs::rename(&unfinished, &log).map_err(Error::io("rename", &unfinished))?;
             sync_directory(&self.path)?;

@@ -47,10 +47,10 @@ pub struct Record {
     pub payload: Vec<u8>,
 }
 
-/// Record payloads with their indices.
+/// Raft log records, as pairs of log index and payload.
 type Records = Vec<(u64, Vec<u8>)>;
 
-/// The stored state at the time the store was opened.
+/// The Raft vote and log positions that were read from disk when the store was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Opened {
     /// The last saved vote.
@@ -206,8 +206,8 @@ impl Store {
         self.durably(|done| Operation::Purge(point, done)).await
     }
 
-    /// Reads the existing records in `range`, up to `bytes_max` but at least one. The read observes
-    /// all previously queued operations.
+    /// Reads the existing log records in `range`. Stops at `bytes_max` payload bytes, but returns
+    /// at least one record. The read observes all previously queued operations.
     ///
     /// # Errors
     /// Returns [`Error::Closed`] if the storage thread has stopped.

@@ -49,7 +49,7 @@ pub enum Error {
         /// The newest supported format version.
         known: u32,
     },
-    /// The data directory has a format that was never released.
+    /// The data directory was written by a pre-release build, whose format is not supported.
     #[error(
         "{}: this data directory was written by a pre-release build (format {found}) and cannot be migrated. Run the build that wrote it, or \
          move the directory away, create a new fleet and add the clusters with `muster cluster import`",

@@ -23,7 +23,7 @@ pub struct PurgePoint {
     pub detail: Vec<u8>,
 }
 
-/// The vote and committed position that were stored when the log was opened.
+/// The Raft vote and commit position that were read from disk when the log was opened.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Values {
     pub(super) vote: Option<Vec<u8>>,
@@ -41,8 +41,8 @@ pub(super) struct Log {
     /// The total payload size of all records, in bytes.
     payload_bytes: usize,
     purged: Option<PurgePoint>,
-    /// The digest of the last purged record, where the log's hash chain starts. Zero if this server
-    /// never stored that record.
+    /// The digest of the last purged record, where the log's hash chain starts. All zeros if this
+    /// server never had that record, for example because it received a snapshot instead.
     anchor: Digest,
 }
 
@@ -68,7 +68,7 @@ impl Log {
         }
         log.read_records(backend)?;
         if log.extent() != extent {
-            return Err(Error::damaged("the log", "its first or last record is not the one that was written"));
+            return Err(Error::damaged("the log", "its first or last record is missing or has changed"));
         }
         let vote = read_value(backend, Kind::Vote)?;
         let committed = read_value(backend, Kind::Committed)?;
@@ -182,7 +182,7 @@ impl Log {
         visit_records(backend, from..to.max(from), |opened| {
             let slot = &self.slots[slot_number(&present, opened.index)];
             if opened.index != expected || opened.digest != slot.digest {
-                return Err(Error::damaged(format!("log record {expected}"), "it is not the one that was written"));
+                return Err(Error::damaged(format!("log record {expected}"), "it has changed since it was written"));
             }
             found.push((opened.index, opened.payload.to_vec()));
             expected += 1;
@@ -206,7 +206,7 @@ impl Log {
             if opened.previous != self.last_digest() {
                 return Err(Error::damaged(
                     format!("log record {expected}"),
-                    "it does not continue the record before it",
+                    "it does not continue the previous record's hash chain",
                 ));
             }
             self.push(Slot { digest: opened.digest, payload_bytes: opened.payload.len() });
@@ -262,7 +262,7 @@ impl Extent {
             let (end, last) = rest.split_first_chunk::<8>()?;
             Some((u64::from_be_bytes(*first), u64::from_be_bytes(*end), Digest::try_from(last).ok()?))
         });
-        let (first, end, last) = parsed.ok_or_else(|| Error::damaged("the extent of the log", "it is too short"))?;
+        let (first, end, last) = parsed.ok_or_else(|| Error::damaged("the log's index range", "it is too short"))?;
         Ok(Self { first, end, last })
     }
 }

@@ -25,7 +25,7 @@ pub trait Simulated: Send + Sync {
     fn may_run(&self, waker: &Waker) -> bool;
     /// Returns the next number from the process's random generator.
     fn random(&self) -> u64;
-    /// Returns the duration of the next disk sync.
+    /// Returns how long the next simulated disk sync takes.
     fn disk_pause(&self) -> Duration;
     /// Terminates the process with a reason. Its tasks must not run afterwards.
     fn end(&self, why: &str);

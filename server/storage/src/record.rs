@@ -65,7 +65,7 @@ impl Kind {
             Self::Vote => "the vote",
             Self::Committed => "the committed position",
             Self::Purged => "the purge point",
-            Self::Extent => "the extent of the log",
+            Self::Extent => "the log's index range",
             Self::Batch => "the number of the last batch",
         }
     }

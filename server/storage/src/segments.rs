@@ -38,8 +38,8 @@ mod frame;
 
 use frame::Frame;
 
-/// The size beyond which a new segment is started. About this much stays on disk after the log is
-/// purged.
+/// The file size, in bytes, above which a new log segment is started. Purging the log can leave
+/// about this many bytes on disk.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The number of bytes preallocated at a time.
@@ -74,7 +74,8 @@ struct Segment {
     end: u64,
     /// The file length, including preallocated space.
     allocated_bytes: u64,
-    /// The total size of the keys and values that are still live in this segment.
+    /// The total size, in bytes, of this segment's keys and values that have not been overwritten
+    /// or deleted.
     live_bytes: usize,
 }
 
@@ -151,7 +152,7 @@ impl Segments {
             self.sequence = first;
         }
         if first != self.sequence {
-            return Err(broken("it does not continue the one before it"));
+            return Err(broken("its first sequence number does not follow the previous segment"));
         }
         let mut at = frame::HEADER_BYTES;
         let (end, allocated_bytes) = (at as u64, bytes.len() as u64);

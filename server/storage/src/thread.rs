@@ -31,8 +31,8 @@ impl StoreThread {
         Self(None)
     }
 
-    /// Waits until all handles are dropped, the queue is drained and the log is closed. In a
-    /// simulation it returns at once.
+    /// Waits for the storage thread to exit, which it does once all `Store` handles are dropped,
+    /// its queue is drained and the log is closed. Returns immediately in a simulation.
     pub fn join(self) {
         // A panic on the thread aborts the process, so the join cannot fail.
         let _ = self.0.map(JoinHandle::join);

@@ -8,6 +8,8 @@ cordons() { echo "$(cordoned)/$(marked)"; }
 is_cordoned() { cordoned | grep -qw "$1"; }
 pod_of() { kubectl get pods -l "app=$1" -o 'jsonpath={.items[*].metadata.name}'; }
 pods_on() { count . kubectl get pods --field-selector "spec.nodeName=$1" -o name; }
+boot_id() { node exec "$1" cat /proc/sys/kernel/random/boot_id; }
+has_rebooted() { local now; now=$(boot_id "$1") && [ "$now" != "$2" ] && echo yes; } # NODE BOOT-ID
 describe_matches() { muster describe node "$1" | grep -E -- "$2" >/dev/null && echo yes; } # NODE PATTERN
 
 patches() { # NODE
@@ -18,6 +20,13 @@ echo 'maxPods: 77' >kubeletconfiguration.yaml
 M
 }
 listed() { local n; for n; do printf '{ name: %s, address: 192.0.2.1%s }, ' "$n" "${n#n}"; done; }
+
+# Gives all control planes another etcd under the name of kubeadm's image.
+replace_etcd_image() { # newer|older
+  local name
+  "$HERE/prepare/images/pack.py" "$WORK/etcd.tar" "$(image etcd)" "/usr/local/bin/etcd=$K8S_LAB/../tools/etcd-$1"
+  for name in "${PLANES[@]}"; do import_image "$name" "$WORK/etcd.tar"; done
+}
 
 # Forms a cluster, behind a load balancer if it has several control planes.
 #   ETCD=newer|older   another etcd than kubeadm's
@@ -31,10 +40,7 @@ cluster() { # CONTROL-PLANES WORKERS
   if [ -n "${NO_KUBECTL:-}" ]; then
     for name in "${WORKERS[@]}"; do node exec "$name" dpkg --purge --force-hold kubectl >>"$WORK/dpkg.log" 2>&1; done
   fi
-  if [ -n "${ETCD:-}" ]; then
-    "$HERE/prepare/images/pack.py" "$WORK/etcd.tar" "$(image etcd)" "/usr/local/bin/etcd=$K8S_LAB/../tools/etcd-$ETCD"
-    for name in "${PLANES[@]}"; do import_image "$name" "$WORK/etcd.tar"; done
-  fi
+  [ -z "${ETCD:-}" ] || replace_etcd_image "$ETCD"
   [ "$1" = 1 ] || { endpoint=192.0.2.1; start_balancer; }
   serve
   # shellcheck disable=SC2086 # no word, or one
@@ -47,6 +53,8 @@ cluster() { # CONTROL-PLANES WORKERS
   muster wait cluster/lab --for "control-planes=$1,workers=$2" --timeout 10m 2>&1 | tail -n 1
   wait_for_observer
 }
+# Forms a cluster without patches.
+default_cluster() { EDIT="/^  kubeadm:/,\$d; ${EDIT:-}" cluster "$@"; } # CONTROL-PLANES WORKERS
 
 # Writes $WORK/service-proxy.yaml: kube-proxy under another name, as in a cluster whose network plugin replaces that add-on.
 write_service_proxy() {

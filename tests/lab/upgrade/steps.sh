@@ -4,6 +4,9 @@
 "$HERE/prepare.sh" "$TO"
 NEXT=$(dirname "$K8S_LAB")/$TO FILES=$WORK/files SOURCE=(--files "$WORK/files.yaml")
 
+# Makes `cluster` start with an etcd that needs no separate upgrade before 1.34.
+skip_etcd_step() { [[ $KUBERNETES != v1.33.* ]] || ETCD=newer; }
+
 files() { # writes files.yaml for the next version, and serves the files over HTTP
   local name
   mkdir "$FILES"
@@ -18,8 +21,8 @@ files() { # writes files.yaml for the next version, and serves the files over HT
 } >"$WORK/files.yaml"
 upgrade() { muster cluster upgrade lab --to "v$TO" "${SOURCE[@]}" "$@"; }
 begin() { section "muster cluster upgrade"; BEGAN=$SECONDS; upgrade --yes 2>&1 | tee "$WORK/plan"; }
-until_done() { # MINUTES
-  muster wait cluster/lab --for "version=v$TO" --timeout "$1m" 2>&1 | while read -r line; do printf '%4d s  %s\n' $((SECONDS - BEGAN)) "$line"; done
+until_done() { # MINUTES [CONDITION]
+  muster wait cluster/lab --for "${2:-version=v$TO}" --timeout "$1m" 2>&1 | while read -r line; do printf '%4d s  %s\n' $((SECONDS - BEGAN)) "$line"; done
   echo "upgraded after $((SECONDS - BEGAN)) s"
 }
 
@@ -42,6 +45,12 @@ verify_upgraded() { # CORDONED: the Nodes that must still be cordoned
   check "kubeadm-config has the new version" "$(count "kubernetesVersion: v$TO" kubectl -n kube-system get configmap kubeadm-config -o yaml)" 1
   check "no cordon is left${1:+ but that of somebody else}" "$(cordoned)/$(marked)" "$1/"
   verify_cluster "$planes" "${#WORKERS[@]}" "v$TO"
+}
+# Without its archive, a worker cannot run CoreDNS in an air-gapped cluster. The lab's registry would hide that.
+check_worker_has_coredns() { # NODE
+  check "$1 has the new CoreDNS image" "$(count "^$(image coredns "$NEXT")\$" node exec "$1" ctr -n k8s.io images list --quiet)" 1
+  [ "$(image coredns)" = "$(image coredns "$NEXT")" ] ||
+    check "it is from the archive" "$(grep -q "^192.0.2.1${1#n} .*GET /coredns.tar" "$WORK/files.log" && echo yes)" yes
 }
 verify_settings() {
   local all=$((${#PLANES[@]} + ${#WORKERS[@]}))

@@ -10,7 +10,7 @@ use super::Variable;
 /// syncs are numbered from 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The power fails instead of completing the sync with this number.
+    /// The power is cut during the nth sync, which does not complete.
     CutAt(u64),
     /// The sync with this number fails with EIO. As on Linux, the error is reported once per open
     /// handle of the file.

@@ -67,7 +67,7 @@ impl Load {
     pub fn next_line(&mut self) -> Result<Option<String>> {
         let mut line = String::new();
         let bytes = self.lines.read_line(&mut line)?;
-        ensure!(bytes == 0 || !line.starts_with("twice"), "a serial was applied before it was proposed: {line}");
+        ensure!(bytes == 0 || !line.starts_with("twice"), "a serial number was applied twice: {line}");
         Ok((bytes > 0).then(|| line.trim_end().to_owned()))
     }
 

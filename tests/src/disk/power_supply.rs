@@ -68,8 +68,8 @@ impl PowerSupply {
         Ok(variables)
     }
 
-    /// Returns the environment variables for a disk that is unaffected by power cuts, for injecting
-    /// delays only. Writes are not tracked, so there is no overhead between faults.
+    /// Returns the environment variables for a disk that supports injected delays but is unaffected
+    /// by power cuts. Writes are not tracked, so there is no overhead between faults.
     #[must_use]
     pub fn bypass(&self, data_dir: &Path) -> Vec<Variable> {
         vec![("LD_PRELOAD", self.shim.clone().into()), ("SHIM_ROOT", data_dir.into())]

@@ -99,7 +99,7 @@ impl SurvivingData<'_> {
             let (identity, name) = rest.split_once(' ')?;
             Some(Entry { is_directory: kind == "d", identity: identity.to_owned(), name: name.to_owned() })
         };
-        list.lines().map(|line| parse(line).with_context(|| format!("not an entry: {line:?}"))).collect()
+        list.lines().map(|line| parse(line).with_context(|| format!("invalid directory entry: {line:?}"))).collect()
     }
 
     fn file(&mut self, identity: &str) -> Result<Vec<u8>> {
@@ -126,7 +126,9 @@ fn written_entries(path: &Path) -> Result<Vec<Entry>> {
 /// directory.
 fn identity(path: &Path) -> Result<(String, bool)> {
     let status = fs::symlink_metadata(path)?;
-    let Ok(born) = status.created()?.duration_since(UNIX_EPOCH) else { bail!("{} is too old", path.display()) };
+    let Ok(born) = status.created()?.duration_since(UNIX_EPOCH) else {
+        bail!("the creation time of {} is before 1970", path.display())
+    };
     Ok((format!("{}-{}-{}", status.ino(), born.as_secs(), born.subsec_nanos()), status.is_dir()))
 }
 

@@ -22,13 +22,13 @@ use crate::Server;
 pub struct Applicant {
     /// The machine's identity key.
     pub key: KeyPair,
-    /// The machine's sealing key.
+    /// The private key with which the machine decrypts the secrets sent to it.
     pub sealing: SealingPrivateKey,
     /// The hardware facts that the machine claims.
     pub facts: Facts,
 }
 
-/// The server's response to an enrolment proof.
+/// The server's response to a signed enrolment request.
 #[derive(Clone, Debug, PartialEq)]
 pub enum EnrolmentOutcome {
     /// The machine awaits approval by an administrator.
@@ -94,7 +94,7 @@ impl Applicant {
         Ok(params.serialize_request(&self.key)?.der().to_vec())
     }
 
-    /// Returns a valid proof for `challenge`.
+    /// Returns a correctly signed enrolment request that answers the server's `challenge`.
     ///
     /// # Errors
     /// Fails if signing fails.
@@ -193,7 +193,7 @@ impl EnrolmentStream {
             Incoming::Pending(pending) => Ok(EnrolmentOutcome::Pending(pending)),
             Incoming::Issued(issued) => Ok(EnrolmentOutcome::Issued(issued)),
             Incoming::Refused(refused) => Ok(EnrolmentOutcome::Refused(refused)),
-            Incoming::Challenge(_) => bail!("a second challenge"),
+            Incoming::Challenge(_) => bail!("the server sent a second challenge"),
         }
     }
 }

@@ -89,7 +89,7 @@ impl Attached {
         let message = with_timeout("a message", self.inbound.message())
             .await??
             .ok_or_else(|| anyhow!("the server closed the stream"))?;
-        message.message.ok_or_else(|| anyhow!("an empty message"))
+        message.message.ok_or_else(|| anyhow!("the server sent an empty message"))
     }
 
     /// Reads until the server closes the stream and returns its error status.

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 
-/// Number of elements of a decimal byte list that suffice to identify a secret.
+/// Number of bytes of a secret to search for when it is printed as a list of decimal numbers.
 const LISTED: usize = 16;
 
 /// Returns each encoding of `material` with its name. The scanner handles line breaks inside an

@@ -29,7 +29,7 @@ fn of_der(der: &[u8]) -> Result<Vec<(&'static str, Vec<u8>)>> {
     let (tag, content, _) = element(der)?;
     ensure!(tag == SEQUENCE, "no sequence");
     let parts = elements(content)?;
-    let number = |at: usize| parts.get(at).map(|(_, bytes)| stripped(bytes)).context("numbers are missing");
+    let number = |at: usize| parts.get(at).map(|(_, bytes)| stripped(bytes)).context("the key is incomplete");
     match parts.iter().map(|(tag, _)| *tag).collect::<Vec<_>>().as_slice() {
         // PKCS#8: version, algorithm, key.
         [INTEGER, SEQUENCE, OCTET_STRING, ..] => match element(parts[2].1)? {

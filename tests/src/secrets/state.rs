@@ -82,7 +82,7 @@ pub async fn state_of(data_dir: &Path, id: u64) -> Result<State> {
     let copied = copy.path().join("data");
     copy_tree(data_dir, &copied)?;
     let consensus = muster_consensus::open(Options::new(&copied, id), Arc::new(NoPeers)).await?;
-    consensus.wait_ready(READY_WITHIN).await.context("the log did not become ready")?;
+    consensus.wait_ready(READY_WITHIN).await.context("failed to replay the Raft log")?;
     let state = consensus.read(State::clone);
     consensus.shutdown().await;
     Ok(state)

@@ -91,7 +91,7 @@ impl std::fmt::Display for Summary {
         write!(
             f,
             "{runs} seeds, {} failed; {answered} operations answered, {unknown} with unknown outcome; {} s simulated in {} s; \
-             whole again after {} ms at most",
+             slowest recovery took {} ms",
             failed.len(),
             simulated.as_secs(),
             took.as_secs(),

@@ -167,7 +167,7 @@ impl Client {
         let (reply, shows) = answer?;
         if !shows {
             self.group.violated(format!(
-                "{:?} of {:?} was answered by a server that does not show it",
+                "{:?} of {:?} was acknowledged, but is missing from that server's state",
                 step.ask, step.object
             ));
         }

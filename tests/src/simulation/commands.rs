@@ -74,14 +74,15 @@ fn dead_token_id(number: u32) -> TokenId {
     TokenId(format!("dead-{number}"))
 }
 
-/// Returns a command for a leader's fenced proposal. `mark` identifies it in the resulting event.
+/// Returns a command for a leader to propose, restricted to its Raft term. `mark` identifies the
+/// command in the resulting event.
 #[must_use]
 pub fn fenced(mark: &str) -> CommandEnvelope {
     let command = mint(TokenId(mark.to_owned()), TOKENS_CLUSTER, "workers", None, digest("fenced", 0, 0)).into();
     CommandEnvelope { request: None, command }
 }
 
-/// Extracts the mark of a fenced proposal from an event message.
+/// Extracts the marker that identifies a leader's term-restricted proposal from an event message.
 #[must_use]
 pub fn fenced_mark(message: &str) -> Option<&str> {
     let mark = message.strip_prefix("enrolment token ")?.split(' ').next()?;

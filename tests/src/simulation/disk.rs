@@ -25,8 +25,8 @@ struct DiskState {
     durable: Pairs,
     /// Batches since the last sync, oldest first.
     unsynced: VecDeque<Writes>,
-    /// Number of power cuts and kills so far. Handles opened before the latest one can no longer
-    /// write.
+    /// Number of power cuts and process kills so far. A disk handle that was opened before the
+    /// latest of them can no longer write.
     cuts: u64,
     full: bool,
 }

@@ -17,7 +17,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// flight in the next term.
 const WITHIN: Duration = Duration::from_secs(4);
 
-/// A term-fenced proposal made by a leader.
+/// A leader's proposal that may be applied only in that leader's Raft term.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fenced {
     /// The marker that identifies the proposal in the state.
@@ -29,7 +29,7 @@ pub struct Fenced {
     pub expected: (usize, usize),
 }
 
-/// The fenced proposals of all leaders in a run.
+/// The term-restricted (fenced) proposals of all leaders in a simulation run.
 pub type Actions = Arc<Mutex<Vec<Fenced>>>;
 
 /// Makes overlapping fenced proposals whenever this server is the leader, until its process dies.
@@ -83,7 +83,7 @@ pub fn verify(state: &State, actions: &[Fenced]) -> Vec<String> {
     let uncounted = actions.iter().filter_map(|fenced| {
         let found = marks.iter().filter(|mark| **mark == fenced.mark).count();
         let (least, most) = fenced.expected;
-        (found < least || found > most).then(|| format!("{fenced:?} is there {found} times"))
+        (found < least || found > most).then(|| format!("{fenced:?} was applied {found} times"))
     });
     wrong.extend(uncounted);
     wrong

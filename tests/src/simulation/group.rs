@@ -37,7 +37,7 @@ pub struct Group {
     pub task_order: Arc<TaskOrder>,
     /// Notified when an invariant is violated.
     pub broken: Notify,
-    /// The fenced proposals made by leaders.
+    /// The proposals that leaders made and restricted to their own Raft term.
     pub actions: Actions,
     seed: u64,
     snapshot_every: u64,
@@ -51,7 +51,8 @@ struct Inner {
     servers: BTreeMap<ServerId, Arc<Server>>,
     /// The desired voters. All other members should be learners.
     voters: BTreeSet<ServerId>,
-    /// Servers that are being replaced, or were. They are never wanted as voters again.
+    /// Servers that are being replaced or have been replaced. They never become desired voters
+    /// again.
     leaving: BTreeSet<ServerId>,
     /// Server IDs that were reserved but have not joined yet.
     skipped: BTreeSet<ServerId>,

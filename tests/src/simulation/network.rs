@@ -120,7 +120,7 @@ impl Network {
         self.inner().network_faults.clear_rules();
     }
 
-    /// Draws the delivery delays of one message and adds them to the journal's hash.
+    /// Picks the random delivery delays of one message and adds them to the journal's hash.
     fn delivery_delays(&self, from: ServerId, to: ServerId, kind: Kind) -> Vec<Duration> {
         let delivery_delays = self.inner().network_faults.delivery_delays(from, to);
         let first = delivery_delays.first().map_or(0, |delay| u64::try_from(delay.as_micros()).unwrap_or(u64::MAX));

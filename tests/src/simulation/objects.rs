@@ -14,8 +14,8 @@ pub enum Object {
     Lock(u32),
     /// A cluster spec, used as a register with compare-and-set on its revision.
     Register(u32),
-    /// The misuse count of a revoked token. It is correct only if commands are applied exactly
-    /// once.
+    /// A counter, implemented as the number of attempts to use a revoked token. It is correct only
+    /// if commands are applied exactly once.
     Counter(u32),
 }
 

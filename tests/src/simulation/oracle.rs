@@ -21,7 +21,7 @@ pub fn verify(states: &BTreeMap<u64, State>, history: &History, now_ms: u64) -> 
         wrong.extend(history.operations.iter().filter_map(|operation| misplaced(state, operation)));
         wrong.extend(uncounted(state));
         if state.now_ms.abs_diff(now_ms) > WRONG_MAX_MS {
-            wrong.push(format!("it is {now_ms}, and in the state it is {}", state.now_ms));
+            wrong.push(format!("the true time is {now_ms} ms, but the state's time is {} ms", state.now_ms));
         }
     }
     if let Err(violation) = history.verify() {
@@ -66,7 +66,7 @@ fn misplaced(state: &State, operation: &Operation) -> Option<String> {
     }
     let Operation { client, object, ask, called, ended } = operation;
     Some(format!(
-        "client {client} was told {ended:?} of {ask:?} on {object:?} (call {called}), and it is there {found} times"
+        "client {client} got {ended:?} for {ask:?} on {object:?} (call {called}), but it was applied {found} times"
     ))
 }
 

@@ -13,8 +13,8 @@ pub use faults::{Fault, Kind, Victim};
 /// Duration of the fault injection phase, in milliseconds of virtual time.
 pub const FAULT_PHASE_MS: u64 = 20_000;
 
-/// Number of objects in every run. There are 8 counters so that none produces more events than the
-/// state retains.
+/// Number of objects of each kind in every run. Increments are spread over 8 counters, so that no
+/// counter produces more events than the state retains.
 pub const COUNTS: Counts = Counts { locks: 2, registers: 2, counters: 8 };
 
 /// Number of tokens in every run.

@@ -1,5 +1,5 @@
-//! A simulated process: the tasks of one server start, which are suspended, resumed and killed
-//! together.
+//! A simulated process: all tasks of one server from startup to exit, which are suspended, resumed
+//! and killed together.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
@@ -11,10 +11,10 @@ use tokio::time::Instant;
 
 use super::task_order::TaskOrder;
 
-/// Number of task handles at which those of finished tasks are pruned.
+/// Number of stored task handles that triggers the removal of finished tasks' handles.
 const TASKS_KEPT: usize = 256;
 
-/// A simulated process, covering one start of one server.
+/// A simulated server process, from startup to exit.
 #[derive(Debug)]
 pub struct Process {
     lifecycle: Mutex<Lifecycle>,

@@ -103,7 +103,8 @@ impl Server {
         self.lifecycle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts the server, unless it is running, held down by a fault or retired.
+    /// Starts the server, unless it is running, a fault blocks its restart, or it has left the
+    /// group.
     ///
     /// # Errors
     /// Returns a description if the server rejects the data on its disk. No simulated fault should
@@ -164,7 +165,8 @@ impl Server {
         self.power_off(kept);
     }
 
-    /// Undoes the hold of one crash, so that the server can restart once none remains.
+    /// Ends one simulated crash. The server can restart once all of its overlapping crashes have
+    /// ended.
     pub fn release(&self) {
         let mut lifecycle = self.lifecycle();
         lifecycle.restart_blockers = lifecycle.restart_blockers.saturating_sub(1);

@@ -9,7 +9,8 @@ use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 
-/// The gate that every server task passes each time it is polled.
+/// The scheduler that makes ready server tasks run in a deterministic order. Each task asks it for
+/// permission whenever the task is polled.
 #[derive(Debug, Default)]
 pub struct TaskOrder {
     inner: Mutex<Inner>,

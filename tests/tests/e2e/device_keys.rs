@@ -38,7 +38,8 @@ impl Fixture {
         self.image.power_on(name, board, &self.network.network_host(0), &self.server.endpoint()?)
     }
 
-    /// Waits until the node with the first key fingerprint on the machine's console satisfies `is`.
+    /// Waits until the machine's node satisfies the predicate `is`. The node is identified by the
+    /// first key fingerprint on the machine's console.
     fn wait_for_node_of(&self, machine: &VirtualMachine, is: impl Fn(&Value) -> bool) -> Result<Value> {
         let key = wait_for_console_line(machine, "key=sha256:")?;
         self.node(machine, |node| node["keyFingerprint"].as_str().is_some_and(|own| key.contains(own)) && is(node))

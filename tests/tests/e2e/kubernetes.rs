@@ -83,6 +83,22 @@ fn cluster_still_renews_kubelet_certificates_after_it_is_deleted_from_muster() -
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
+fn configuration_changes_are_rolled_out_and_bad_ones_are_rolled_back() -> Result<()> {
+    run_lab(
+        "1.34.3",
+        "reconfigure.sh",
+        &["refusals", "settings", "bad-flag", "bad-kubelet", "bad-proxy", "cancel-proxy"],
+    )
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn configuration_changes_keep_needed_encryption_keys_and_local_changes() -> Result<()> {
+    run_lab("1.34.3", "reconfigure.sh", &["encryption", "drift"])
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
 fn tunnels_through_agents_support_joining_repairing_etcd_draining_and_upgrading() -> Result<()> {
     run_lab("1.33.4", "tunnel.sh", &[])
 }

@@ -12,8 +12,8 @@ const COMMANDS: usize = 200;
 const HEARTBEATS_PER_SECOND: f64 = 10.0;
 /// Maximum number of commands per second that the fleet issues itself.
 const INTERNAL_COMMANDS_PER_SECOND: f64 = 2.0;
-/// Maximum voluntary context switches per server and command, including client connections. The
-/// typical value is about 14. With one RPC per message, the total was 100.
+/// Maximum voluntary context switches per server and command, including those for client
+/// connections. The typical value is about 14.
 const WAKE_UPS_MAX: f64 = 40.0;
 
 /// A server's cumulative counters.

@@ -62,7 +62,8 @@ struct FaultOutcome {
     acknowledged: BTreeSet<u64>,
     /// Output lines of the form "failed NUMBER PATH".
     failures: Vec<String>,
-    /// Acknowledgements after the failure, and retries. Must be empty.
+    /// Output lines that report an acknowledgement or a retry after the disk failure. Must be
+    /// empty.
     after: Vec<String>,
     took: Duration,
 }

@@ -217,7 +217,7 @@ async fn single_node_cannot_exhaust_connection_slots() -> Result<()> {
     send(&server, Listener::Nodes, &other, &[]).await.map(drop)
 }
 
-/// Returns a machine whose enrolment statement is at least 14 KiB.
+/// Returns a machine whose signed enrolment request is at least 14 KiB.
 fn applicant_with_large_facts(name: &str) -> Result<Applicant> {
     let mut machine = Applicant::new(name)?;
     machine.facts.labels = (0..57).map(|number| (format!("l{number}"), "x".repeat(250))).collect();

@@ -85,9 +85,9 @@ const COMPONENTS: &[(&str, &str)] = &[
     ("suggestion", ""),
 ];
 
-/// The top-level modules of `muster-server` that hold one feature each. Their submodules `api`,
-/// `wire`, `controller`, `kubernetes` and `config` belong to those layers, and the rest to the
-/// component `features`.
+/// The top-level modules of `muster-server` that hold one feature each. A submodule named `api`,
+/// `wire`, `controller`, `kubernetes` or `config` belongs to the component of that name. All other
+/// submodules belong to the component `features`.
 const FEATURES: &str = "audit certificate_renewal clusters context enrolment etcd_backup fleet jobs join maintenance \
                         nodes servers users";
 

@@ -18,7 +18,8 @@ const CLOSED_DETECTION_LIMIT: Duration = Duration::from_secs(5);
 const SILENT_DETECTION_LIMIT: Duration = Duration::from_secs(35);
 /// Index of the network host whose link is cut. The servers use the lower indices.
 const CUT_HOST: usize = 3;
-/// Worker names. Each worker has its own pool, so its failure needs attention immediately.
+/// Worker names. Each worker is alone in its pool, so Muster immediately reports its failure as
+/// needing attention.
 const WORKERS: [&str; 9] = ["power", "cut", "killed", "stopped", "kubelet", "locked", "well", "bare", "late"];
 
 /// Expected fragments of the problem, the cause and the suggested command.
@@ -47,8 +48,7 @@ fn until<T>(what: &str, within: Duration, mut probe: impl FnMut() -> Result<T>) 
     eventually(what, within, || probe().map_err(|error| format!("{error:#}")))
 }
 
-/// Returns extra time if the host is overloaded, because the time limits do not apply to such a
-/// host.
+/// Returns the time to add to the tests' time limits when the host is overloaded.
 fn allowance() -> Duration {
     let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let load: usize = load.split('.').next().and_then(|whole| whole.parse().ok()).unwrap_or(0);

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, LONG_TIMEOUT, Server, eventually};
 
-const MAX_PODS: &str = "  kubeadm: { kubelet: { maxPods: 200 } }\n";
+const DATA_DIR: &str = "  kubeadm: { cluster: { etcd: { local: { dataDir: /data/etcd } } } }\n";
 
 fn apply(server: &Server, file: &str, options: &[&str]) -> Result<(i32, String)> {
     let output = server.muster_with(&[&["cluster", "apply", "-f", "-"], options].concat(), file)?;
@@ -27,7 +27,7 @@ fn apply_rejects_changes_that_would_have_no_effect_on_a_running_cluster() -> Res
         let condition = format!("version={version}");
         server.muster(&["wait", "cluster/prod", "--for", &condition, "--timeout", "1s"]).map(|output| output.code)
     };
-    let (tuned, bumped) = (text.clone() + MAX_PODS, text.replace("v1.36.2", "v1.36.3"));
+    let (tuned, bumped) = (text.clone() + DATA_DIR, text.replace("v1.36.2", "v1.36.3"));
     // Before the first control plane starts, any field can change and no version is reported as
     // running.
     for file in [&tuned, &bumped, &text] {
@@ -39,21 +39,26 @@ fn apply_rejects_changes_that_would_have_no_effect_on_a_running_cluster() -> Res
     let mut machine = server.machine("cp1")?;
     machine.paste(&lines[0].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "version=v1.36.2", "--timeout", "2m"])?;
+    let older = text.replace("v1.36.2", "v1.36.1");
     for (file, option, expected) in [
-        (&tuned, "--yes", "spec.kubeadm.kubelet.maxPods"),
-        (&tuned, "--dry-run", "spec.kubeadm.kubelet.maxPods"),
-        (&bumped, "--yes", "muster cluster upgrade prod --to v1.36.3"),
-        (&bumped, "--already-applied", "the cluster runs v1.36.2"),
+        (&tuned, "--yes", "spec.kubeadm.cluster.etcd"),
+        (&tuned, "--dry-run", "spec.kubeadm.cluster.etcd"),
+        (&older, "--yes", "cannot be downgraded"),
+        (&older, "--already-applied", "cannot be downgraded"),
     ] {
         let (code, printed) = apply(&server, file, &[option])?;
         ensure!(code == 3 && printed.contains(expected), "{option}: {code}: {printed}");
+    }
+    // A newer version is an upgrade, which needs confirmation and is never merely recorded.
+    for options in [&[][..], &["--already-applied"]] {
+        let (code, printed) = apply(&server, &bumped, options)?;
+        ensure!(code != 0 && printed.contains("v1.36.2"), "{options:?}: {code}: {printed}");
     }
     ensure!(apply(&server, &text, &[])?.1.contains("unchanged"));
     ensure!(server.done(&["get", "clusters"])?.contains("v1.36.2"));
 
     let join = text + "  kubeadm: { join: { nodeRegistration: { ignorePreflightErrors: [Mem] } } }\n";
-    for (file, option, expected) in [(&join, "--yes", "only later joins"), (&tuned, "--already-applied", "recorded as")]
-    {
+    for (file, option, expected) in [(&join, "--yes", "later joins"), (&tuned, "--already-applied", "recorded as")] {
         let (code, printed) = apply(&server, file, &[option])?;
         ensure!(code == 0 && printed.contains(expected), "{option}: {code}: {printed}");
     }

@@ -49,7 +49,7 @@ async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
     ] {
         let message = refused.context("it was accepted")?.message().to_owned();
         assert!(
-            message.contains("extraArgs.basic-auth-secret") && message.contains("a file on the machines"),
+            message.contains("extraArgs.basic-auth-secret") && message.contains("a file in spec.files"),
             "{message}"
         );
         assert!(!message.contains("hunter2"), "{message}");

@@ -11,6 +11,7 @@ mod command_line;
 mod compound_failures;
 mod compromised_server;
 mod conditions;
+mod configuration;
 mod connecting;
 mod contexts;
 mod demo;

@@ -44,13 +44,13 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
     let mut fleet = Fleet::of(3)?;
     let (mut machines, lines) = form_cluster(&fleet, &["cp1", "cp2"], &["w1", "w2"], 1)?;
     machines[0].report_fault(&fleet.servers[0], "OldEtcd=cp1 Blocks=w1")?;
-    machines[1].report_fault(&fleet.servers[0], "OldEtcd=cp2 Blocks=w1 Fails=upgrade-control-plane")?;
-    let begun = fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--yes"])?;
-    let expected = ["upgrade etcd to 3.5.26 on cp1, cp2", "simulated/db", "the API is unavailable 6 times"];
+    machines[1].report_fault(&fleet.servers[0], "OldEtcd=cp2 Blocks=w1 Fails=update-control-plane")?;
+    let begun = fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--allow-unknown-version", "--yes"])?;
+    let expected = ["upgrade etcd to 3.6.11 on cp1, cp2", "simulated/db", "the API is unavailable 6 times"];
     ensure!(begun.code == 0 && expected.iter().all(|text| begun.stderr.contains(text)), "{begun:?}");
 
     let stopped = fleet.muster(&WAIT)?;
-    ensure!(stopped.code == 1 && stopped.stderr.contains("cp2: upgrade-control-plane failed"), "{stopped:?}");
+    ensure!(stopped.code == 1 && stopped.stderr.contains("cp2: update-control-plane failed"), "{stopped:?}");
     wait_for_output(
         &fleet,
         &["status"],
@@ -101,11 +101,11 @@ fn refused_upgrade_lists_every_problem_that_blocks_it() -> Result<()> {
     let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1", "w2"], 0)?;
     machines[0].report_fault(&fleet.servers[0], "Etcd=3.4.16 Unavailable=cp1")?;
     let refused = fleet.muster(&["cluster", "upgrade", "prod", "--to", "v1.38.0", "--yes"])?;
-    let reasons = ["--via v1.37.PATCH", "etcd member cp1 runs 3.4.16", "not Ready: cp1"];
+    let reasons = ["--via v1.37.PATCH", "--allow-unknown-version", "etcd member cp1 runs 3.4.16", "not Ready: cp1"];
     ensure!(refused.code == 3 && reasons.iter().all(|text| refused.stderr.contains(text)), "{refused:?}");
     machines[0].report_fault(&fleet.servers[0], "")?;
     ensure!(fleet.muster(&["cluster", "upgrade", "--to", "v1.35.0", "--yes"])?.stderr.contains("cannot be downgraded"));
-    let plan = fleet.json(&["cluster", "upgrade", "--to", TO, "--dry-run"])?;
+    let plan = fleet.json(&["cluster", "upgrade", "--to", TO, "--allow-unknown-version", "--dry-run"])?;
     ensure!(plan["workers"] == 2 && plan["warnings"].to_string().contains("the API is unavailable 2 times"), "{plan}");
     ensure!(items(&fleet, &["get", "clusters"])?[0]["maintenance"].is_null(), "the upgrade has not started");
 
@@ -151,13 +151,13 @@ fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
     let before = record()?;
 
     plane.report_fault(&fleet.servers[0], &format!("Blocks={}", before["name"].as_str().context("no name")?))?;
-    fleet.run_ok(&["cluster", "upgrade", "--to", TO, "--yes"])?;
+    fleet.run_ok(&["cluster", "upgrade", "--to", TO, "--allow-unknown-version", "--yes"])?;
     wait_for_output(&fleet, &["get", "nodes"], &["allows no eviction"])?;
     // Freeze the agent so that it cannot simulate the reboot, and loses power with the job still
     // open.
     worker.freeze()?;
     plane.set_fault("")?;
-    wait_for_output(&fleet, &["describe", "node", before["id"].as_str().context("no id")?], &["upgrade, Working"])?;
+    wait_for_output(&fleet, &["describe", "node", before["id"].as_str().context("no id")?], &["update, Working"])?;
     worker.kill()?;
     let _second = boot(&mut worker, TO, None)?;
     fleet.run_ok(&WAIT)?;

@@ -44,7 +44,8 @@ struct Scenario {
     faults: VecDeque<(&'static str, Fault)>,
     /// The output of all commands so far.
     printed: String,
-    /// A background command that waits for later commands, and its host.
+    /// A command that keeps running in the background until later runbook steps let it finish, and
+    /// the host that it runs on.
     waiting: Option<(Background, String)>,
 }
 

@@ -40,7 +40,8 @@ fn secrets_of(state: State) -> Result<Value> {
     Ok(state)
 }
 
-/// Waits until the server reports that it is sealed, and checks that no listener serves requests.
+/// Waits until the server reports that it is sealed (cannot decrypt its secrets), and checks that
+/// no listener serves requests.
 async fn expect_sealed(server: &mut Server, words: &[&str]) -> Result<()> {
     let body = eventually("a sealed server", MEDIUM_TIMEOUT, || match server.http("/readyz") {
         Ok((503, body)) if body.contains("[-]seal failed") && !body.contains("looking for") => Ok(body),

@@ -25,7 +25,7 @@ impl EnrolmentTarget for Server {
     }
 }
 
-/// A fleet that routes machines around its dead server.
+/// A fleet with one dead server. Machines enrol with the surviving servers.
 struct SurvivingServers {
     fleet: Fleet,
     dead: Option<usize>,
@@ -95,8 +95,8 @@ fn issued(answers: &[Result<EnrolmentOutcome>]) -> BTreeSet<usize> {
     (0..answers.len()).filter(|at| matches!(answers[*at], Ok(EnrolmentOutcome::Issued(_)))).collect()
 }
 
-/// Checks that exactly one machine was admitted and that it matches any winner in `early`. Returns
-/// its index.
+/// Checks that exactly one machine was admitted, and that no other machine is in `early`, the set
+/// of machines admitted earlier. Returns the admitted machine's index.
 fn check_single_winner(early: &BTreeSet<usize>, answers: &[Result<EnrolmentOutcome>]) -> Result<usize> {
     let late = issued(answers);
     assert_eq!(late.len(), 1, "{late:?}");

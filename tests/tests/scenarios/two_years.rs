@@ -25,6 +25,12 @@ fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
     // Renewal falls due again on day 575, while the servers are running and one control plane is
     // off.
     fixture.machines[2].kill()?;
+    // Until the servers know that it is off, they would start a renewal that times out.
+    eventually("the servers report the agent as disconnected", LONG_TIMEOUT, || {
+        let nodes = fixture.fleet.json(&["get", "nodes"]).map_err(|error| format!("{error:#}"))?;
+        let is_off = |node: &Value| node["name"] == "cp3" && node["connected"] != true;
+        nodes["items"].as_array().is_some_and(|all| all.iter().any(is_off)).then_some(()).ok_or(nodes.to_string())
+    })?;
     fixture.go_to(600)?;
     let command = fixture.command_in_status("muster cluster renew")?;
     ensure!(fixture.expiry_days()? == [665, 665, 665], "it was renewed while another control plane was down");

@@ -16,7 +16,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use muster_tests::simulation::campaign::{self, Record};
 use muster_tests::simulation::{Outcome, Plan, run};
 
-/// Serializes the tests, because the planted bug is process-wide state.
+/// Serializes the tests, because a deliberately injected bug affects the whole process.
 static PLANTED: Mutex<()> = Mutex::new(());
 
 fn lock_planted_bug() -> MutexGuard<'static, ()> {
@@ -98,7 +98,8 @@ fn recorded_failing_seeds_now_pass() {
     assert!(records > 0, "none was found");
 }
 
-/// `PLANTED_BUG=EarlyAck` tries only that bug.
+/// Checks that the simulation detects each deliberately injected bug. Set `PLANTED_BUG=EarlyAck`,
+/// for example, to test only one.
 #[test]
 #[ignore = "long: needs the feature planted-bugs"]
 fn every_planted_bug_is_caught_within_five_hundred_seeds() {

@@ -78,7 +78,7 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
             && report.findings.iter().any(|finding| finding.check.starts_with("ContainerRuntime"));
         let detail = found.map(|found| found.message).or_else(|| last.cloned()).unwrap_or_default();
         let detail = if lines.iter().any(|line| line.contains("no default routes found")) {
-            "it has no default route, so its API server needs an `address`: give the node one in the cluster file"
+            "this machine has no default route for its API server: set the node's `address` in the cluster file"
                 .to_owned()
         } else {
             detail

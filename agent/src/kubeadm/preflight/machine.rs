@@ -73,6 +73,13 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
     checks.findings
 }
 
+/// Runs only the checks that connect to other machines.
+pub(super) async fn network_findings(host: &dyn Host, requirements: &Requirements, report: &Preflight) -> Vec<Finding> {
+    let mut checks = Checks { host, requirements, report, findings: Vec::new() };
+    checks.reach().await;
+    checks.findings
+}
+
 impl Checks<'_> {
     /// Records a preflight finding with the problem `seen` and the hint `fix`. A `fatal` finding
     /// becomes a warning if `ignorePreflightErrors` lists `check`.
@@ -219,9 +226,9 @@ impl Checks<'_> {
                     .map_or_else(|| "unless it has the same value".to_owned(), |wanted| format!("which has {wanted}"));
                 let seen = format!(
                     "{file} gives the kubelet --{name}={value}. This overrides kubeadm's settings and contradicts \
-                     the node's record, {record}"
+                     Muster's record of this node, {record}"
                 );
-                let fix = "remove it there, or give the node this value in the cluster file";
+                let fix = "remove the flag from that file, or give the node this value in the cluster file";
                 // Variables and systemd specifiers cannot be expanded here.
                 self.find("KubeletFlag", is_known && !value.contains(['$', '%']), &seen, fix);
             }
@@ -279,7 +286,7 @@ impl Checks<'_> {
             .map(|name| format!("{}/{name}", preserved_files::PKI));
         if let Some(path) = earlier.iter().find(|path| self.host.exists(path) && self.report.leftovers.is_empty()) {
             let seen = format!("{path} already exists, and kubeadm fails if it belongs to another cluster");
-            self.warn("EarlierCertificates", &seen, "if so, remove it");
+            self.warn("EarlierCertificates", &seen, "remove the file if it is from another cluster");
         }
     }
 

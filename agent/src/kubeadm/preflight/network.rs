@@ -11,7 +11,7 @@ use crate::host::Proxy;
 /// Name prefixes of the interfaces created by network plugins and kube-proxy.
 const CNI_INTERFACE_PREFIXES: [&str; 8] =
     ["cni0", "flannel", "cali", "tunl0", "vxlan.calico", "cilium_", "weave", "kube-"];
-/// The maximum number of name servers that a Pod receives.
+/// The maximum number of DNS servers in a Pod's `resolv.conf`.
 const NAME_SERVERS_MAX: usize = 3;
 /// The resolver file that kubeadm configures for the kubelet when systemd-resolved is running.
 const SYSTEMD_RESOLV_CONF: &str = "/run/systemd/resolve/resolv.conf";

@@ -133,8 +133,8 @@ impl Checks<'_> {
             let has_admin = words.windows(2).any(|two| two == ["path:", "/etc/kubernetes/admin.conf"]);
             if text.contains("kube-vip") && has_admin && super::minor(&self.report.kubeadm_version) >= Some(29) {
                 let seen = format!(
-                    "{file} gives kube-vip admin.conf, which has no permissions until kubeadm init has reached the \
-                     endpoint"
+                    "{file} makes kube-vip use admin.conf, which has no permissions until kubeadm init has reached \
+                     the control-plane endpoint"
                 );
                 self.warn("KubeVip", &seen, "on the first control plane, use super-admin.conf as its hostPath");
             }

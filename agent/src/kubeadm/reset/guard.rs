@@ -38,8 +38,8 @@ enum SafetyReason {
 }
 
 impl ResetProof {
-    /// Returns whether etcd's data can be deleted because other members have a copy. Otherwise it
-    /// must be backed up.
+    /// Returns whether the local etcd data can be deleted because other members have a copy. If
+    /// not, the reset must back it up.
     pub(super) const fn data_is_replicated(&self) -> bool {
         matches!(self.0, SafetyReason::NotAMember)
     }
@@ -68,7 +68,7 @@ impl Unproven {
     /// reset would make etcd lose quorum.
     pub(super) const fn advice(&self) -> &'static str {
         match self {
-            Self::KubeadmRunning => "Retry when it has exited",
+            Self::KubeadmRunning => "Retry when kubeadm has exited",
             Self::Membership(MembershipError::NoPeers) => {
                 "To discard this cluster, run `muster-agent reset --force` on the machine"
             }

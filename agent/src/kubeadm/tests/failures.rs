@@ -39,7 +39,7 @@ pub(super) async fn run_with_argument(
     run_with(host, requirements, kind, payload, argument).await
 }
 
-async fn run_with(
+pub(super) async fn run_with(
     host: &Arc<TestHost>,
     requirements: &Requirements,
     kind: JobKind,
@@ -264,18 +264,4 @@ async fn certificate_renewal_is_refused_while_kubeadm_is_running() {
         matches!(&outcome, JobResult::Failed(failure) if failure.message.contains("kubeadm is running on")),
         "{outcome:?}"
     );
-}
-
-#[tokio::test]
-async fn restored_control_plane_is_accepted_only_if_its_etcd_responds_and_has_no_alarms() {
-    let host = TestHost::new();
-    for name in ["admin.conf", "kubelet.conf", "manifests/kube-apiserver.yaml", "manifests/etcd.yaml"] {
-        host.write(&format!("/etc/kubernetes/{name}"), "");
-    }
-    let adopt = async || Box::pin(run_with(&host, &control_plane(), JobKind::Adopt, Payload::default(), "")).await.0;
-    assert!(matches!(adopt().await, JobResult::Failed(it) if it.message.contains("does not answer")));
-    host.write("/alarms", "NOSPACE");
-    assert!(matches!(adopt().await, JobResult::Failed(it) if it.message.contains("the alarm NOSPACE")));
-    host.write("/alarms", "");
-    assert!(matches!(adopt().await, JobResult::Succeeded(_)));
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::{Dropped, Finding};
 use crate::certificates::CertificateValidity;
 use crate::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
+use crate::configuration::difference::Difference;
 
 /// A label and a value for display. The value is untrusted, so callers must escape control and
 /// invisible characters before printing it.
@@ -195,6 +196,20 @@ impl Value for Dropped {
     fn cut(&mut self, list_max: usize) {
         self.field.cut(list_max);
         self.value.cut(list_max);
+    }
+}
+
+impl Value for Difference {
+    fn display_rows(&self) -> Vec<String> {
+        vec![self.to_string()]
+    }
+
+    fn texts(&self) -> Vec<&str> {
+        std::iter::once(self.name.as_str()).chain(self.value.as_deref()).collect()
+    }
+
+    fn cut(&mut self, _: usize) {
+        self.enforce_limits();
     }
 }
 

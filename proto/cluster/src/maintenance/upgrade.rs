@@ -4,9 +4,10 @@
 use serde::{Deserialize, Serialize};
 
 use crate::drift::Addon;
+use crate::release::repository::PackageRepository;
 
-/// The upgrade target for one machine. It is the argument of `fetch-binaries`, `upgrade-etcd`,
-/// `upgrade-control-plane` and `upgrade-kubelet`.
+/// The upgrade target for one machine. It is the argument of `prepare-update`, `upgrade-etcd`,
+/// `update-control-plane` and `update-kubelet`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Target {
@@ -15,9 +16,17 @@ pub struct Target {
     /// The user-supplied binaries and image archives to install. If empty, the machine uses its own
     /// packages and image registry.
     pub files: Vec<NamedFile>,
+    /// The package repository from the cluster file. It is unused if `files` contains binaries.
+    pub package_repository: Option<PackageRepository>,
     /// The etcd image tag that the `upgrade-etcd` job installs, such as `3.5.26-0`. Empty if etcd
     /// needs no separate upgrade.
     pub etcd_tag: String,
+    /// The configuration generation to apply at the node's current Kubernetes version, or 0 if the
+    /// job upgrades Kubernetes. If set, the job's payload holds a
+    /// [`ConfigurationChange`](crate::configuration::ConfigurationChange).
+    pub generation: u64,
+    /// Whether the job may discard local changes to the node's files.
+    pub overwrite_drift: bool,
     /// Whether the machine is a control plane node.
     pub control_plane: bool,
     /// Whether this is the first control plane node to be upgraded, which runs `kubeadm upgrade
@@ -27,6 +36,8 @@ pub struct Target {
     pub patches: String,
     /// The add-ons that `kubeadm init` skipped.
     pub excluded: Vec<Addon>,
+    /// Whether the cluster was imported, so that it may lack add-ons that `excluded` does not list.
+    pub imported: bool,
     /// The preflight checks that kubeadm ignores, from the cluster file.
     pub ignored_checks: Vec<String>,
 }
@@ -62,8 +73,8 @@ pub struct Survey {
     pub unread_api_servers: u32,
     /// Fail-closed admission webhooks whose Pods all run on one Node.
     pub webhooks: Vec<Webhook>,
-    /// The PodDisruptionBudgets that currently allow no evictions, as `namespace/name`.
-    pub budgets: Vec<String>,
+    /// The Pods that can block a drain.
+    pub blocking_pods: Vec<super::drain::BlockingPod>,
     /// The Nodes grouped by kubelet version, including Nodes that Muster does not manage.
     pub kubelets: Vec<Kubelets>,
     /// The names of all control plane Nodes.

@@ -43,7 +43,7 @@ pub enum VerifyError {
         /// The pins of the self-signed certificates that the server presented.
         seen: Vec<Pin>,
     },
-    /// The pinned key belongs to a certificate that is not a root.
+    /// The pinned public key belongs to a certificate that is not a root CA.
     #[error(
         "the pinned key {expected} belongs to a certificate that is not self-signed; pin the fleet's root, as `muster pin` prints it"
     )]
@@ -114,8 +114,8 @@ pub enum VerifyError {
     },
     /// The certificate is valid, but its key differs from the one recorded for that server.
     #[error(
-        "the certificate names server {server} but has another key than the one registered for that server: the \
-         fleet's CA key is compromised, so run `muster ca rotate`"
+        "the certificate names server {server} but has another key than that server registered. This means that \
+         the fleet's CA key is compromised: run `muster ca rotate`"
     )]
     WrongKey {
         /// The server ID in the certificate.

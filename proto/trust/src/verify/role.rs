@@ -64,7 +64,7 @@ impl RoleVerifier {
     ) -> Result<(), VerifyError> {
         let target = Target {
             anchors: std::slice::from_ref(anchor),
-            name: "intermediate of this listener's role",
+            name: "intermediate CA that this port trusts",
             usage: Usage::Client,
             intermediates: 0,
         };

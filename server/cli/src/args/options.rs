@@ -40,7 +40,8 @@ struct AcceptedOptions {
     globals: &'static [&'static str],
     formats: &'static [Format],
     cluster: bool,
-    /// The clap IDs of the command's own options that have no effect given its other arguments.
+    /// The clap IDs of command-specific options to reject, because the other arguments on the
+    /// command line leave them without effect.
     ignored: &'static [&'static str],
 }
 
@@ -191,9 +192,10 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         ClusterCommand::Rbac { name, .. } => named(name, &[Format::Yaml]),
         ClusterCommand::List => accepts(CLIENT, TABLE),
         ClusterCommand::Describe { name } => named(name, NAMED),
-        ClusterCommand::Renew { name, .. } | ClusterCommand::Pause { name } | ClusterCommand::Resume { name } => {
-            optional(name)
-        }
+        ClusterCommand::Renew { name, .. }
+        | ClusterCommand::Cancel { name, .. }
+        | ClusterCommand::Pause { name }
+        | ClusterCommand::Resume { name } => optional(name),
         ClusterCommand::Upgrade(args) => optional(&args.name),
         ClusterCommand::Delete(args) => named(&args.name, NAMED),
         ClusterCommand::Snapshot(SnapshotCommand::Take { name } | SnapshotCommand::List { name }) => named(name, TABLE),
@@ -222,16 +224,17 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
         NodeCommand::Describe { .. } => in_cluster,
         NodeCommand::Import(_) => accepts(CLIENT, DOCUMENT).cluster(true),
         NodeCommand::Remove(args) if args.waiting => accepts(CLIENT, DOCUMENT),
-        NodeCommand::Retry(_) | NodeCommand::Unlock(_) => in_cluster.ignoring(&["reason"]),
+        NodeCommand::Unlock(_) => in_cluster.ignoring(&["reason"]),
+        NodeCommand::Drain(_) => in_cluster.ignoring(&["skip_drain"]),
         NodeCommand::Approve(_)
         | NodeCommand::Deny(_)
-        | NodeCommand::Drain(_)
+        | NodeCommand::Retry(_)
         | NodeCommand::Reboot(_)
         | NodeCommand::Uncordon(_)
         | NodeCommand::Skip(_)
         | NodeCommand::Remove(_)
         | NodeCommand::Lock(_)
-        | NodeCommand::Adopt { .. } => in_cluster,
+        | NodeCommand::Adopt(_) => in_cluster,
     }
 }
 

@@ -195,10 +195,9 @@ fn node_subcommands_parse() {
     check_refused("node remove --waiting --from rack7", "192.0.2.0/24");
     let Command::Node(NodeCommand::Remove(args)) = command("node remove 7f --reason broken --yes") else { panic!() };
     assert_eq!((args.nodes[0].as_str(), args.reason.as_deref(), args.yes), ("7f", Some("broken"), true));
-    for action in ["deny", "retry", "lock", "unlock"] {
+    for action in ["deny", "lock", "unlock"] {
         let line = format!("node {action} 7f --reason broken --yes");
         let (Command::Node(NodeCommand::Deny(args))
-        | Command::Node(NodeCommand::Retry(args))
         | Command::Node(NodeCommand::Lock(args))
         | Command::Node(NodeCommand::Unlock(args))) = command(&line)
         else {
@@ -206,6 +205,42 @@ fn node_subcommands_parse() {
         };
         assert_eq!((args.nodes[0].as_str(), args.reason.as_deref(), args.yes), ("7f", Some("broken"), true));
     }
+}
+
+#[test]
+fn drain_options_accept_the_syntax_of_kubectl_and_are_absent_unless_given() {
+    use muster_proto::admin::v1::DrainOptions;
+
+    let options = |flags: &str| match command(&format!("node reboot {flags} w1")) {
+        Command::Node(NodeCommand::Reboot(args)) => args.drain.options(),
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(options("--ignore-daemonsets"), DrainOptions::default());
+    assert_eq!(options("--delete-emptydir-data").delete_emptydir_data, Some(true));
+    let all = "--force --disable-eviction --delete-emptydir-data=false --grace-period=0 --drain-timeout 5m \
+        --skip-wait-for-delete-timeout 60 --pod-selector app!=db --skip-drain --ignore-daemonsets=true";
+    let expected = DrainOptions {
+        skip: Some(true),
+        force: Some(true),
+        disable_eviction: Some(true),
+        delete_emptydir_data: Some(false),
+        grace_period_seconds: Some(0),
+        timeout_seconds: Some(300),
+        skip_wait_for_delete_timeout_seconds: Some(60),
+        pod_selector: Some("app!=db".into()),
+    };
+    assert_eq!(options(all), expected);
+    check_refused("node drain w1 --grace-period -1", "omit it for the default");
+    check_refused("node drain w1 --ignore-daemonsets=false", "invalid value");
+}
+
+#[test]
+fn node_retry_takes_either_names_or_a_selection() {
+    let Command::Node(NodeCommand::Retry(args)) = command("node retry w1 w2") else { panic!() };
+    assert_eq!(args.nodes, ["w1", "w2"]);
+    check_refused("node retry", "required");
+    check_refused("node retry w1 --all", "cannot be used with");
+    check_refused("node retry w1 --reason fixed", "--reason");
 }
 
 #[test]

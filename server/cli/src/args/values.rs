@@ -18,6 +18,15 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// Parses a number of seconds such as `30`, or a duration such as `5m`, into whole seconds. Unlike
+/// [`duration`], it accepts 0.
+pub(crate) fn seconds(text: &str) -> Result<u32, String> {
+    // Round up, because 0 often means "no limit".
+    let of_duration = || u32::try_from(humantime::parse_duration(text).ok()?.as_nanos().div_ceil(1_000_000_000)).ok();
+    let seconds = text.parse().ok().or_else(of_duration);
+    seconds.ok_or_else(|| "expected 0 or more seconds, or a duration such as 5m; omit it for the default".to_owned())
+}
+
 /// The value of `--since`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Since {

@@ -16,7 +16,7 @@ pub(crate) struct NewKeyFile(Option<PathBuf>);
 impl NewKeyFile {
     pub(crate) fn keep(mut self, console: &mut Console) {
         if let Some(path) = self.0.take() {
-            console.warn(&format!("created {}: the file cannot be decrypted without this key", path.display()));
+            console.warn(&format!("created {}: the output cannot be decrypted without this key file", path.display()));
         }
     }
 }

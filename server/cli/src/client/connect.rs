@@ -77,7 +77,7 @@ impl Tls {
 /// certificate.
 pub(super) fn tls_for_context(context: &Context) -> Result<Arc<Tls>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
-    let pin: Pin = context.ca_hash.parse().map_err(|error| invalid(format!("ca_hash of the context: {error}")))?;
+    let pin: Pin = context.ca_hash.parse().map_err(|error| invalid(format!("invalid context ca_hash: {error}")))?;
     let unreadable = |what: &str, path: &Path, error: pem::Error| {
         let path = path.display();
         let failure = invalid(format!("cannot read the client {what}: {path}: {error}"));
@@ -86,7 +86,7 @@ pub(super) fn tls_for_context(context: &Context) -> Result<Arc<Tls>, Failure> {
                 failure.with_next(format!("run the command as the file's owner: ls -l {path}"))
             }
             pem::Error::Io(error) if error.kind() == ErrorKind::NotFound => {
-                failure.with_next("copy it from the machine that the contexts file came from")
+                failure.with_next("copy it from the machine that your config.toml came from")
             }
             _ => failure,
         }

@@ -25,6 +25,9 @@ use crate::time_limit::timed_out;
 
 /// Response timeout used when `--timeout` is not given.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Minimum response timeout of a call during which the server inspects a cluster and queries its
+/// agents. The inspection takes up to about 90 s.
+const INSPECTION_TIMEOUT: Duration = Duration::from_secs(120);
 /// Maximum response size in bytes. A list of 10,000 nodes with their facts and join steps is about
 /// 30 MiB.
 const MESSAGE_MAX: usize = 64 << 20;
@@ -141,8 +144,8 @@ impl Session {
         self.response_metadata.borrow().clone()
     }
 
-    /// Returns the pin of the root CA that this session trusts, or `reported` if the session does
-    /// not use TLS. `reported` is the pin that a server sent in a response.
+    /// Returns the pin (public key hash) of the root CA that this session trusts. If the session
+    /// does not use TLS, returns `reported`, the pin that a server sent in a response.
     pub(crate) fn pin_or(&self, reported: &str) -> String {
         self.tls.as_ref().map_or_else(|| reported.to_owned(), |tls| tls.pin().to_string())
     }
@@ -193,11 +196,42 @@ impl Session {
     /// # Errors
     /// Returns the last server's error, or the reasons why no server could be reached.
     pub async fn call<T>(&self, call: impl AsyncFn(Client) -> Result<Response<T>, Status>) -> Result<T, Failure> {
+        self.call_within(self.response_timeout(), call).await
+    }
+
+    /// Like `call`, but allows the server enough time to inspect a cluster before it responds.
+    /// `--timeout` still limits the call.
+    ///
+    /// # Errors
+    /// Returns the last server's error, or the reasons why no server could be reached.
+    pub(crate) async fn call_slow<T>(
+        &self,
+        call: impl AsyncFn(Client) -> Result<Response<T>, Status>,
+    ) -> Result<T, Failure> {
+        self.call_within(self.response_timeout().max(INSPECTION_TIMEOUT), call).await
+    }
+
+    /// Returns the part of the timeout that a call may spend on one server, so that a hung server
+    /// leaves time to try the others.
+    fn share(&self) -> Duration {
+        self.timeout / u32::try_from(self.servers.len()).unwrap_or(u32::MAX).max(1)
+    }
+
+    /// Returns how long to wait for one server's response to an ordinary call.
+    fn response_timeout(&self) -> Duration {
+        self.share().max(SHARE_MIN).min(self.timeout)
+    }
+
+    async fn call_within<T>(
+        &self,
+        within: Duration,
+        call: impl AsyncFn(Client) -> Result<Response<T>, Status>,
+    ) -> Result<T, Failure> {
         // Pass the response through a cell so that `call_each` is compiled once, not once per
         // response type.
         let answer = Cell::new(None);
         let (call, aside) = (&call, &answer);
-        self.call_each(&|client| {
+        self.call_each(within, &|client| {
             Box::pin(async move {
                 let (metadata, message, _) = call(client).await?.into_parts();
                 aside.set(Some(message));
@@ -208,7 +242,7 @@ impl Session {
         Ok(answer.take().expect("a successful call stores its response"))
     }
 
-    async fn call_each<'a>(&self, call: &dyn Fn(Client) -> CallFuture<'a>) -> Result<(), Failure> {
+    async fn call_each<'a>(&self, within: Duration, call: &dyn Fn(Client) -> CallFuture<'a>) -> Result<(), Failure> {
         let mut failures: Vec<Failure> = Vec::new();
         let (mut silent, mut not_trusted) = (None, None::<Failure>);
         for _ in 0..self.servers.len() {
@@ -217,7 +251,7 @@ impl Session {
                 (true, false) => break,
                 (false, _) => {}
             }
-            match self.attempt(call).await {
+            match self.attempt(within, call).await {
                 Ok(()) => {
                     if let Some(Failure { message, .. }) = not_trusted {
                         self.warn_once(&self.warned_not_trusted, &format!("warning: skipped {message}"));
@@ -265,15 +299,12 @@ impl Session {
         self.call(&call).await
     }
 
-    async fn attempt<'a>(&self, call: &dyn Fn(Client) -> CallFuture<'a>) -> Result<(), AttemptError> {
-        let servers = u32::try_from(self.servers.len()).unwrap_or(u32::MAX).max(1);
-        // Split the timeout between the servers, so that a hung server leaves time for the others.
-        let share = self.timeout / servers;
-        let channel = self.channel(self.cap_to_deadline(share)).await.map_err(|failure| match failure.exit {
+    async fn attempt<'a>(&self, within: Duration, call: &dyn Fn(Client) -> CallFuture<'a>) -> Result<(), AttemptError> {
+        let channel = self.channel(self.cap_to_deadline(self.share())).await.map_err(|failure| match failure.exit {
             Exit::Unreachable | Exit::Sealed => AttemptError::Failed(failure),
             _ => AttemptError::NotTrusted(failure),
         })?;
-        let within = self.cap_to_deadline(share.max(SHARE_MIN).min(self.timeout));
+        let within = self.cap_to_deadline(within);
         let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
         let answer = tokio::time::timeout(within, call(client)).await;
         match answer {

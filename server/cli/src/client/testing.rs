@@ -32,7 +32,7 @@ impl AdminService for Fake {
     type WatchStream = Items<WatchResponse>;
     type WatchEventsStream = Items<Event>;
     type FollowLogsStream = Items<LogLine>;
-    type PlanUpgradeStream = Items<UpgradePlan>;
+    type PlanUpgradeStream = Items<RolloutPlan>;
     type TakeBackupStream = Items<BackupPart>;
     type ExportAuditStream = Items<AuditLine>;
     type TakeEtcdSnapshotStream = Items<EtcdSnapshot>;
@@ -218,7 +218,7 @@ impl AdminService for Fake {
         Err(Refusal::unimplemented("tested against a real server"))
     }
 
-    async fn plan_upgrade(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<Items<UpgradePlan>> {
+    async fn plan_upgrade(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<Items<RolloutPlan>> {
         Err(Refusal::unimplemented("tested against a real server"))
     }
 
@@ -234,12 +234,14 @@ impl AdminService for Fake {
         Err(Refusal::unimplemented("tested against a real server"))
     }
 
-    async fn cancel_upgrade(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+    async fn cancel_rollout(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
         Err(Refusal::unimplemented("tested against a real server"))
     }
 
-    async fn maintain_nodes(&self, _: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
-        Err(Refusal::unimplemented("tested against a real server"))
+    async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
+        let request = request.into_inner();
+        self.begin_call()?.changes.push(format!("{} {}", request.action().as_str_name(), request.nodes.join(" ")));
+        Ok(Response::new(MaintainNodesResponse {}))
     }
 
     async fn submit_job(&self, _: Request<SubmitJobRequest>) -> RpcResult<Job> {

@@ -38,8 +38,8 @@ pub struct Watch {
     /// Previously reported resources that the relist in progress has not returned yet. Any that
     /// remain when the relist ends are reported as removed.
     unlisted: BTreeSet<(Kind, String)>,
-    /// Whether a `Synced` message from the server has yet to be passed on to the caller. It is
-    /// delayed until all removed resources have been reported.
+    /// Whether a `Synced` message from the server is waiting to be delivered to the caller. It is
+    /// delivered after all removed resources have been reported.
     is_synced: bool,
 }
 

@@ -1,18 +1,24 @@
 //! `muster cluster apply`: creates or updates a cluster from a cluster file.
 
+use muster_cluster::{ClusterSpec, release::VersionNumbers};
 use muster_common::files::parent_dir;
-use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse};
+use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse, Cluster, ListClustersRequest, RolloutPlan};
 use serde::Serialize;
 
 use super::file;
 use super::node_tokens::{Enrolment, NodeTokens};
-use super::{add_machines_hint, manifests, print_new_cluster};
+use super::{add_machines_hint, managed_files, manifests, print_new_cluster};
 use crate::args::{ApplyArgs, Format};
 use crate::client::{Session, request_id};
 use crate::command::pin::read_file;
 use crate::console::{Console, Document, plain};
-use crate::exit::{Failure, REASON_KEY};
+use crate::exit::{Exit, Failure, REASON_KEY};
+use crate::maintenance::rollout;
 use crate::show;
+
+/// Threshold for a long rollout, in seconds. If a rollout's estimate exceeds it, the `muster wait`
+/// command suggested to the user gets a longer timeout than the default 30 minutes.
+const LONG_ROLLOUT_S: u32 = 10 * 60;
 
 /// The JSON and YAML output of `muster cluster apply`: the server's response, plus the enrolment
 /// commands for nodes listed in the cluster file.
@@ -24,91 +30,189 @@ struct Applied<'a> {
     enrolments: &'a [Enrolment],
 }
 
+/// The output that `muster cluster apply` printed before its confirmation prompt. It is tracked so
+/// that it is not printed twice.
+#[derive(Default)]
+struct Printed {
+    /// Whether the changes and the rollout plan have been printed.
+    plan: bool,
+    notes: Vec<String>,
+}
+
 pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let (spec, mut request) = read_request(args, console)?;
+    let running = running_cluster(&spec.name, session).await?;
+    let to = &spec.kubernetes.version;
+    if let Some(from) = running.as_ref().and_then(|cluster| version_before(cluster, to)) {
+        request.releases = rollout::read_releases(&args.rollout, &from, to, console)?;
+    }
+    let mut printed = Printed::default();
+    if running.is_some() && !args.dry_run {
+        let is_confirmed = Box::pin(review_plan(&request, &mut printed, session, console)).await?;
+        request.force |= is_confirmed;
+    }
+    let tokens = if args.dry_run { NodeTokens::default() } else { NodeTokens::make(&spec, session).await? };
+    request.tokens = tokens.messages();
+    let response = loop {
+        match send(&request, session, console).await? {
+            Ok(response) => break response,
+            Err(loss) => {
+                console.confirm(&format!("With this file {loss}. Apply it?"), false)?;
+                printed.notes.push(loss);
+            }
+        }
+        (request.request_id, request.force) = (request_id(), true);
+    };
+    if console.is_human_readable() || console.format == Format::Name {
+        show_outcome(&response, args.dry_run, &printed, console)?;
+    }
+    if let Some(cluster) = &response.cluster {
+        manifests::warn_on_pod_subnet_mismatch(cluster, request.manifests.as_ref(), console);
+    }
+    let enrolments = tokens.show(&response.live_tokens, console)?;
+    print_document(&response, &enrolments, console)?;
+    response.plan.iter().try_for_each(rollout::check_blockers)?;
+    console.next(&next(args, &response, &enrolments, session).await);
+    Ok(())
+}
+
+/// Reads the cluster file and the files that it refers to. Returns the cluster spec and the apply
+/// request. The caller still has to add enrolment tokens and Kubernetes releases to the request.
+fn read_request(args: &ApplyArgs, console: &mut Console) -> Result<(ClusterSpec, ApplyClusterRequest), Failure> {
     let content = read_file(&args.file, file::BYTES_MAX, console)?;
     let file = if args.file.as_os_str() == "-" { "standard input".to_owned() } else { args.file.display().to_string() };
-    let text = muster_common::text::read(&content);
-    let spec = file::read(&text, &file)?;
-    let manifests = spec.manifests.as_ref().map(|paths| manifests::read(parent_dir(&args.file), paths, console));
-    let manifests = manifests.transpose()?;
+    let (spec, directory) = (file::read(&muster_common::text::read(&content), &file)?, parent_dir(&args.file));
+    let manifests = spec.manifests.as_ref().map(|paths| manifests::read(directory, paths, console)).transpose()?;
     for (one, other) in spec.duplicate_entries() {
         console.warn(&format!(
             "warning: the `match` selectors of {} and {} select the same machine",
             one.name, other.name
         ));
     }
-    let tokens = if args.dry_run { NodeTokens::default() } else { NodeTokens::make(&spec, session).await? };
-    let mut request = ApplyClusterRequest {
+    let request = ApplyClusterRequest {
         request_id: request_id(),
         spec: Some((&spec).into()),
         dry_run: args.dry_run,
-        tokens: tokens.messages(),
         token_ttl_seconds: args.ttl.as_secs(),
         replace_tokens: args.new_tokens,
         force: args.yes,
         already_applied: args.already_applied,
         manifests,
+        files: managed_files::read(directory, &spec.files, console)?,
+        options: Some(args.rollout.options()),
+        ..ApplyClusterRequest::default()
     };
-    let response = loop {
-        match apply(&request, session, console).await? {
-            Ok(response) => break response,
-            Err(loss) => console.confirm(&format!("With this file {loss}. Apply it?"), false)?,
-        }
-        (request.request_id, request.force) = (request_id(), true);
-    };
-    if console.is_human_readable() || console.format == Format::Name {
-        show_outcome(&response, args.dry_run, console)?;
-        response.notes.iter().for_each(|note| console.warn(&plain(note)));
-    }
-    if let Some(cluster) = &response.cluster {
-        manifests::warn_on_pod_subnet_mismatch(cluster, request.manifests.as_ref(), console);
-    }
-    let enrolments = tokens.show(&response.live_tokens, console)?;
-    if matches!(console.format, Format::Json | Format::Yaml) {
-        let applied = Applied { response: &response, enrolments: &enrolments };
-        console.document(&Document::new("ApplyClusterResponse", &applied))?;
-    }
-    console.next(&next(args, &response, &enrolments, session).await);
-    Ok(())
+    Ok((spec, request))
 }
 
-/// Sends the cluster spec to the server. Returns `Ok(Err(message))` if the spec makes a destructive
+/// Returns the cluster with this name if it exists and is initialised.
+async fn running_cluster(name: &str, session: &Session) -> Result<Option<Cluster>, Failure> {
+    let request = ListClustersRequest { cluster: name.to_owned() };
+    let found = session.call(async |mut client| client.list_clusters(request.clone()).await).await?.items;
+    Ok(found.into_iter().find(|cluster| cluster.initialised && show::cluster_name(cluster) == name))
+}
+
+/// Returns the cluster's recorded or running version if it is older than `to`.
+fn version_before(cluster: &Cluster, to: &str) -> Option<String> {
+    let is_older = |version: &String| VersionNumbers::of(version).is_some_and(|it| Some(it) < VersionNumbers::of(to));
+    [show::spec(cluster).kubernetes.version, cluster.running_version.clone()].into_iter().find(is_older)
+}
+
+/// Sends `request` as a dry run. If the rollout is blocked or needs confirmation, prints the
+/// changes and the plan. Returns whether the user has confirmed a disruptive rollout.
+async fn review_plan(
+    request: &ApplyClusterRequest,
+    printed: &mut Printed,
+    session: &Session,
+    console: &mut Console,
+) -> Result<bool, Failure> {
+    let dry_run = ApplyClusterRequest { request_id: request_id(), dry_run: true, ..request.clone() };
+    let response = send(&dry_run, session, console).await?.map_err(|loss| Failure::new(Exit::Conflict, loss))?;
+    let needs_review =
+        |plan: &&RolloutPlan| !plan.blockers.is_empty() || (plan.disruptive && !plan.unchanged && !request.force);
+    let Some(plan) = response.plan.as_ref().filter(needs_review) else { return Ok(false) };
+    let name = cluster_name(&response);
+    if !response.changes.is_empty() {
+        console.warn(&format!("Changes to cluster/{name}:"));
+    }
+    response.changes.iter().for_each(|change| console.warn(&format!("  {}", plain(change))));
+    *printed = Printed { plan: true, notes: response.notes.iter().map(|note| plain(note)).collect() };
+    printed.notes.iter().for_each(|note| console.warn(note));
+    console.warn(&show::rollout_plan(&name, plan));
+    if let Err(blocked) = rollout::check_blockers(plan) {
+        print_document(&response, &[], console)?;
+        return Err(blocked);
+    }
+    console.confirm("This rollout restarts components or evicts Pods. Apply the file?", false)?;
+    Ok(true)
+}
+
+/// Sends the cluster spec to the server. Returns `Ok(Err(message))` if the spec makes a disruptive
 /// change that the user must confirm first.
-async fn apply(
+async fn send(
     request: &ApplyClusterRequest,
     session: &Session,
     console: &mut Console,
 ) -> Result<Result<ApplyClusterResponse, String>, Failure> {
-    let bar = console.spinner("applying");
-    let applied = session.call(async |mut client| match client.apply_cluster(request.clone()).await {
+    let bar = console.spinner(if request.dry_run { "inspecting the cluster" } else { "applying" });
+    let applied = session.call_slow(async |mut client| match client.apply_cluster(request.clone()).await {
         Err(status) if !request.force && status.metadata().get(REASON_KEY).is_some_and(|word| word == "NeedsForce") => {
             Ok(tonic::Response::new(Err(plain(status.message()))))
         }
         answer => answer.map(|response| response.map(Ok)),
     });
-    let applied = applied.await;
+    let applied = Box::pin(applied).await;
     bar.finish_and_clear();
     applied
 }
 
-fn show_outcome(response: &ApplyClusterResponse, dry_run: bool, console: &mut Console) -> Result<(), Failure> {
+fn cluster_name(response: &ApplyClusterResponse) -> String {
+    response.cluster.as_ref().map(|cluster| plain(&show::cluster_name(cluster))).unwrap_or_default()
+}
+
+/// Prints the result of applying a cluster file: the outcome, the changes, the rollout plan and any
+/// notes. Skips the parts that `printed` marks as already shown.
+fn show_outcome(
+    response: &ApplyClusterResponse,
+    dry_run: bool,
+    printed: &Printed,
+    console: &mut Console,
+) -> Result<(), Failure> {
     let Some(cluster) = &response.cluster else {
         return console.data(&plain(&response.outcome));
     };
+    let name = cluster_name(response);
     let outcome = if dry_run { format!("{} (dry run)", plain(&response.outcome)) } else { plain(&response.outcome) };
     if response.outcome == "created" && !dry_run {
         print_new_cluster(cluster, &outcome, console)?;
     } else if console.format == Format::Name {
-        console.data(&format!("cluster/{}", plain(&show::cluster_name(cluster))))?;
+        console.data(&format!("cluster/{name}"))?;
     } else {
-        console.data(&format!("cluster/{} {outcome}", plain(&show::cluster_name(cluster))))?;
+        console.data(&format!("cluster/{name} {outcome}"))?;
     }
-    if console.is_human_readable() {
+    if console.is_human_readable() && !printed.plan {
         for change in &response.changes {
             console.data(&format!("  {}", plain(change)))?;
         }
+        if let Some(plan) = response.plan.as_ref().filter(|plan| !plan.unchanged) {
+            console.data(&show::rollout_plan(&name, plan))?;
+        }
     }
+    let notes = response.notes.iter().map(|note| plain(note));
+    notes.filter(|note| !printed.notes.contains(note)).for_each(|note| console.warn(&note));
     Ok(())
+}
+
+/// Prints the response if the output format is JSON or YAML.
+fn print_document(
+    response: &ApplyClusterResponse,
+    enrolments: &[Enrolment],
+    console: &mut Console,
+) -> Result<(), Failure> {
+    if !matches!(console.format, Format::Json | Format::Yaml) {
+        return Ok(());
+    }
+    console.document(&Document::new("ApplyClusterResponse", &Applied { response, enrolments }))
 }
 
 async fn next(
@@ -117,12 +221,16 @@ async fn next(
     enrolments: &[Enrolment],
     session: &Session,
 ) -> String {
-    let name = response.cluster.as_ref().map(|cluster| plain(&show::cluster_name(cluster))).unwrap_or_default();
+    let plan = response.plan.as_ref().filter(|plan| !plan.unchanged);
     match response.outcome.as_str() {
-        "unchanged" if args.dry_run => String::new(),
+        "unchanged" if args.dry_run && plan.is_none() => String::new(),
         _ if args.dry_run => format!("muster cluster apply -f {}", args.file.display()),
         _ if !enrolments.is_empty() => "run each command as root on its machine, then: muster get nodes -w".to_owned(),
         "created" => add_machines_hint(&response.cluster.clone().unwrap_or_default(), session).await,
-        _ => format!("muster cluster describe {name}"),
+        _ => {
+            let long = plan.filter(|plan| plan.seconds > LONG_ROLLOUT_S);
+            let timeout = long.map(|plan| format!(" --timeout {}h", rollout::wait_hours(plan))).unwrap_or_default();
+            format!("muster wait cluster/{} --for ready{timeout}", cluster_name(response))
+        }
     }
 }

@@ -14,15 +14,17 @@ use crate::args::values;
 pub enum ClusterCommand {
     /// Create a cluster's PKI and configuration before any machine joins
     Create(CreateArgs),
-    /// Import an existing cluster so that Muster can add nodes to it
+    /// Import an existing kubeadm cluster, and print a cluster file that describes it
     ///
-    /// A kubeconfig is enough to add workers. Adding control-plane nodes also requires the
-    /// cluster's PKI.
+    /// A kubeconfig is enough to adopt the existing nodes and to add workers. Adding control-plane
+    /// nodes also requires the cluster's PKI.
     Import(ImportArgs),
     /// Create or update a cluster from a file
     ///
-    /// For pools with `bound` admission (one single-use token per node), prints an enrolment
-    /// command for each node that the file lists.
+    /// Changes to a running cluster are rolled out to its nodes. The command prints the plan, and
+    /// prompts before a change that restarts components or evicts Pods. For pools with `bound`
+    /// admission (one single-use token per node), it prints an enrolment command for each node that
+    /// the file lists.
     Apply(ApplyArgs),
     /// Replace the kubeconfig of an imported cluster
     Credentials(CredentialsArgs),
@@ -56,12 +58,20 @@ pub enum ClusterCommand {
     },
     /// Upgrade Kubernetes on all nodes, after confirming the plan
     Upgrade(crate::args::UpgradeArgs),
-    /// Pause upgrades, reboots and drains; those in progress run to completion
+    /// Cancel the running rollout; each node keeps its current version and configuration
+    Cancel {
+        /// Cluster name or ID; optional if there is only one cluster
+        name: Option<String>,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+    },
+    /// Pause rollouts, reboots and drains; those in progress run to completion
     Pause {
         /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
     },
-    /// Resume upgrades, reboots and drains
+    /// Resume rollouts, reboots and drains
     ///
     /// Muster pauses these automatically if its own data is restored or rolled back, or if the
     /// clock jumps. This command also ends such a pause.
@@ -218,24 +228,28 @@ pub struct ApplyArgs {
     /// Cluster file; - for standard input
     #[arg(short = 'f', long = "file", value_name = "FILE")]
     pub file: PathBuf,
-    /// Print the changes without applying them
+    /// Print the changes and the rollout plan without applying them
     #[arg(long)]
     pub dry_run: bool,
     /// Replace the unused tokens previously issued for nodes listed in the file
     #[arg(long, conflicts_with = "dry_run")]
     pub new_tokens: bool,
-    /// Record settings that you already changed manually in the running cluster
+    /// Record immutable kubeadm fields that you already changed manually in the running cluster
     ///
-    /// Muster neither applies nor verifies these settings.
+    /// Also records a Kubernetes version that no API server reports. Muster neither applies nor
+    /// verifies these settings.
     #[arg(long)]
     pub already_applied: bool,
-    /// Do not prompt before removing a pool that has valid tokens or adding a taint that evicts
-    /// Pods
+    /// Do not prompt before restarting components, evicting Pods or removing a pool that has valid
+    /// tokens
     #[arg(short, long)]
     pub yes: bool,
     /// Lifetime of the enrolment tokens for nodes listed in the cluster file
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
+    /// The options of the rollout that the file starts.
+    #[command(flatten)]
+    pub rollout: crate::args::RolloutArgs,
 }
 
 /// Arguments of `muster join-command`.

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use super::create::check_settings;
 use super::file;
-use super::{add_machines_hint, print_new_cluster, warn, with_name_conflict_hint};
+use super::{add_machines_hint, warn, with_name_conflict_hint};
 use crate::args::{CredentialsArgs, ImportArgs};
 use crate::client::{Session, request_id};
 use crate::command::pin::read_file;
@@ -29,7 +29,7 @@ pub(super) fn check(args: &ImportArgs) -> Result<(), Failure> {
             return Err(usage(message));
         }
         if args.endpoint.is_none() || args.kubernetes.is_none() {
-            let next = "or pass --kubeconfig FILE to read them from the cluster";
+            let next = "pass both options, or --kubeconfig FILE to read their values from the cluster";
             return Err(usage("--endpoint HOST:PORT and --kubernetes VERSION are needed").with_next(next));
         }
     }
@@ -58,9 +58,42 @@ pub(crate) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
     let imported = session.call(async |mut client| client.import_cluster(request.clone()).await).await;
     bar.finish_and_clear();
     let imported = imported.map_err(|failure| with_name_conflict_hint(failure, &name))?;
-    print_new_cluster(&imported, "imported", console)?;
-    console.next(&add_machines_hint(&imported, session).await);
+    let stored = show::spec(&imported);
+    let running = imported.spec_with_local_changes.as_ref().map(|spec| spec.read());
+    let text = cluster_file(&stored, running.as_ref())?;
+    let name = format!("cluster/{}", plain(&show::cluster_name(&imported)));
+    console.print_result("Cluster", &imported, &name, &text)?;
+    console.info(&format!("{name} imported"));
+    warn(&imported, console);
+    console.next(&plain(&format!(
+        "save the cluster file, and run muster cluster apply -f FILE for the command that enrols each listed machine, \
+         then: muster node adopt --all --cluster {}",
+        stored.name
+    )));
+    console.info(&format!("To add new machines: {}", add_machines_hint(&imported, session).await));
     Ok(())
+}
+
+/// The header comment of a generated cluster file. It explains the commented-out lines, which are
+/// static Pod settings that are missing from the `kubeadm-config` `ConfigMap`.
+const LOCAL_CHANGES_HEADER: &str = "\
+## The lines that start with a single # are flags and volumes of the static Pods that are not in kubeadm-config.
+## To keep them, remove the # and the space after it, and apply this file.
+";
+
+/// Renders the `stored` spec as a cluster file. Settings that exist only in the `running` spec are
+/// included as commented-out lines, which the user can uncomment to keep them.
+fn cluster_file(stored: &ClusterSpec, running: Option<&ClusterSpec>) -> Result<String, Failure> {
+    let stored = file::write(stored)?;
+    let Some(running) = running else { return Ok(stored) };
+    let (mut text, mut remaining) = (LOCAL_CHANGES_HEADER.to_owned(), stored.lines().peekable());
+    for line in file::write(running)?.lines() {
+        let mark = if remaining.next_if(|next| *next == line).is_some() { "" } else { "# " };
+        text.extend([mark, line, "\n"]);
+    }
+    // The uncommented lines must be the whole stored spec, even if `running` lacks some of them.
+    text.extend(remaining.flat_map(|line| [line, "\n"]));
+    Ok(text)
 }
 
 /// kubeadm's default cluster name.
@@ -136,7 +169,7 @@ fn spec(args: ImportArgs) -> ClusterSpec {
         service_subnet: args.service_subnet.unwrap_or_default(),
         dns_domain: args.dns_domain.unwrap_or_default(),
         csr_approval: args.csr_approval,
-        cluster_info: None,
+        ..Kubernetes::default()
     };
     ClusterSpec { name: args.name.unwrap_or_default(), kubernetes, ..ClusterSpec::default() }
 }
@@ -202,6 +235,25 @@ mod tests {
             std::fs::write(directory.path().join(name), file.expose()).unwrap();
         }
         directory
+    }
+
+    #[test]
+    fn local_changes_are_comments_that_can_be_enabled_in_place() {
+        let spec = |cluster: serde_json::Value| {
+            let kubernetes = serde_json::json!({ "version": "v1.34.3", "endpoint": "k8s.example:6443" });
+            let spec =
+                serde_json::json!({ "name": "old", "kubernetes": kubernetes, "kubeadm": { "cluster": cluster } });
+            ClusterSpec::from_json(&spec.to_string()).unwrap()
+        };
+        let flags = |names: &[&str]| {
+            let flags: Vec<_> = names.iter().map(|name| serde_json::json!({ "name": name, "value": "2" })).collect();
+            serde_json::json!({ "extraArgs": flags })
+        };
+        let stored = spec(serde_json::json!({ "scheduler": flags(&["v"]) }));
+        let running = spec(serde_json::json!({ "apiServer": flags(&["v"]), "scheduler": flags(&["v", "x"]) }));
+        let text = cluster_file(&stored, Some(&running)).unwrap();
+        assert_eq!(file::read(&text, "f").unwrap(), stored);
+        assert_eq!(file::read(&text.replace("\n# ", "\n"), "f").unwrap(), running);
     }
 
     #[test]

@@ -72,7 +72,7 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
     table
 }
 
-/// Formats a ready count as `2/3`, or as `2` if no desired count is set.
+/// Formats the numbers of ready and desired nodes as `2/3`, or as `2` if no desired count is set.
 fn ready(ready: u32, wanted: u32) -> String {
     if wanted == 0 { ready.to_string() } else { format!("{ready}/{wanted}") }
 }
@@ -185,6 +185,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         }
         fields.section("Certificates").block(&table.render(false));
     }
+    maintenance::output::add_configuration(&mut fields, cluster);
     maintenance::output::add_to_cluster(&mut fields, cluster);
     certificate_renewal::output::add_control_planes(&mut fields, cluster);
     if let Some(etcd) = &cluster.etcd {

@@ -49,8 +49,8 @@ pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Co
 fn warn_about_lost_access(before: &CaStatus, console: &mut Console) {
     for server in &before.servers_behind {
         console.warn(&format!(
-            "warning: server {server} is cut off: muster server remove {server}, empty its data directory, and \
-             join it again"
+            "warning: server {server} is cut off because it still uses the old CA. Run muster server remove \
+             {server}, empty its data directory, and join it again"
         ));
     }
     if before.nodes_behind > 0 {

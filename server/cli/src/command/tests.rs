@@ -6,6 +6,7 @@ mod etcd;
 mod inventory;
 mod names;
 mod read;
+mod rollouts;
 mod servers;
 mod shortcuts;
 mod waiting;

@@ -13,7 +13,7 @@ use crate::args::{Condition, Globals, Subject, WaitArgs};
 use crate::client::{RetryPolicy, Session, Update, Watch, one_node};
 use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
-use crate::maintenance::upgrade;
+use crate::maintenance::rollout;
 use crate::show;
 use crate::verdict::disconnected_reason;
 
@@ -46,7 +46,7 @@ pub(crate) async fn run(
                 Box::pin(cluster(name, ClusterGoal::Healthy(parse_type(kind)?), session, &seen, console)).await
             }
             (Subject::Cluster(name), Condition::Version(version)) => {
-                Box::pin(upgrade::wait(name, version, session, &seen, console)).await
+                Box::pin(rollout::wait(name, version, session, &seen, console)).await
             }
             (Subject::Node(_), Condition::Ready { .. } | Condition::Version(_)) => {
                 Err(usage_error("this condition applies to clusters; for a node, use --for phase=Ready"))
@@ -87,6 +87,8 @@ fn check(all: &[muster_proto::admin::v1::Condition], kind: &'static str) -> Resu
     match show::find_condition(all, kind) {
         Some(condition) if show::is_healthy(condition) => Ok(show::condition_summary(condition)),
         Some(condition) => Err(show::condition_summary(condition)),
+        // The servers omit this condition when there is no drift.
+        None if kind == <&str>::from(ClusterCondition::Drifted) && !all.is_empty() => Ok("no drift".to_owned()),
         None => Err(format!("condition {kind} is not reported yet")),
     }
 }
@@ -196,6 +198,8 @@ enum Pending {
     Nodes(String),
     /// The summary of a condition that is not healthy yet.
     Condition(String),
+    /// A rollout is running. Contains its progress and what it waits for, one line each.
+    Rollout(Vec<String>),
 }
 
 impl ClusterGoal {
@@ -203,6 +207,9 @@ impl ClusterGoal {
     /// with a summary, or `Err` with the requirement that is not met yet.
     fn check(self, cluster: &Cluster) -> Result<String, Pending> {
         let healthy = |kind: ClusterCondition| check(&cluster.conditions, kind.into()).map_err(Pending::Condition);
+        if self.includes_configuration() && show::running_rollout(cluster).is_some() {
+            return Err(Pending::Rollout(show::maintenance_lines(cluster).iter().map(|line| plain(line)).collect()));
+        }
         let (control_planes, workers) = match self {
             Self::Healthy(kind) => return healthy(kind),
             Self::Ready { control_planes: None, workers: None } => {
@@ -218,7 +225,62 @@ impl ClusterGoal {
         let mut needed = ClusterCondition::VARIANTS.iter().copied().filter(|kind| {
             kind.affects_control_plane() || matches!(kind, ClusterCondition::ApiAccess | ClusterCondition::DnsReady)
         });
-        needed.try_for_each(|kind| healthy(kind).map(drop)).map(|()| counts)
+        needed.try_for_each(|kind| healthy(kind).map(drop))?;
+        if self.includes_configuration() {
+            for kind in [ClusterCondition::ConfigurationApplied, ClusterCondition::Drifted] {
+                check(&cluster.conditions, kind.into()).map_err(|summary| {
+                    let condition = show::find_condition(&cluster.conditions, kind).filter(|it| !it.message.is_empty());
+                    let message = condition.map(|it| format!(": {}", plain(&it.message))).unwrap_or_default();
+                    Pending::Condition(format!("{summary}{message}"))
+                })?;
+            }
+        }
+        Ok(counts)
+    }
+
+    /// Checks whether this goal also requires the cluster's configuration to match its cluster
+    /// file. That is the case only for `--for ready`, which specifies no node counts.
+    fn includes_configuration(self) -> bool {
+        matches!(self, Self::Ready { control_planes: None, workers: None })
+    }
+
+    /// Returns an error if this wait goal depends on a rollout that has stopped or was cancelled,
+    /// so that further waiting is pointless.
+    fn failure(self, cluster: &Cluster) -> Option<Failure> {
+        let applied = show::find_condition(&cluster.conditions, ClusterCondition::ConfigurationApplied);
+        let maintenance = cluster.maintenance.as_ref();
+        let stopped = maintenance.filter(|it| !it.stopped.is_empty() && show::running_rollout(cluster).is_some());
+        let describe = || format!("muster cluster describe {}", show::cluster_name(cluster));
+        let (message, next) = match (stopped, applied) {
+            (Some(it), _) => (format!("the rollout has stopped: {}", it.stopped), it.next.clone()),
+            (None, Some(it)) if it.reason == "RolloutStopped" => {
+                (format!("the rollout has stopped: {}", it.message), describe())
+            }
+            (None, Some(it)) if it.reason == "RolloutCancelled" => (
+                "the rollout was cancelled, so the cluster does not match its cluster file".to_owned(),
+                "apply the new or the previous cluster file: muster cluster apply -f FILE".to_owned(),
+            ),
+            (None, _) => return None,
+        };
+        let is_needed =
+            self.includes_configuration() || matches!(self, Self::Healthy(ClusterCondition::ConfigurationApplied));
+        is_needed.then(|| Failure::new(Exit::Failed, plain(&message)).with_next(plain(&next)))
+    }
+}
+
+impl Pending {
+    /// Converts this reason for waiting into progress lines and a one-line status. The caller
+    /// prints the lines whenever they change, and uses the status in the spinner and in the timeout
+    /// error.
+    fn into_progress(self) -> (Vec<String>, String) {
+        match self {
+            Self::Nodes(counts) => (Vec::new(), counts),
+            Self::Condition(summary) => (vec![format!("waiting: {summary}")], summary),
+            Self::Rollout(lines) => {
+                let status = lines.join("; ");
+                (lines, status)
+            }
+        }
     }
 }
 
@@ -237,7 +299,7 @@ async fn cluster(
     let mut watch = Watch::new(&[Kind::Node, Kind::Cluster], request);
     let bar = console.progress_bar();
     // The last printed phase of each node, so that only changes are printed.
-    let (mut phases, mut simulated) = (BTreeMap::new(), "");
+    let (mut phases, mut simulated, mut printed) = (BTreeMap::new(), "", Vec::<String>::new());
     let watching = async {
         loop {
             match watch.next(session, RetryPolicy::Endless).await? {
@@ -259,18 +321,21 @@ async fn cluster(
                     return Err(Failure::new(Exit::Conflict, format!("{name} was deleted")));
                 }
                 Update::Removed(..) => {}
-                Update::Synced => match goal.check(&cluster) {
-                    Ok(reached) => return Ok(reached),
-                    Err(Pending::Nodes(counts)) => {
-                        bar.set_message(counts.clone());
-                        seen.replace(counts);
+                Update::Synced => {
+                    if let Some(failure) = goal.failure(&cluster) {
+                        return Err(failure);
                     }
-                    Err(Pending::Condition(summary)) => {
-                        if seen.replace(summary.clone()) != summary {
-                            bar.suspend(|| console.info(&format!("waiting: {summary}")));
-                        }
+                    let (lines, status) = match goal.check(&cluster) {
+                        Ok(reached) => return Ok(reached),
+                        Err(pending) => pending.into_progress(),
+                    };
+                    for line in lines.iter().filter(|line| !printed.contains(*line)) {
+                        bar.suspend(|| console.info(line));
                     }
-                },
+                    bar.set_message(status.clone());
+                    seen.replace(status);
+                    printed = lines;
+                }
             }
         }
     };

@@ -49,6 +49,11 @@ pub(crate) fn plain(text: &str) -> String {
     out
 }
 
+/// Escapes `text` like [`plain`], but keeps the line breaks between its lines.
+pub(crate) fn plain_lines(text: &str) -> String {
+    text.lines().map(plain).collect::<Vec<_>>().join("\n")
+}
+
 /// Checks whether `c` is invisible, looks like a space, or reorders adjacent text. U+2800 is the
 /// blank Braille pattern, and U+1D159 is the null notehead.
 fn is_invisible(c: char) -> bool {

@@ -106,7 +106,7 @@ impl ServiceContext {
 /// Reads a regular file, failing unless the user with UID `owner` owns it. The type and owner are
 /// checked after opening, so that the file cannot be swapped between the check and the read.
 fn read_owned(path: &Path, owner: u32) -> io::Result<Zeroizing<Vec<u8>>> {
-    let refused = || io::Error::other("it is not a regular file of the service's user");
+    let refused = || io::Error::other("it must be a regular file owned by the user of muster.service");
     // Without NONBLOCK, opening a FIFO would wait for a writer.
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
     let file = match rustix::fs::open(path, flags, rustix::fs::Mode::empty()) {

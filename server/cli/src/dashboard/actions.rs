@@ -56,7 +56,7 @@ impl Action {
         match (Maintain::from_str_name(operation), operation) {
             (Some(action @ (Maintain::Drain | Maintain::Reboot | Maintain::Uncordon)), _) => {
                 let (nodes, action) = (vec![id], action.into());
-                Some(Self::Maintain(MaintainNodesRequest { request_id, nodes, action, force: false, now: false }))
+                Some(Self::Maintain(MaintainNodesRequest { request_id, nodes, action, drain: None, now: false }))
             }
             (_, "Pause") => Some(Self::Pause(MaintenanceRequest { request_id, cluster: id })),
             (_, "Resume") => Some(Self::Resume(MaintenanceRequest { request_id, cluster: id })),

@@ -62,7 +62,8 @@ pub struct Viewer {
     /// The signed-in user. `None` for `muster dashboard --web`, where the servers identify the user
     /// by the client certificate.
     pub user: Option<User>,
-    /// Cancelled when this browser is signed out, which stops updates to its open pages.
+    /// A token that is cancelled when this browser session is signed out. That stops live updates
+    /// to its open pages.
     pub over: CancellationToken,
 }
 

@@ -75,7 +75,7 @@ pub(super) struct Records {
     /// When the watch last delivered a `Synced` message, which indicates that the cache has caught
     /// up with the server.
     answered: Option<Timestamp>,
-    /// When the cache was last in sync with a server that had quorum.
+    /// The last time at which the cache was in sync with a server that had Raft quorum.
     pub(super) confirmed: Option<Timestamp>,
     /// Offset of the servers' clock from the local clock. Positive if the servers are ahead.
     clock_ahead: SignedDuration,
@@ -110,9 +110,9 @@ impl FleetCache {
         let _ = timeout(INITIAL_SYNC_TIMEOUT, wait).await;
     }
 
-    /// Waits until the cache shows at most `refused` of the machines in `ids` as pending approval.
-    /// `refused` is the number of approvals that the server rejected. Gives up after
-    /// `APPROVAL_SYNC_TIMEOUT`.
+    /// Waits until the cache reflects the approval of the machines in `ids`, or
+    /// `APPROVAL_SYNC_TIMEOUT` elapses. `refused` is the number of approvals that the server
+    /// rejected, so that many machines may remain pending.
     pub(super) async fn wait_for_approvals(&self, ids: &[String], refused: usize) {
         let mut changed = self.watch();
         let is_present = || {
@@ -294,7 +294,7 @@ impl Records {
             }
             None if self.status.stale => {
                 let time = self.confirmed.map(|at| format!("the data shown is from {}", at.strftime("%F %T UTC")));
-                let time = time.as_deref().unwrap_or("nothing was confirmed since this dashboard was opened");
+                let time = time.as_deref().unwrap_or("the data shown may be stale, and its age is unknown");
                 Some((format!("The servers have no quorum: {time}."), ""))
             }
             None => None,

@@ -125,7 +125,8 @@ pub(super) fn identity(node: &Node) -> Vec<(&'static str, String)> {
     ])
 }
 
-/// The heading shown above [`reported_facts`].
+/// The heading of the section that lists the facts a machine reports about itself (see
+/// [`reported_facts`]).
 pub(super) const CLAIMS: &str = "Reported by the machine";
 
 /// Returns the node's self-reported facts, preflight report and certificates, as label-value rows.
@@ -215,7 +216,7 @@ pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &C
     }
     let mut words = Vec::new();
     let cordoned = cluster.maintenance.as_ref().map_or(0, |maintenance| maintenance.cordoned);
-    words.extend(show::running_upgrade(cluster).map(|_| "It is being upgraded".to_owned()));
+    words.extend(show::running_rollout(cluster).map(|it| format!("It is being {}", show::rollout_participle(it))));
     words.extend((cordoned > 0).then(|| format!("{cordoned} cordoned")));
     if !moving.is_empty() {
         let left = time_left(&moving, &ready, now_ms()).filter(|_| !records.is_stale());
@@ -317,9 +318,9 @@ pub(super) type Row<'a> = Vec<&'a Node>;
 
 /// Returns the table rows that match `search`, each with its section title.
 ///
-/// Machines that need attention come first, one per row and longest wait first, then joining
-/// machines, then ready ones. Machines in the same state share a row, unless `search` filters by
-/// text, pool or rack.
+/// Returns the table rows that match `search`, each with its section title. The order is: machines
+/// that need attention (one per row, longest wait first), joining machines, ready machines.
+/// Machines in the same state share a row, unless `search` filters by text, pool or rack.
 pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search) -> Vec<(&'static str, Row<'a>)> {
     let needs_attention = needs_attention(verdict);
     let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_attention(node));

@@ -61,7 +61,7 @@ struct PageRequest {
     /// The requested path and query, without the parameter that identifies a previous action's
     /// result.
     current_path: String,
-    /// The result of the action that redirected here.
+    /// The result of the user's last action, if the browser was redirected to this page after it.
     notice: Option<Notice>,
     /// Whether this is a refresh of a page that is already open.
     is_refresh: bool,

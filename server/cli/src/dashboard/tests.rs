@@ -56,7 +56,7 @@ fn mk_pages() -> Pages {
     Pages { router: router(sign_in), fleet_cache, link, cookie: String::new(), _actions: action_rx }
 }
 
-/// A gate that treats every session cookie as the same signed-in user.
+/// An authenticator that treats every session cookie as the same signed-in user.
 #[derive(Clone)]
 struct AlwaysSignedIn(Viewer, Site);
 

@@ -38,7 +38,7 @@ pub(crate) struct Timeline {
     pub(crate) bars: Vec<Bar>,
 }
 
-/// The activity that a bar represents.
+/// The activity that a bar in the timeline chart represents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
     /// A phase of a join.
@@ -56,7 +56,7 @@ impl Part {
         }
     }
 
-    /// Returns the phase whose colour this part uses.
+    /// Returns the phase whose colour is used to draw this activity in the timeline chart.
     pub(super) fn colour_phase(self) -> Phase {
         let (Self::Phase(phase) | Self::Work(_, phase)) = self;
         phase
@@ -70,7 +70,7 @@ pub(crate) struct Bar {
     pub(crate) to: u64,
 }
 
-/// A machine and its bars.
+/// A machine and its bars in the timeline chart.
 type MachineBars<'a> = (&'a Node, Vec<Bar>);
 
 /// Whether the rows of the timeline chart share a wall-clock axis, or each row begins at its
@@ -123,7 +123,8 @@ impl TimelineChart {
         Some(picture)
     }
 
-    /// Converts `time` to a position in `row`, between 0 and `span`.
+    /// Converts `time` to an offset in milliseconds from the start of the chart row `row`. The
+    /// result is between 0 and `span`.
     pub(crate) fn at(&self, row: &Timeline, time: u64) -> u64 {
         let origin = self.first.or(row.bars.first().map(|bar| bar.from));
         time.saturating_sub(origin.unwrap_or(time))
@@ -168,7 +169,8 @@ impl TimelineChart {
     }
 }
 
-/// Converts the phases to bars, omitting Ready because it has no end.
+/// Converts a machine's phase history to timeline bars. The Ready phase is omitted, because it has
+/// no end time.
 pub(crate) fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
     let now = now_ms();
     let phases = timeline.iter().filter(|time| time.phase() != Phase::Ready);

@@ -125,6 +125,7 @@ impl Fleet {
             _ if problem.condition == Some(ClusterCondition::CertificatesValid.into()) => "certificates",
             Kind::ClusterUnhealthy | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => "clusters",
             Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause => "clusters",
+            Kind::ConfigurationMismatch => "clusters",
             _ => "servers",
         };
         let mut servers = self.status.iter().flat_map(|status| &status.servers);
@@ -176,7 +177,7 @@ impl Fleet {
             return None;
         }
         if server.state() == ServerState::Approved {
-            let why = "it takes no load off the other servers until it has started";
+            let why = "the fleet cannot use an approved server until it has started";
             let what = format!("{name} was approved: {}", server.message);
             return Some(Finding::warning("servers", what, why, "on its host: systemctl start muster"));
         }
@@ -204,7 +205,7 @@ impl Fleet {
         }
         if let Some(connection) = connection.filter(|connection| !is_learner && **connection != Connection::Accepted) {
             let what = format!("{name} is running but unreachable from this machine: {connection}");
-            let why = "commands from here can't use it when another server is lost";
+            let why = "commands on this machine cannot fail over to that server";
             let fix = "open its admin API port (9445) to this machine, or correct its address: [server] advertise";
             return Some(Finding::warning("servers", what, why, fix));
         }
@@ -213,7 +214,7 @@ impl Fleet {
             Finding::warning(
                 "servers",
                 format!("{name}: {}", server.message),
-                "the fleet is only safe while its servers agree",
+                "the fleet is reliable only while all its servers are healthy and consistent",
                 fix,
             )
         })
@@ -296,9 +297,9 @@ impl Fleet {
     }
 }
 
-/// The text with which a finding explains the impact of losing a Raft voter.
+/// The impact that `muster doctor` reports when a Raft voter is down.
 const LOST_VOTER_IMPACT: &str = "the fleet stops if its voters lose quorum";
-/// The text with which a finding explains the impact of losing a Raft learner.
+/// The impact that `muster doctor` reports when a Raft learner is down.
 const LOST_LEARNER_IMPACT: &str = "it cannot be promoted until it has caught up";
 
 /// Returns the suggested fix for a server that is unusable from this machine.
@@ -349,7 +350,7 @@ fn quorum(status: &Status) -> Option<Finding> {
 
 fn full_queue(status: &Status) -> Option<Finding> {
     let first = status.full_networks.first()?;
-    let what = format!("the queue is full for machines from {}", truncated_list(&status.full_networks));
+    let what = format!("the approval queue is full for machines from {}", truncated_list(&status.full_networks));
     let prefix = if first.contains(':') { "/64" } else { "" };
     let fix = format!("approve those that are yours, or: muster node remove --waiting --from {first}{prefix}");
     Some(Finding::warning("machines", what, "further machines are rejected until some are approved or removed", fix))

@@ -111,7 +111,7 @@ pub struct Host {
     pub open_files: Option<u64>,
 }
 
-/// The port of a listener.
+/// A port that the server listens on, and whether it can be bound.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Port {
     /// The name of the setting that configures this port.
@@ -122,7 +122,7 @@ pub struct Port {
     pub taken: Option<ErrorKind>,
 }
 
-/// The disk of the data directory.
+/// The measurements of the disk that holds the server's data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Disk {
     /// The data directory.

@@ -42,7 +42,7 @@ pub(crate) async fn free(
     let risk = match lock.kind.as_str() {
         "init" => "If that machine has started a control plane, there will be two clusters",
         "control-plane" => "Its job is cancelled. If the job is still running, two control planes may stop at once",
-        _ => "If it has left a member in etcd, the next join fails or etcd loses its quorum",
+        _ => "If that machine is still an etcd member, the next join fails or etcd loses its quorum",
     };
     let what = plain(&format!("lock {} of {} from {holder}", lock.kind, lock.cluster));
     console.confirm(&format!("Release {what}? {risk}."), args.yes)?;

@@ -1,11 +1,13 @@
-//! Arguments of `muster cluster upgrade` and of `muster node drain`, `reboot`, `uncordon` and
-//! `skip`.
+//! Arguments of rollouts, and of `muster node drain`, `reboot`, `uncordon` and `skip`.
 
 use std::path::PathBuf;
 
 use clap::Args;
+use muster_proto::admin::v1::{DrainOptions, RolloutOptions};
 
-use crate::args::values::LabelQuery;
+use crate::args::values::{self, LabelQuery};
+
+const DRAIN_HEADING: &str = "Drain options (default: the pool's settings)";
 
 /// Arguments of `muster cluster upgrade`.
 #[derive(Debug, Args)]
@@ -13,8 +15,22 @@ pub struct UpgradeArgs {
     /// Cluster name or ID; optional if there is only one cluster
     pub name: Option<String>,
     /// Target Kubernetes version, e.g. v1.34.3
-    #[arg(long, value_name = "VERSION", required_unless_present = "cancel")]
-    pub to: Option<String>,
+    #[arg(long, value_name = "VERSION")]
+    pub to: String,
+    /// Print the plan without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+    /// The options of the rollout.
+    #[command(flatten)]
+    pub rollout: RolloutArgs,
+}
+
+/// The rollout options of `muster cluster apply` and `muster cluster upgrade`.
+#[derive(Debug, Args)]
+pub struct RolloutArgs {
     /// Version to upgrade through; repeat for each intermediate minor version [default: from
     /// --files]
     #[arg(long, value_name = "VERSION")]
@@ -24,21 +40,105 @@ pub struct UpgradeArgs {
     /// By default, each machine uses its own package repositories and image registry.
     #[arg(long, value_name = "FILE")]
     pub files: Option<PathBuf>,
-    /// Print the plan without changing anything
-    #[arg(long)]
-    pub dry_run: bool,
-    /// Upgrade even outside the cluster's maintenance window
+    /// Roll out even outside the cluster's maintenance window
     #[arg(long)]
     pub now: bool,
-    /// Skip the etcd snapshot before the upgrade; rollback is then impossible
+    /// Skip the etcd snapshot before the control plane changes; an upgrade then cannot be undone
     #[arg(long)]
     pub no_snapshot: bool,
-    /// Cancel the running upgrade; each node keeps its current version
-    #[arg(long, conflicts_with_all = ["to", "via", "files", "dry_run", "now", "no_snapshot"])]
-    pub cancel: bool,
-    /// Skip the confirmation prompt
-    #[arg(short, long)]
-    pub yes: bool,
+    /// Discard local changes to the nodes' files and to kubeadm's ConfigMaps
+    #[arg(long)]
+    pub overwrite_drift: bool,
+    /// Allow an upgrade to a minor version that this release of Muster does not know
+    #[arg(long)]
+    pub allow_unknown_version: bool,
+    /// The options of the rollout's drains.
+    #[command(flatten)]
+    pub drain: DrainOptionArgs,
+}
+
+impl RolloutArgs {
+    /// Converts the arguments to their API message.
+    pub(crate) fn options(&self) -> RolloutOptions {
+        RolloutOptions {
+            now: self.now,
+            no_snapshot: self.no_snapshot,
+            overwrite_drift: self.overwrite_drift,
+            allow_unknown_version: self.allow_unknown_version,
+            drain: Some(self.drain.options()),
+        }
+    }
+}
+
+/// The options of every command that drains nodes.
+#[derive(Debug, Args)]
+pub struct DrainOptionArgs {
+    /// Also evict Pods that are not managed by a controller
+    #[arg(long, help_heading = DRAIN_HEADING)]
+    pub force: bool,
+    /// Delete Pods instead of evicting them, which bypasses PodDisruptionBudgets
+    #[arg(long, help_heading = DRAIN_HEADING)]
+    pub disable_eviction: bool,
+    /// Evict Pods that have emptyDir volumes; true unless the pool sets it to false
+    #[arg(
+        long,
+        value_name = "BOOL",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true",
+        help_heading = DRAIN_HEADING
+    )]
+    pub delete_emptydir_data: Option<bool>,
+    /// Override each Pod's termination grace period
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        value_parser = values::seconds,
+        allow_negative_numbers = true,
+        help_heading = DRAIN_HEADING
+    )]
+    pub grace_period: Option<u32>,
+    /// Fail a node's maintenance if its drain takes longer, e.g. 15m; 0 means no limit
+    #[arg(long, value_name = "DURATION", value_parser = values::seconds, help_heading = DRAIN_HEADING)]
+    pub drain_timeout: Option<u32>,
+    /// Ignore Pods that have been terminating for longer than this; 0 means never
+    #[arg(long, value_name = "SECONDS", value_parser = values::seconds, help_heading = DRAIN_HEADING)]
+    pub skip_wait_for_delete_timeout: Option<u32>,
+    /// Evict only the Pods that match this label selector
+    #[arg(long, value_name = "SELECTOR", help_heading = DRAIN_HEADING)]
+    pub pod_selector: Option<String>,
+    /// Cordon each node, but evict no Pods
+    #[arg(long, help_heading = DRAIN_HEADING)]
+    pub skip_drain: bool,
+    /// Leave DaemonSet Pods running; always in effect, and accepted as in kubectl
+    #[arg(
+        long,
+        value_name = "true",
+        value_parser = ["true"],
+        hide_possible_values = true,
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true",
+        help_heading = DRAIN_HEADING
+    )]
+    pub ignore_daemonsets: Option<String>,
+}
+
+impl DrainOptionArgs {
+    /// Converts the arguments to their API message. An option that was not given stays absent, so
+    /// that the pool's setting applies.
+    pub(crate) fn options(&self) -> DrainOptions {
+        DrainOptions {
+            skip: self.skip_drain.then_some(true),
+            force: self.force.then_some(true),
+            disable_eviction: self.disable_eviction.then_some(true),
+            delete_emptydir_data: self.delete_emptydir_data,
+            grace_period_seconds: self.grace_period,
+            timeout_seconds: self.drain_timeout,
+            skip_wait_for_delete_timeout_seconds: self.skip_wait_for_delete_timeout,
+            pod_selector: self.pod_selector.clone(),
+        }
+    }
 }
 
 /// Arguments that select the nodes for a maintenance command.
@@ -67,11 +167,11 @@ pub struct DrainArgs {
     /// The nodes, selected by name, label or pool.
     #[command(flatten)]
     pub which: MaintainedNodes,
-    /// Also evict Pods that are not managed by a controller
-    #[arg(long)]
-    pub force: bool,
     /// Start even if the pool's maxUnavailable is reached, the cluster is paused or other nodes
     /// have failed
     #[arg(long)]
     pub now: bool,
+    /// The options of the drain.
+    #[command(flatten)]
+    pub drain: DrainOptionArgs,
 }

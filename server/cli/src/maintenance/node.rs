@@ -17,29 +17,25 @@ use crate::exit::{Exit, Failure};
 use crate::node;
 use crate::show::{self, step};
 
-/// Maximum number of node names that a confirmation prompt lists. Any further nodes are only
-/// counted.
-const NAMES_SHOWN: usize = 40;
-
 pub(crate) async fn run(
     command: NodeCommand,
     session: &Session,
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let (action, which, force, now) = match command {
-        NodeCommand::Drain(args) => (Action::Drain, args.which, args.force, args.now),
-        NodeCommand::Reboot(args) => (Action::Reboot, args.which, args.force, args.now),
-        NodeCommand::Uncordon(which) => (Action::Uncordon, which, false, false),
-        NodeCommand::Skip(which) => (Action::Skip, which, false, false),
+    let (action, which, drain, now) = match command {
+        NodeCommand::Drain(args) => (Action::Drain, args.which, Some(args.drain.options()), args.now),
+        NodeCommand::Reboot(args) => (Action::Reboot, args.which, Some(args.drain.options()), args.now),
+        NodeCommand::Uncordon(which) => (Action::Uncordon, which, None, false),
+        NodeCommand::Skip(which) => (Action::Skip, which, None, false),
         _ => return Ok(()),
     };
     let nodes = select_nodes(action, &which, session, cluster).await?;
     if action == Action::Reboot || which.nodes.is_empty() {
-        console.confirm(&plain(&question(action, &nodes, session).await?), which.yes)?;
+        confirm(action, &nodes, which.yes, session, console).await?;
     }
     let ids = nodes.iter().map(|node| node.id.clone()).collect();
-    let request = MaintainNodesRequest { request_id: request_id(), nodes: ids, action: action.into(), force, now };
+    let request = MaintainNodesRequest { request_id: request_id(), nodes: ids, action: action.into(), drain, now };
     session.call(async |mut client| client.maintain_nodes(request.clone()).await).await?;
     if which.no_wait || action == Action::Skip {
         let done = if action == Action::Skip { "skipped" } else { "queued" };
@@ -82,17 +78,24 @@ async fn select_nodes(
     Ok(nodes)
 }
 
-async fn question(action: Action, nodes: &[Node], session: &Session) -> Result<String, Failure> {
-    let names: Vec<&str> = nodes.iter().take(NAMES_SHOWN).map(|node| node.name.as_str()).collect();
-    let more = (nodes.len() > NAMES_SHOWN).then(|| format!(" and {} more", nodes.len() - NAMES_SHOWN));
-    let mut question = format!("{} {}{}?", action.as_str_name(), names.join(", "), more.unwrap_or_default());
-    let plane = nodes.iter().find(|node| node.role == Role::ControlPlane.word() && action == Action::Reboot);
-    if let Some(plane) = plane
-        && session.cluster(&plane.cluster).await?.control_planes_ready < 3
-    {
-        question += " With fewer than three control planes, the cluster's API is unavailable during the reboot.";
+/// Asks the user to confirm `action`, and warns if the API depends on one of the nodes.
+async fn confirm(
+    action: Action,
+    nodes: &[Node],
+    yes: bool,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let mut question = format!("{} {}?", action.as_str_name(), show::node_names(nodes.iter()));
+    let takes_down = matches!(action, Action::Drain | Action::Reboot);
+    for plane in nodes.iter().filter(|node| takes_down && node.role == Role::ControlPlane.word()) {
+        match show::api_outage(&session.cluster(&plane.cluster).await?, plane) {
+            Some(outage) if yes => console.warn(&format!("warning: {outage}")),
+            Some(outage) => question = format!("{question} {outage}"),
+            None => {}
+        }
     }
-    Ok(question)
+    console.confirm(&question, yes)
 }
 
 /// Prints the progress of `action` on `nodes` until it has finished on all of them or failed on
@@ -156,6 +159,8 @@ fn node_outcome(action: Action, was: &Node, node: &Node) -> Option<Result<&'stat
         _ if !has_moved => return None,
         (Action::Reboot, Step::Drained) if step(was) == Step::Drained => Ok("rebooted, and stays cordoned"),
         (Action::Reboot, Step::Drained) => Ok("stays cordoned: it was drained or skipped in the meantime"),
+        // The node accepts Pods again, but its health gates can still fail.
+        (_, Step::Verifying) => return None,
         (Action::Reboot, Step::Idle) if is_after_reboot => Ok("rebooted"),
         (Action::Uncordon, Step::Idle) => Ok("is no longer cordoned by Muster"),
         (_, Step::Idle) => {

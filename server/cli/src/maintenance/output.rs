@@ -1,44 +1,137 @@
-//! Formatting of upgrades, drains and reboots.
+//! Formatting of rollouts, drains and reboots.
 
-use muster_proto::admin::v1::{Cluster, ClusterUpgrade, Node, UpgradePlan, node_maintenance::Step};
+use std::net::IpAddr;
 
-use crate::console::{format_timestamp, plain, span};
+use muster_cluster::Role;
+use muster_proto::admin::v1::{Cluster, Node, Rollout, RolloutPlan, node_maintenance::Step};
+
+use crate::console::{format_timestamp, plain, plain_lines, span};
 use crate::show;
 use crate::show::Fields;
 
-/// Formats an upgrade plan for display before the confirmation prompt. Blockers are not included.
-pub(crate) fn upgrade_plan(name: &str, plan: &UpgradePlan) -> String {
+/// Maximum number of names in a list of nodes. Any further nodes are only counted.
+const NAMES_SHOWN: usize = 40;
+/// Minimum number of control plane nodes that keep the API available while one of them is down.
+const HIGHLY_AVAILABLE_MIN: u32 = 3;
+
+/// Formats a rollout plan for display before the confirmation prompt. Blockers are not included.
+pub(crate) fn rollout_plan(name: &str, plan: &RolloutPlan) -> String {
     let about = |seconds: u32| span(u64::from(if seconds > 60 { seconds.next_multiple_of(60) } else { seconds }));
-    let UpgradePlan { from, to, control_planes, workers, .. } = plan;
-    let head = format!(
-        "{name}: {from} to {to} in about {}; control planes: {control_planes}, workers: {workers}",
-        about(plan.seconds)
-    );
+    let RolloutPlan { from, to, control_planes, workers, .. } = plan;
+    let goal = if from == to { format!("rollout at {to}") } else { format!("{from} to {to}") };
+    let head = if plan.unchanged {
+        format!("{name}: no new rollout is needed")
+    } else {
+        format!("{name}: {goal} in about {}; control planes: {control_planes}, workers: {workers}", about(plan.seconds))
+    };
     let steps =
         plan.steps.iter().map(|step| format!("  {:<9} {:>6}  {}", step.version, about(step.seconds), step.text));
     let warnings = plan.warnings.iter().map(|warning| format!("  warning: {warning}"));
     [head].into_iter().chain(steps).chain(warnings).map(|line| plain(&line)).collect::<Vec<_>>().join("\n")
 }
 
-/// Returns the cluster's upgrade if one is in progress.
-pub(crate) fn running_upgrade(cluster: &Cluster) -> Option<&ClusterUpgrade> {
-    cluster.maintenance.as_ref()?.upgrade.as_ref().filter(|upgrade| upgrade.ended.is_none())
+/// Returns the cluster's rollout if one is in progress.
+pub(crate) fn running_rollout(cluster: &Cluster) -> Option<&Rollout> {
+    cluster.maintenance.as_ref()?.rollout.as_ref().filter(|rollout| rollout.ended.is_none())
 }
 
-/// Formats an upgrade's progress, such as `upgrade to v1.34.3: kubelets, 12 of 40 machines`.
-fn upgrade_progress(upgrade: &ClusterUpgrade) -> String {
-    let ClusterUpgrade { to, machines, machines_done, .. } = upgrade;
-    let (version, stage) = upgrade.stages.last().map_or(("", ""), |stage| (&stage.version, &stage.name));
-    let via = if version == to { String::new() } else { format!(", now {version}") };
-    let done = if stage == "kubelets" { format!(", {machines_done} of {machines} machines") } else { String::new() };
-    format!("upgrade to {to}{via}: {stage}{done}")
+/// Checks whether a rollout upgrades Kubernetes, rather than only changing the configuration.
+pub(crate) fn is_upgrade(rollout: &Rollout) -> bool {
+    rollout.generation == 0 || rollout.from != rollout.to
 }
 
-/// Formats the progress of a cluster's upgrade, followed by one line for each reason that an
-/// upgrade, reboot or drain is waiting.
+/// Returns the past participle for what a rollout does to a cluster: `upgraded` or `reconfigured`.
+pub(crate) fn rollout_participle(rollout: &Rollout) -> &'static str {
+    if is_upgrade(rollout) { "upgraded" } else { "reconfigured" }
+}
+
+/// Formats a rollout's progress, such as `upgrade to v1.34.3: kubelets, 12 of 40 machines`.
+fn rollout_progress(rollout: &Rollout) -> String {
+    let Rollout { to, generation, machines, machines_done, .. } = rollout;
+    let upgrades = is_upgrade(rollout);
+    let goal = if upgrades { format!("upgrade to {to}") } else { format!("configuration generation {generation}") };
+    let Some(stage) = rollout.stages.last() else { return format!("{goal}: starting") };
+    let pass = match stage.generation {
+        0 if stage.version != *to => format!(", now {}", stage.version),
+        now if now != 0 && (upgrades || now != *generation) => format!(", now generation {now}"),
+        _ => String::new(),
+    };
+    let done =
+        if stage.name == "kubelets" { format!(", {machines_done} of {machines} machines") } else { String::new() };
+    format!("{goal}{pass}: {}{done}", stage.name)
+}
+
+/// Formats a rollout's progress, or its result if it has ended.
+fn rollout_summary(rollout: &Rollout) -> String {
+    if rollout.ended.is_none() {
+        return format!("{}, since {}", rollout_progress(rollout), format_timestamp(rollout.began.as_ref()));
+    }
+    let goal = if is_upgrade(rollout) {
+        format!("{} to {}", rollout.from, rollout.to)
+    } else {
+        format!("configuration generation {}", rollout.generation)
+    };
+    let how = if rollout.cancelled { "cancelled" } else { "done" };
+    format!("{goal}, {how} {}", format_timestamp(rollout.ended.as_ref()))
+}
+
+/// Formats the progress of a cluster's rollout, followed by one line for each reason that a
+/// rollout, reboot or drain is waiting.
 pub(crate) fn maintenance_lines(cluster: &Cluster) -> Vec<String> {
     let waits = cluster.maintenance.iter().flat_map(|maintenance| &maintenance.waits).cloned();
-    running_upgrade(cluster).map(upgrade_progress).into_iter().chain(waits).collect()
+    running_rollout(cluster).map(rollout_progress).into_iter().chain(waits).collect()
+}
+
+/// Formats the names of `nodes` as `w1, w2`, followed by `and 7 more` if the list is long.
+pub(crate) fn node_names<'a>(nodes: impl ExactSizeIterator<Item = &'a Node>) -> String {
+    let more = nodes.len().saturating_sub(NAMES_SHOWN);
+    let names = nodes.take(NAMES_SHOWN).map(show::label).collect::<Vec<_>>().join(", ");
+    plain(&if more == 0 { names } else { format!("{names} and {more} more") })
+}
+
+/// Returns a warning if the cluster's API is unavailable while `node` is down.
+pub(crate) fn api_outage(cluster: &Cluster, node: &Node) -> Option<String> {
+    let name = plain(&node.name);
+    let why = if node.role != Role::ControlPlane.word() {
+        return None;
+    } else if is_endpoint(cluster, node) {
+        format!("Because the endpoint points to {name}")
+    } else if cluster.control_planes_ready < HIGHLY_AVAILABLE_MIN {
+        "With fewer than three control planes".to_owned()
+    } else {
+        return None;
+    };
+    Some(format!("{why}, the cluster's API is unavailable while {name} is down."))
+}
+
+/// Checks whether the cluster's endpoint is the name or the address of `node`.
+fn is_endpoint(cluster: &Cluster, node: &Node) -> bool {
+    let spec = show::spec(cluster);
+    let (host, facts) = (spec.endpoint_host(), node.facts.as_deref());
+    let Ok(address) = host.parse::<IpAddr>() else {
+        let first_label = host.split('.').next().unwrap_or(host);
+        let is_host = |name: &String| name.eq_ignore_ascii_case(host) || name.eq_ignore_ascii_case(first_label);
+        return is_host(&node.name) || facts.is_some_and(|facts| is_host(&facts.hostname));
+    };
+    // Only the first address counts: another one may be a virtual IP that moves to the next node.
+    let reported = facts.and_then(|facts| facts.addresses.first()?.parse::<IpAddr>().ok());
+    reported == Some(address) || spec.named_nodes().any(|(_, it)| it.name.as_str() == node.name && it.has_address(host))
+}
+
+/// Adds the configuration section of `muster cluster describe`: the desired and rolled-out
+/// generation numbers, and any drift from the cluster file.
+pub(crate) fn add_configuration(fields: &mut Fields, cluster: &Cluster) {
+    let Some(configuration) = &cluster.configuration else { return };
+    fields
+        .section("Configuration")
+        .below("Generation", configuration.generation.to_string())
+        .below("Rolled out", configuration.published_generation.to_string());
+    for line in &configuration.drift {
+        fields.below("Drift", line.clone());
+    }
+    if !configuration.keep.is_empty() {
+        fields.section("Cluster file lines that keep the drift").block(&plain_lines(&configuration.keep));
+    }
 }
 
 /// Adds the maintenance section of `describe cluster`.
@@ -48,18 +141,11 @@ pub(crate) fn add_to_cluster(fields: &mut Fields, cluster: &Cluster) {
         return;
     }
     let maintenance = cluster.maintenance.clone().unwrap_or_default();
-    let upgrade = maintenance.upgrade.as_ref().map(|upgrade| {
-        let how = if upgrade.cancelled { "cancelled" } else { "done" };
-        match &upgrade.ended {
-            None => format!("{}, since {}", upgrade_progress(upgrade), format_timestamp(upgrade.began.as_ref())),
-            ended => format!("{} to {}, {how} {}", upgrade.from, upgrade.to, format_timestamp(ended.as_ref())),
-        }
-    });
     fields
         .section("Maintenance")
         .below("Hours", hours)
         .below("Paused", if maintenance.paused { "yes" } else { "" })
-        .below("Upgrade", upgrade.unwrap_or_default())
+        .below("Rollout", maintenance.rollout.as_ref().map(rollout_summary).unwrap_or_default())
         .below("Cordoned", maintenance.cordoned.to_string());
     for pause in maintenance.safety_pauses {
         fields.below("Paused by Muster", pause.message).below("Fix", pause.next);
@@ -70,7 +156,7 @@ pub(crate) fn add_to_cluster(fields: &mut Fields, cluster: &Cluster) {
     fields.below("Fix", maintenance.next);
 }
 
-/// Returns the current step of a machine's drain, reboot or upgrade.
+/// Returns the current step of a machine's drain, reboot or update.
 pub(crate) fn step(node: &Node) -> Step {
     node.maintenance.as_ref().map_or(Step::Idle, |maintenance| maintenance.step())
 }

@@ -1,4 +1,4 @@
-//! Timeline bars for upgrades, reboots and drains that are running or ended within the last day.
+//! Timeline bars for rollouts, reboots and drains that are running or ended within the last day.
 
 use muster_proto::Timestamp;
 use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
@@ -9,17 +9,18 @@ use crate::dashboard::machines::now_ms;
 use crate::dashboard::timeline::{Bar, Part, Timeline};
 use crate::show;
 
-/// How long a finished upgrade, reboot or drain remains in the timeline chart, in milliseconds.
+/// How long a finished rollout, reboot or drain remains in the timeline chart, in milliseconds.
 const MAX_AGE_MS: u64 = 24 * 3600 * 1000;
 
-const STAGES: [Part; 7] = [
+const STAGES: [Part; 8] = [
     Part::Work("check", Phase::Preflight),
-    Part::Work("fetch", Phase::Preparing),
+    Part::Work("prepare", Phase::Preparing),
     Part::Work("snapshot", Phase::Approved),
     Part::Work("etcd", Phase::JoiningEtcd),
     Part::Work("control-planes", Phase::Initialising),
     Part::Work("settings", Phase::WaitingForToken),
     Part::Work("kubelets", Phase::WaitingForNodeReady),
+    Part::Work("publish", Phase::Ready),
 ];
 
 fn ms(at: &Timestamp) -> u64 {
@@ -32,18 +33,20 @@ fn end(ended: Option<&Timestamp>) -> Option<u64> {
     Some(ended.map_or_else(now_ms, ms)).filter(|end| now_ms().saturating_sub(*end) < MAX_AGE_MS)
 }
 
-/// Builds a timeline row for a cluster's upgrade, with one bar per stage.
+/// Builds a timeline row for a cluster's rollout, with one bar per stage.
 pub(crate) fn of_cluster(cluster: &Cluster) -> Option<Timeline> {
-    let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref()?;
-    let starts = || upgrade.stages.iter().map(|stage| stage.began.as_ref().map_or(0, ms));
-    let spans = starts().zip(starts().skip(1).chain([end(upgrade.ended.as_ref())?]));
-    let bars = upgrade.stages.iter().zip(spans).filter_map(|(stage, (from, to))| {
+    let rollout = cluster.maintenance.as_ref()?.rollout.as_ref()?;
+    let starts = || rollout.stages.iter().map(|stage| stage.began.as_ref().map_or(0, ms));
+    let spans = starts().zip(starts().skip(1).chain([end(rollout.ended.as_ref())?]));
+    let bars = rollout.stages.iter().zip(spans).filter_map(|(stage, (from, to))| {
         Some(Bar { part: STAGES.into_iter().find(|part| part.name() == stage.name)?, from, to: to.max(from) })
     });
-    Some(Timeline { name: plain(&format!("{} to {}", show::cluster_name(cluster), upgrade.to)), bars: bars.collect() })
+    let goal =
+        if show::is_upgrade(rollout) { rollout.to.clone() } else { format!("generation {}", rollout.generation) };
+    Some(Timeline { name: plain(&format!("{} to {goal}", show::cluster_name(cluster))), bars: bars.collect() })
 }
 
-/// Builds the timeline bars for a machine's drain and the upgrade or reboot that followed it. Time
+/// Builds the timeline bars for a machine's drain and the update or reboot that followed it. Time
 /// during which the machine was cordoned but idle is omitted, because it can last weeks.
 pub(crate) fn of_node(node: &Node) -> Vec<Bar> {
     let bars = node.maintenance.as_ref().and_then(|node_maintenance| {
@@ -57,7 +60,7 @@ pub(crate) fn of_node(node: &Node) -> Vec<Bar> {
         let drained = node_maintenance.drained.as_ref().map_or(to, ms).max(from);
         let work = match (node_maintenance.step(), node_maintenance.purpose.as_str()) {
             (Step::Failed, _) => Some(Part::Phase(Phase::Failed)),
-            (_, "upgrade") => Some(Part::Work("upgrade", Phase::Joining)),
+            (_, "update") => Some(Part::Work("update", Phase::Joining)),
             (_, "reboot") => Some(Part::Work("reboot", Phase::WaitingForInit)),
             _ => None,
         };

@@ -1,4 +1,4 @@
-//! Reports stalled upgrades, reboots and drains as health problems, and recognises the disruption
+//! Reports stalled rollouts, reboots and drains as health problems, and recognises the disruption
 //! that is normal while they run.
 
 use muster_cluster::release::VersionNumbers;
@@ -22,12 +22,24 @@ pub(crate) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> 
 
 pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     let (maintenance, name) = (cluster.maintenance.as_ref()?, cluster_name(cluster));
-    let work = if show::running_upgrade(cluster).is_some() { "upgrade" } else { "maintenance" };
+    let work = match show::running_rollout(cluster) {
+        Some(rollout) if show::is_upgrade(rollout) => "upgrade",
+        Some(_) => "rollout",
+        None => "maintenance",
+    };
     if !maintenance.stopped.is_empty() {
-        let failed = known.nodes.iter().filter(|node| node.cluster == name && show::step(node) == Step::Failed);
+        let has_failed = |node: &&Node| node.cluster == name && show::step(node) == Step::Failed;
+        let failed: Vec<&Node> = known.nodes.iter().copied().filter(has_failed).collect();
+        let (mut reason, mut next) = (maintenance.stopped.clone(), maintenance.next.clone());
+        if failed.len() > 1 {
+            reason = format!("{reason}. Failed nodes: {}", show::node_names(failed.iter().copied()));
+            if !next.contains("--all") {
+                next = format!("{next}; to retry all failed nodes: muster node retry --all --cluster {name}");
+            }
+        }
         let what = format!("the {work} of {name} has stopped");
-        let problem = Problem::new(Kind::MaintenanceStopped, &name, &what, &maintenance.stopped, &maintenance.next);
-        return Some(Problem { nodes: failed.map(|node| node.id.clone()).collect(), ..problem });
+        let problem = Problem::new(Kind::MaintenanceStopped, &name, &what, &reason, &next);
+        return Some(Problem { nodes: failed.iter().map(|node| node.id.clone()).collect(), ..problem });
     }
     if let Some(version) = cancelled_among_control_planes(cluster) {
         let what = format!("the upgrade of {name} was cancelled before all control planes had {version}");
@@ -48,13 +60,14 @@ pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
 
 /// Returns the target version of a cancelled upgrade that may have left the control plane nodes on
 /// different versions.
-fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String> {
-    let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref().filter(|upgrade| upgrade.cancelled)?;
-    let version = &upgrade.stages.iter().rfind(|stage| stage.name == "control-planes")?.version;
+pub(crate) fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String> {
+    let upgrade = cluster.maintenance.as_ref()?.rollout.as_ref().filter(|upgrade| upgrade.cancelled)?;
+    let version =
+        &upgrade.stages.iter().rfind(|stage| stage.name == "control-planes" && stage.generation == 0)?.version;
     (VersionNumbers::of(&show::spec(cluster).kubernetes.version) < VersionNumbers::of(version)).then(|| version.clone())
 }
 
-/// Returns whether the machine was told to reboot and still has time to reconnect.
+/// Returns whether Muster asked the machine to reboot and the reboot has not timed out yet.
 pub(crate) fn is_rebooting(known: &FleetView<'_>, node: &Node) -> bool {
     let reconnect_deadline = node.maintenance.as_ref().and_then(|maintenance| maintenance.reconnect_deadline.as_ref());
     known.since(reconnect_deadline) < 0

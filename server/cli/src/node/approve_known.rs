@@ -68,8 +68,8 @@ pub(crate) async fn run(
     approve_each(&approvals, excluded, advice, session, console).await
 }
 
-/// Sends each request in `approvals`. Afterwards, fails with the hint `advice` if any request
-/// failed or if `excluded`, the number of machines that the caller skipped, is not zero.
+/// Sends each approval request, then returns an error with the hint `advice` if any machine was not
+/// approved. That includes the machines that the caller skipped, whose number is `excluded`.
 pub(super) async fn approve_each(
     approvals: &[ApproveNodeRequest],
     excluded: usize,

@@ -128,7 +128,7 @@ impl Candidate {
         let as_offered = machine.offer.as_ref().and_then(|offer| has_key_of(&offer.name));
         let is_proved = is_named || is_listed == Some(true) || machine.has_own_token;
         Some(if !machine.previous_name.is_empty() {
-            "it was a node before: muster node approve --returned"
+            "it was a node before: approve it with muster node approve --returned"
         } else if machine.has_duplicate_hardware || !machine.restorable_name.is_empty() || machine.probed {
             "it resembles an existing or removed node: see muster get nodes"
         } else if self.to.pool.is_empty() {
@@ -138,9 +138,9 @@ impl Candidate {
         } else if fingerprints.is_some() && as_offered.is_none() && !is_proved {
             "the fingerprint file does not list it"
         } else if self.to.role == Role::ControlPlane.word() && !is_proved {
-            "a control plane gets its cluster's keys: name it in the command, or give --fingerprints"
+            "a control plane gets its cluster's keys: name it on the command line, or give --fingerprints"
         } else if machine.has_caveat && !is_named {
-            "read its note in muster get nodes, then name it in the command"
+            "read its note in muster get nodes, then name it on the command line to approve it"
         } else {
             return None;
         })

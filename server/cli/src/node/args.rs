@@ -26,17 +26,18 @@ pub enum NodeCommand {
     Import(ImportNodesArgs),
     /// Deny a machine that is pending approval
     Deny(NodeArgs),
-    /// Retry a failed join, upgrade or reboot; a joined node is never reset
-    Retry(NodeArgs),
+    /// Retry failed joins, updates, drains or reboots; a joined node is never reset
+    Retry(RetryArgs),
     /// Cordon nodes and evict their Pods, respecting PodDisruptionBudgets
     ///
     /// The nodes stay cordoned until you run `muster node uncordon`.
+    #[command(mut_arg("skip_drain", |arg| arg.hide(true)))]
     Drain(crate::args::DrainArgs),
     /// Drain, reboot and uncordon nodes, as many at a time as their pools allow
     Reboot(crate::args::DrainArgs),
     /// Remove Muster's cordon, or cancel a drain or reboot; other cordons remain
     Uncordon(crate::args::MaintainedNodes),
-    /// Exclude workers from the running upgrade so that it continues without them
+    /// Exclude workers from the running rollout so that it continues without them
     Skip(crate::args::MaintainedNodes),
     /// Remove nodes and invalidate their certificates, or clear the approval queue
     Remove(RemoveNodeArgs),
@@ -44,11 +45,22 @@ pub enum NodeCommand {
     Lock(NodeArgs),
     /// Unlock a locked node
     Unlock(NodeArgs),
-    /// Mark a manually restored control plane node as joined
-    Adopt {
-        /// Name or ID of a machine that was approved as a control plane node
-        node: String,
-    },
+    /// Manage machines that already run Nodes of their cluster, without restarting anything
+    ///
+    /// Use this after importing a cluster, or after restoring a control plane by hand. Each machine
+    /// must be approved under the name of its Node.
+    Adopt(AdoptArgs),
+}
+
+/// Arguments of `muster node adopt`.
+#[derive(Debug, Args)]
+pub struct AdoptArgs {
+    /// Node names, IDs, or ID prefixes of at least 8 characters
+    #[arg(value_name = "NODE", required_unless_present = "all")]
+    pub nodes: Vec<String>,
+    /// Adopt every approved machine that already runs a Node of its cluster
+    #[arg(long, conflicts_with = "nodes")]
+    pub all: bool,
 }
 
 /// Arguments of `muster node approve`.
@@ -140,7 +152,27 @@ pub struct ImportNodesArgs {
     pub rename: bool,
 }
 
-/// Arguments of `muster node deny`, `retry`, `lock` and `unlock`.
+/// Arguments of `muster node retry`.
+#[derive(Debug, Args)]
+pub struct RetryArgs {
+    /// Node names, IDs, or ID prefixes of at least 8 characters
+    #[arg(value_name = "NODE", required_unless_present_any = ["all", "pool", "selector"])]
+    pub nodes: Vec<String>,
+    /// Retry all failed nodes of the cluster
+    #[arg(long, conflicts_with = "nodes")]
+    pub all: bool,
+    /// Retry the failed nodes of this pool
+    #[arg(long, conflicts_with = "nodes")]
+    pub pool: Option<String>,
+    /// Select failed nodes by self-reported labels, e.g. rack=r7, and confirm the list
+    #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with = "nodes")]
+    pub selector: Option<LabelQuery>,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+/// Arguments of `muster node deny`, `lock` and `unlock`.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
     /// Node names, IDs, or ID prefixes of at least 8 characters

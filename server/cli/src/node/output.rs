@@ -1,10 +1,8 @@
 //! Formatting of nodes.
 
 use jiff::Timestamp;
-use muster_cluster::Facts;
-use muster_proto::admin::v1::{
-    Condition, Node, StepStatus, condition::Status, node::HealthProblem, node_maintenance::Step,
-};
+use muster_cluster::{Facts, condition::NodeCondition};
+use muster_proto::admin::v1::{Condition, Node, StepStatus, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
 use crate::console::{CellColour, Table, age, age_since, format_timestamp, plain, span};
@@ -13,7 +11,7 @@ use crate::verdict::disconnected_reason;
 use crate::{cluster::output::condition, maintenance, show};
 
 const COLUMNS: Columns = Columns {
-    all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT",
+    all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT GENERATION",
     narrow: 6,
 };
 
@@ -39,9 +37,16 @@ fn message(node: &Node, now: Timestamp) -> String {
     }
 }
 
-/// Returns the first `False` condition of a node whose phase is Ready.
+/// Returns the first failing condition of a node whose phase is Ready. A condition that only
+/// reports a pending configuration update is returned only if no other condition is failing.
 fn failed_condition(node: &Node) -> Option<&Condition> {
-    node.conditions.iter().find(|it| it.status() == Status::False).filter(|_| node.phase() == Phase::Ready)
+    let failing = node.conditions.iter().filter(|it| node.phase() == Phase::Ready && show::is_failing(it));
+    failing.min_by_key(|it| is_outdated(it))
+}
+
+/// Checks whether a failing condition only says that the node awaits a configuration update.
+fn is_outdated(condition: &Condition) -> bool {
+    condition.r#type == <&str>::from(NodeCondition::ConfigurationApplied)
 }
 
 /// Returns the maintenance status message of a Ready machine.
@@ -63,7 +68,7 @@ pub(crate) fn phase_reason(node: &Node) -> &str {
     }
 }
 
-fn cells(node: &Node, now: Timestamp) -> [String; 14] {
+fn cells(node: &Node, now: Timestamp) -> [String; 15] {
     let none = Facts::default();
     let facts = node.facts.as_deref().unwrap_or(&none);
     let mac = if facts.boot_mac.is_empty() { facts.macs.first() } else { Some(&facts.boot_mac) };
@@ -82,7 +87,13 @@ fn cells(node: &Node, now: Timestamp) -> [String; 14] {
         mac.cloned().unwrap_or_default(),
         facts.addresses.first().cloned().unwrap_or_default(),
         node.agent_version.clone(),
+        generation(node),
     ]
+}
+
+/// Formats the configuration generation that the node runs. Empty if it has reported none.
+fn generation(node: &Node) -> String {
+    if node.configuration_generation == 0 { String::new() } else { node.configuration_generation.to_string() }
 }
 
 /// Returns the node's name, or its ID if it has no name yet.
@@ -129,6 +140,7 @@ fn highlight(node: &Node) -> CellColour {
         _ if node.disconnected.is_some() || node.health_problem() != HealthProblem::Healthy => CellColour::Bad,
         _ if show::step(node) == Step::Failed => CellColour::Bad,
         Phase::Ready if show::step(node) != Step::Idle => CellColour::Pending,
+        Phase::Ready if failed_condition(node).is_some_and(is_outdated) => CellColour::Pending,
         Phase::Ready if failed_condition(node).is_some() => CellColour::Bad,
         Phase::Ready => CellColour::Good,
         Phase::Failed | Phase::Locked => CellColour::Bad,
@@ -154,6 +166,7 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
         .add("Phase", shown_phase(node) + &in_phase.unwrap_or_default())
         .add("Message", message(node, now))
         .add("Maintenance", maintenance(node))
+        .add("Generation", generation(node))
         .add("Ready source", node.ready_source.clone())
         .add("Simulated", if node.simulated { "yes: kubeadm was not run" } else { "" })
         .add("Locked", yes(node.locked))

@@ -18,8 +18,8 @@ pub(crate) type Fingerprints = BTreeMap<String, Pin>;
 pub(crate) struct RecognisedMachine<'a> {
     pub(crate) machine: &'a Node,
     pub(crate) name: &'a str,
-    /// Whether the machine is a re-enrolling worker that takes over the node it was previously
-    /// registered as.
+    /// Whether the machine is a former worker that is enrolling again and takes over its previous
+    /// node record.
     pub(crate) replaces: bool,
     /// How the machine differs from its cluster file entry or from the node that it replaces. Empty
     /// if it matches.

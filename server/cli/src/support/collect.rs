@@ -205,20 +205,17 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     }
     if fleet.has("clusters") {
         let mut items = fleet.clusters.clone();
-        for spec in items.iter_mut().filter_map(|cluster| cluster.spec.as_mut()) {
-            let mut fields: serde_json::Value = serde_json::from_str(&spec.json).unwrap_or_default();
-            fields.get_mut("kubeadm").into_iter().for_each(secrets::redact_fields);
-            spec.json = fields.to_string();
-        }
+        items.iter_mut().for_each(secrets::redact_cluster);
         let what = "cluster specs and status";
         bundle.add("fleet/clusters.json", what, document("ClusterList", &ClusterList { items })?);
     }
     if fleet.has("machines") {
-        let nodes = NodeList { items: fleet.nodes.clone() };
+        let mut nodes = NodeList { items: fleet.nodes.clone() };
+        nodes.items.iter_mut().for_each(secrets::redact_node);
         let what = "machines, their steps and failures";
         bundle.add("fleet/nodes.json", what, document("NodeList", &nodes)?);
         let mut fields = Fields::default();
-        for node in &fleet.nodes {
+        for node in &nodes.items {
             add_reported_facts(fields.add("Node", label(node)), node);
         }
         bundle.add("fleet/facts.txt", "facts reported by each machine", fields.render());

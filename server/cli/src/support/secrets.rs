@@ -3,6 +3,8 @@
 
 use std::sync::LazyLock;
 
+use muster_cluster::condition::ClusterCondition;
+use muster_proto::admin::v1::{Cluster, Condition, Node};
 use regex::Regex;
 use serde_json::Value;
 
@@ -97,8 +99,38 @@ pub(super) fn redact_pem(text: &str, kind: &str) -> String {
     out
 }
 
+/// Redacts the secrets in a cluster's free-form settings, and all details of its configuration
+/// drift. Drift comes from manual edits on the nodes, so it may contain anything.
+pub(super) fn redact_cluster(cluster: &mut Cluster) {
+    if let Some(spec) = &mut cluster.spec {
+        let mut fields: Value = serde_json::from_str(&spec.json).unwrap_or_default();
+        fields.get_mut("kubeadm").into_iter().for_each(redact_fields);
+        let pools = fields.get_mut("pools").and_then(Value::as_array_mut).into_iter().flatten();
+        pools.filter_map(|pool| pool.get_mut("kubelet")).for_each(redact_fields);
+        spec.json = fields.to_string();
+    }
+    if let Some(configuration) = &mut cluster.configuration {
+        let texts = configuration.drift.iter_mut().chain([&mut configuration.keep]);
+        texts.filter(|text| !text.is_empty()).for_each(|text| MARK.clone_into(text));
+    }
+    redact_drift_message(&mut cluster.conditions);
+}
+
+/// Redacts the details of a node's configuration drift, because manual edits may contain secrets.
+pub(super) fn redact_node(node: &mut Node) {
+    if let Some(report) = node.preflight.as_deref_mut() {
+        report.drift.iter_mut().filter_map(|it| it.value.as_mut()).for_each(|value| MARK.clone_into(value));
+    }
+    redact_drift_message(&mut node.conditions);
+}
+
+fn redact_drift_message(conditions: &mut [Condition]) {
+    let drifted = conditions.iter_mut().filter(|it| it.r#type == <&str>::from(ClusterCondition::Drifted));
+    drifted.for_each(|it| MARK.clone_into(&mut it.message));
+}
+
 /// Redacts the values of fields with secret-like names in kubeadm's free-form configuration.
-pub(super) fn redact_fields(value: &mut Value) {
+fn redact_fields(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(redact_fields),
         Value::Object(fields) => {

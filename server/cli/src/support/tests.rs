@@ -75,3 +75,27 @@ async fn existing_file_is_not_overwritten() {
     }
     assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
 }
+
+#[test]
+fn values_of_local_changes_and_secret_kubelet_settings_of_pools_are_redacted() {
+    use muster_cluster::Preflight;
+    use muster_cluster::configuration::difference::Difference;
+    use muster_proto::admin::v1::{Cluster, ClusterConfiguration, ClusterSpec, Condition, Node};
+
+    let conditions = vec![Condition { r#type: "Drifted".into(), message: "canary".into(), ..Condition::default() }];
+    let json = r#"{"pools":[{"name":"w","kubelet":{"staticPodURLHeader":{"X-Key":["canary"]}}}]}"#.to_owned();
+    let (drift, keep) = (vec!["canary".to_owned()], "canary".to_owned());
+    let mut cluster = Cluster {
+        spec: Some(ClusterSpec { json }),
+        configuration: Some(ClusterConfiguration { drift, keep, ..ClusterConfiguration::default() }),
+        conditions: conditions.clone(),
+        ..Cluster::default()
+    };
+    let drift = vec![Difference { value: Some("canary".into()), ..Difference::of_file("/etc/kubernetes/a") }];
+    let preflight = Some(Preflight { drift, ..Preflight::default() }.into());
+    let mut node = Node { preflight, conditions, ..Node::default() };
+    secrets::redact_cluster(&mut cluster);
+    secrets::redact_node(&mut node);
+    let text = serde_json::json!([cluster, node]).to_string();
+    assert!(!text.contains("canary") && text.contains("/etc/kubernetes/a"), "{text}");
+}

@@ -5,7 +5,7 @@ use muster_cluster::claim;
 use muster_cluster::condition::ClusterCondition as Type;
 use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
 
-use super::{FleetView, Kind, Problem, control_planes, truncated_list};
+use super::{FleetView, Kind, Problem, configuration, control_planes, truncated_list};
 use crate::show::{self, cluster_name};
 
 /// The hint for diagnosing a failing static Pod.
@@ -19,10 +19,15 @@ pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, con
     let nodes: Vec<String> = condition.nodes.iter().map(|node| claim::word(node)).collect();
     let nodes = truncated_list(nodes.iter().map(String::as_str));
     let what = headline(kind, condition, &name, &nodes);
-    let message = Some(condition.message.as_str()).filter(|message| !message.is_empty());
+    // A drift message may quote the values of flags, and problems are copied to support bundles.
+    let message = Some(condition.message.as_str()).filter(|message| !message.is_empty() && kind != Type::Drifted);
     let reason =
         message.into_iter().chain([show::condition_summary(condition).as_str()]).collect::<Vec<_>>().join("; ");
-    let problem_kind = if kind == Type::SnapshotRecent { Kind::SnapshotOld } else { Kind::ClusterUnhealthy };
+    let problem_kind = match kind {
+        Type::SnapshotRecent => Kind::SnapshotOld,
+        _ if configuration::covers(kind) => Kind::ConfigurationMismatch,
+        _ => Kind::ClusterUnhealthy,
+    };
     let problem = Problem::new(problem_kind, &name, &what, &reason, &fix(known, cluster, kind, condition));
     Problem { condition: Some(kind.into()), ..problem }
 }
@@ -33,6 +38,9 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
     let component = if kind == Type::SchedulerReady { "scheduler" } else { "controller manager" };
     match (kind, condition.reason.as_str()) {
         (Type::CertificatesValid, "NotReported") => format!("certificates of {nodes} in {name} are unknown"),
+        (Type::ConfigurationApplied | Type::Drifted, _) if condition.status() == Status::Unknown => {
+            format!("the configuration of {name} is unknown{on}")
+        }
         _ if condition.status() == Status::Unknown => format!("the health of {name} is unknown"),
         (Type::CertificatesValid, "Expired") => format!("certificates of {name} have expired{on}"),
         (Type::CertificatesValid, "CAExpired") => format!("a CA of {name} has expired"),
@@ -69,6 +77,9 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         (Type::DnsReady, "Starting") => format!("the DNS of {name} has not started yet"),
         (Type::DnsReady, _) => format!("the DNS of {name} has no ready endpoints"),
         (Type::SnapshotRecent, _) => format!("{name} has had no etcd snapshot for hours"),
+        (Type::ConfigurationApplied, "RolloutCancelled") => format!("the rollout of {name} was cancelled"),
+        (Type::ConfigurationApplied, _) => format!("the configuration of {name} is not applied{on}"),
+        (Type::Drifted, _) => format!("{name} has drifted from its cluster file{on}"),
     }
 }
 
@@ -141,6 +152,20 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
         }
         (Type::DnsReady, _) => "kubectl -n kube-system describe deployment,pods -l k8s-app=kube-dns".to_owned(),
         (Type::SnapshotRecent, _) => format!("fix the cause, then: muster cluster snapshot take {name}"),
+        (Type::ConfigurationApplied | Type::Drifted, _) => fix_configuration(&name, kind, condition),
+    }
+}
+
+fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> String {
+    match (kind, condition.reason.as_str()) {
+        (Type::Drifted, _) => format!(
+            "muster cluster describe {name} shows the local changes. To keep them, add the lines that it prints to the \
+             cluster file and apply it; to discard them: muster cluster apply -f FILE --overwrite-drift"
+        ),
+        (_, "RolloutCancelled") => {
+            "apply the new or the previous cluster file: muster cluster apply -f FILE".to_owned()
+        }
+        _ => format!("muster cluster describe {name} shows what the update waits for"),
     }
 }
 

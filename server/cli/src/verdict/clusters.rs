@@ -1,10 +1,10 @@
-//! Detects problems with a cluster's manifests, PKI keys and maintenance that are not reported
-//! through a cluster condition.
+//! Detects problems with a cluster's manifests, PKI keys and maintenance, which no health condition
+//! reports. Also collects the problems that the `configuration` module finds.
 
 use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as Manifests};
 
-use super::{FleetView, Kind, Problem, Severity, advice};
+use super::{FleetView, Kind, Problem, Severity, advice, configuration};
 use crate::maintenance;
 use crate::show::{self, cluster_name};
 
@@ -18,6 +18,7 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
         problems.extend(manifests(known, cluster));
         problems.extend(certificates(known, cluster));
         problems.extend(stale_pki(cluster));
+        problems.extend(configuration::problems(known, cluster));
         problems.extend(maintenance::verdict::safety_pauses(cluster));
         problems.extend(maintenance::verdict::problem(known, cluster));
     }
@@ -48,7 +49,7 @@ fn certificates(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
 fn stale_pki(cluster: &Cluster) -> Option<Problem> {
     let newest = cluster.snapshots.as_ref()?.items.last().filter(|it| !it.stale_pki.is_empty())?;
     let name = cluster_name(cluster);
-    let what = format!("an export of a snapshot of {name} is not enough for a restore");
+    let what = format!("an export of the latest etcd snapshot of {name} is not enough for a restore");
     let reason = format!(
         "{} has keys that differ from Muster's stored copies in {}",
         newest.node_name,

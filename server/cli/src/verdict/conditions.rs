@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase;
 
-use super::{FleetView, Kind, Problem, Severity, advice};
+use super::{FleetView, Kind, Problem, Severity, advice, configuration};
 use crate::maintenance;
 use crate::show::{self, cluster_name};
 
@@ -39,8 +39,9 @@ struct Subject<'a> {
 
 /// Returns the problems for the unhealthy conditions of all clusters.
 ///
-/// If a machine's problem in `of_machines` causes a condition, the condition is merged into that
-/// problem instead of being returned. This may raise the problem's severity.
+/// Returns the problems for the unhealthy conditions of all clusters. `of_machines` holds the
+/// problems already found on machines. A condition caused by one of those is merged into it instead
+/// of being returned, which may raise that problem's severity.
 pub(super) fn problems(known: &FleetView<'_>, of_machines: &mut [Problem]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for cluster in &known.clusters {
@@ -57,7 +58,8 @@ pub(super) fn problems(known: &FleetView<'_>, of_machines: &mut [Problem]) -> Ve
 
 impl Subject<'_> {
     fn problems(&self, of_machines: &mut [Problem]) -> Vec<Problem> {
-        let all: Vec<Unhealthy<'_>> = show::unhealthy(self.cluster).filter(|it| !self.is_about_machines(*it)).collect();
+        let all = show::unhealthy(self.cluster).filter(|it| !configuration::covers(it.0));
+        let all: Vec<Unhealthy<'_>> = all.filter(|it| !self.is_about_machines(*it)).collect();
         let mut problems = Vec::new();
         for &(kind, condition) in all.iter().filter(|it| self.root_cause(&all, **it).0 == it.0) {
             let effects = all.iter().filter(|it| it.0 != kind && self.root_cause(&all, **it).0 == kind);
@@ -167,7 +169,8 @@ impl Subject<'_> {
         let since = condition.last_transition_time.as_ref();
         let is_within = |seconds| since.is_some() && self.known.since(since) < seconds;
         let is_draining = |node: &&Node| {
-            matches!(show::step(node), Step::Draining | Step::Working | Step::Returning | Step::Uncordoning)
+            let step = show::step(node);
+            matches!(step, Step::Draining | Step::Working | Step::Returning | Step::Uncordoning | Step::Verifying)
         };
         let is_expected = match kind {
             _ if condition.status() == Status::Unknown => {
@@ -200,7 +203,7 @@ impl Subject<'_> {
         }
     }
 
-    /// Returns whether Muster is joining, rebooting or upgrading this control plane node, or
+    /// Returns whether Muster is joining, rebooting or updating this control plane node, or
     /// renewing its certificates.
     fn is_restarting(&self, node: &Node) -> bool {
         let mut renewals = self.cluster.control_plane_certificates.iter();

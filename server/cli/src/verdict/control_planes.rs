@@ -45,8 +45,8 @@ pub(super) fn node_of<'a>(known: &FleetView<'a>, cluster: &Cluster, name: &str) 
     known.nodes.iter().find(|node| node.name == name && node.cluster == cluster).copied()
 }
 
-/// Returns the text that ends a node's removal instructions with `muster node remove`. Returns an
-/// empty string if Muster does not manage node `name`.
+/// Returns the last step of the removal instructions for node `name`, which is to run `muster node
+/// remove`. Returns an empty string if Muster does not manage that node.
 pub(super) fn remove_node_step(known: &FleetView<'_>, cluster: &Cluster, name: &str) -> String {
     let node = node_of(known, cluster, name);
     node.map(|node| format!(", then muster node remove {}", argument(known, node))).unwrap_or_default()

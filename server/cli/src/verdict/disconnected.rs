@@ -10,8 +10,8 @@ use crate::show::label;
 
 /// Seconds after which a disconnected machine needs attention. A reboot takes less time.
 const DISCONNECT_GRACE_S: i64 = 5 * 60;
-/// A pool needs attention immediately if at least `1 / POOL_SHARE` of its machines are
-/// disconnected.
+/// Divisor for the fraction of disconnected machines at which a pool needs attention immediately.
+/// For example, 10 means one tenth of the pool.
 const POOL_SHARE: usize = 10;
 /// Seconds allowed for an agent's routine reconnection, such as after a certificate renewal.
 const RECONNECTS_WITHIN_S: i64 = 2;

@@ -19,6 +19,9 @@ const STUCK_S: i64 = 15 * 60;
 /// Seconds that a Node's Ready condition in the Kubernetes API may lag behind the machine's actual
 /// state.
 const API_LAG_S: i64 = 10;
+/// Grace period, in seconds, during which a rebooting machine's agent may be connected while its
+/// kubelet is not running.
+const KUBELET_START_S: i64 = 60;
 /// Seconds that a network plugin may take to pull its images and start on a new node.
 const PLUGIN_START_S: i64 = 5 * 60;
 
@@ -31,6 +34,7 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
     let mut problems: Vec<Problem> = pools.values().flat_map(|pool| disconnected::of_pool(known, pool)).collect();
     let expecting_plugin = clusters_expecting_plugin(known);
     let (mut states, mut kinds) = (BTreeMap::new(), BTreeMap::<Kind, Vec<&Node>>::new());
+    let mut rebooted: Vec<&Node> = Vec::new();
     for node in &known.nodes {
         let kind = kind(known, node, expecting_plugin.contains(&node.cluster));
         let state = match (kind, node.phase()) {
@@ -42,10 +46,16 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
             (None, _) if show::step(node) == Step::Failed => MachineState::NeedsAttention,
             (None, Phase::Denied) => MachineState::Denied,
             (None, Phase::Ready) => MachineState::Ready,
+            (None, _) if maintenance::verdict::is_rebooting(known, node) => MachineState::NeedsAttention,
             (None, _) => MachineState::Joining,
         };
+        let is_reported = kind.is_some() && node.disconnected.is_none();
+        if state != MachineState::Ready && !is_reported && maintenance::verdict::is_rebooting(known, node) {
+            rebooted.push(*node);
+        }
         states.insert(node.id.clone(), state);
     }
+    problems.extend(rebooting(&rebooted));
     let is_rejoining =
         |node: &&Node| node.rejoins_automatically && states.get(&node.id) == Some(&MachineState::Joining);
     problems.extend(rejoining(&known.nodes.iter().copied().filter(is_rejoining).collect::<Vec<_>>()));
@@ -57,6 +67,19 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
         }
     }
     (states, problems)
+}
+
+/// Returns a single notice for all machines that are not Ready again after a requested reboot.
+fn rebooting(nodes: &[&Node]) -> Option<Problem> {
+    let what = match nodes {
+        [] => return None,
+        [one] => format!("{} has not returned from its reboot yet", display_name(one)),
+        all => format!("{} machines have not returned from their reboots yet", all.len()),
+    };
+    let names = truncated_list(nodes.iter().map(|node| show::label(node)));
+    let reason = format!("Muster has rebooted {names}, and waits for the Ready condition");
+    let problem = Problem::new(Kind::Rebooting, &names, &what, &reason, "to follow the progress: muster get nodes");
+    Some(Problem { severity: Severity::Notice, nodes: nodes.iter().map(|node| node.id.clone()).collect(), ..problem })
 }
 
 /// Returns a single notice for all workers that are rejoining automatically.
@@ -84,10 +107,14 @@ fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind
         (Phase::PendingApproval, _) => Some(Kind::Approval),
         (Phase::Locked, _) => Some(Kind::Locked),
         (Phase::Failed, _) => Some(Kind::Failed),
-        _ if maintenance::verdict::is_rebooting(known, node) => None,
+        (_, problem) if maintenance::verdict::is_rebooting(known, node) => {
+            let is_down = problem == HealthProblem::KubeletDown && in_phase_s(known, node) >= KUBELET_START_S;
+            is_down.then_some(Kind::KubeletDown)
+        }
         (Phase::WaitingForNodeReady, _) if is_node_deleted(node) && !node.rejoins_automatically => {
             Some(Kind::NodeMissing)
         }
+        (Phase::Preflight, _) if crate::node::is_adoptable(node) => Some(Kind::Adoption),
         (_, HealthProblem::PreflightFailing) => Some(Kind::PreflightFailing),
         (_, HealthProblem::KubeletDown) => Some(Kind::KubeletDown),
         (_, HealthProblem::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
@@ -136,6 +163,7 @@ pub(super) fn argument<'a>(known: &FleetView<'_>, node: &'a Node) -> &'a str {
 fn problem_phrases(kind: Kind) -> (&'static str, &'static str) {
     match kind {
         Kind::Approval => ("waits for approval", "wait for approval"),
+        Kind::Adoption => ("waits for adoption", "wait for adoption"),
         Kind::Locked => ("is locked", "are locked"),
         Kind::Failed => ("has failed to join", "have failed to join"),
         Kind::PreflightFailing => ("fails preflight checks", "fail preflight checks"),
@@ -160,6 +188,7 @@ fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> String {
             let removal = removal.unwrap_or_else(|| format!("muster node remove {name}"));
             format!("to register it again, on the machine: systemctl restart kubelet; to remove it: {removal}")
         }
+        Kind::Adoption => format!("muster node adopt {name}, or for all such machines: muster node adopt --all"),
         Kind::KubeletDown => "on the machine: systemctl restart kubelet; journalctl -u kubelet -n 50".to_owned(),
         Kind::Locked => format!("muster describe node {name}; if this is expected: muster node unlock {name}"),
         _ if !node.next.is_empty() => node.next.clone(),
@@ -172,7 +201,7 @@ fn machine_problem(known: &FleetView<'_>, kind: Kind, node: &Node) -> Problem {
     let time = if kind == Kind::Stuck { duration_suffix(in_phase_s(known, node)) } else { String::new() };
     let what = format!("{name} {}{time}", problem_phrases(kind).0);
     let problem = Problem::new(kind, &name, &what, show::phase_reason(node), &next(known, kind, node));
-    let severity = if kind == Kind::Approval { Severity::Decide } else { Severity::Broken };
+    let severity = if matches!(kind, Kind::Approval | Kind::Adoption) { Severity::Decide } else { Severity::Broken };
     Problem { severity, nodes: vec![node.id.clone()], ..problem }
 }
 

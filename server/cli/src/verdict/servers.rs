@@ -25,7 +25,7 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
                 "they are down, are waiting for quorum, or can't be reached from here{last}; running clusters keep \
                  working. {why}"
             )),
-            "on each server's host: systemctl start muster; if they run, to try each: muster doctor; if all \
+            "on each server's host: systemctl start muster; if they run, test each with muster doctor; if all \
              disks are lost: muster restore (docs/troubleshooting/disaster-recovery.md)",
         ),
         Contact::Refused(why) => (
@@ -38,7 +38,7 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
             Kind::NoQuorum,
             "the servers have no quorum",
             format!("nothing can be changed, and no machine can join{last}; running clusters keep working"),
-            "to see which: muster server list --stale; on the host of each that is down: systemctl start muster; \
+            "find the servers that are down: muster server list --stale; on their hosts: systemctl start muster; \
              if most are lost for good, on one that is left: muster storage force-new-cluster \
              (docs/troubleshooting/disaster-recovery.md)",
         ),
@@ -90,7 +90,7 @@ fn of_server(server: &Server) -> Option<Problem> {
 }
 
 fn rollback(status: &Status) -> Option<Problem> {
-    let what = "a snapshot or an old copy of the data is in use";
+    let what = "the servers' data was rolled back to an older copy";
     let next = "repeat all locks, removals and revocations made since then: \"Server data was rolled back\" in \
          docs/troubleshooting/disaster-recovery.md";
     (!status.rollback.is_empty()).then(|| Problem::new(Kind::DataRolledBack, FLEET, what, &status.rollback, next))

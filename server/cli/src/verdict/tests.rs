@@ -29,13 +29,13 @@ pub(crate) fn mk_condition(kind: &str, status: ConditionStatus, reason: &str, no
     }
 }
 
-/// Creates all conditions of a cluster: the given ones, and True for the others.
+/// Creates all conditions of a cluster: the given ones, and healthy ones for the others.
 pub(crate) fn mk_conditions(given: &[Condition]) -> Vec<Condition> {
     let one = |kind: &ClusterCondition| {
-        let healthy = || mk_condition(kind.into(), ConditionStatus::True, "Ready", &[]);
-        crate::show::find_condition(given, kind).cloned().unwrap_or_else(healthy)
+        let healthy = mk_condition(kind.into(), ConditionStatus::True, "Ready", &[]);
+        crate::show::find_condition(given, kind).cloned().or((*kind != ClusterCondition::Drifted).then_some(healthy))
     };
-    ClusterCondition::VARIANTS.iter().map(one).collect()
+    ClusterCondition::VARIANTS.iter().filter_map(one).collect()
 }
 
 fn ago(seconds: i64) -> Option<At> {

@@ -21,8 +21,8 @@ struct Builder;
 /// Keeps the data directory and the storage thread alive as long as the store.
 struct Guard(Option<(DataDirectory, TempDir, StoreThread)>);
 
-/// The suite drops the guard while the store is still writing, so the directory is removed only
-/// after the storage thread has exited.
+/// Removes the directory only after the storage thread has exited, because openraft's test suite
+/// drops the guard while the store is still writing.
 impl Drop for Guard {
     fn drop(&mut self) {
         if let Some((directory, home, thread)) = self.0.take() {

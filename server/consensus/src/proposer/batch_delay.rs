@@ -12,16 +12,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Sets the pause between batches of non-urgent commands. The pause is this duration times the
-/// number of commands in the previous batch, clamped to a fixed range.
+/// The pause between batches of non-urgent commands, per command in the previous batch. The total
+/// pause is clamped to a fixed range.
 const BURST_FOR_EACH: Duration = Duration::from_millis(2);
 
 /// The minimum pause between batches while many non-urgent commands are arriving.
 const BURST_MIN: Duration = Duration::from_millis(25);
 const BURST_MAX: Duration = Duration::from_millis(60);
 
-/// Sets how long a batch waits for more commands. The wait is this duration times the number of
-/// commands in the previous batch, clamped to a fixed range.
+/// The time that a batch waits for more commands, per command in the previous batch. The total wait
+/// is clamped to a fixed range.
 const WAIT_FOR_EACH: Duration = Duration::from_micros(250);
 
 /// The minimum timeout for a batch that is waiting for more commands.

@@ -2,14 +2,17 @@
 
 mod feature_gates;
 
+pub use feature_gates::removed_gate_error;
+
 use muster_cluster::KubeadmFields;
+pub(crate) use muster_cluster::duration::go_duration;
 use serde_json::{Map, Value};
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use super::schema::{self, Field, Shape};
 use crate::certs_secret::EtcdTopology;
 use crate::endpoint::DEFAULT_PORT;
-use crate::version::{ConfigApi, KubernetesVersion};
+use crate::version::{ConfigApi, KubernetesVersion, NEWEST_MINOR};
 
 /// The kubelet flag that sets the node's IP addresses.
 pub(super) const NODE_IP: &str = "node-ip";
@@ -64,8 +67,8 @@ pub fn external_etcd_files(fields: &KubeadmFields) -> Option<String> {
     (!files.is_empty()).then(|| files.join(", "))
 }
 
-/// Checks whether the given kubeadm version has the kubeadm feature gate `name`. Returns `true` for
-/// versions that Muster has no data on.
+/// Checks whether the given kubeadm version has the kubeadm feature gate `name`. Returns `true` if
+/// Muster has no data on the gate in that version.
 #[must_use]
 pub fn has_feature_gate(version: &KubernetesVersion, name: &str) -> bool {
     feature_gates::unknown_kubeadm_gate_error(name, version.minor()).is_none()
@@ -110,15 +113,27 @@ pub struct ExtraProblem {
 pub struct ExtraProblems(pub Vec<ExtraProblem>);
 
 /// Validates the kubeadm fields of a cluster file for a Kubernetes version. Reports all unknown
-/// fields, fields of other API versions, wrong types and Muster-managed fields at once.
+/// fields, fields of other API versions, wrong types and Muster-managed fields at once. For a version that
+/// is newer than Muster's schemas, [`unknown_fields`] reports the unknown fields instead.
 pub fn validate_extra(version: &KubernetesVersion, extra: &KubeadmFields) -> Result<(), ExtraProblems> {
     check(version.config_api(), version, extra)
+}
+
+/// Returns the fields that Muster passes to kubeadm without validation, because `version` is newer
+/// than Muster's schemas.
+pub(crate) fn unknown_fields(version: &KubernetesVersion, extra: &KubeadmFields) -> Vec<ExtraProblem> {
+    run_checks(version.config_api(), version, extra).unknown
 }
 
 /// Validates the cluster file's kubeadm fields against kubeadm API version `api` and the Kubernetes
 /// `version`.
 pub(super) fn check(api: ConfigApi, version: &KubernetesVersion, extra: &KubeadmFields) -> Result<(), ExtraProblems> {
-    let mut check = Check { api, version, problems: Vec::new() };
+    let problems = run_checks(api, version, extra).problems;
+    if problems.is_empty() { Ok(()) } else { Err(ExtraProblems(problems)) }
+}
+
+fn run_checks<'a>(api: ConfigApi, version: &'a KubernetesVersion, extra: &KubeadmFields) -> Check<'a> {
+    let mut check = Check { api, version, problems: Vec::new(), unknown: Vec::new() };
     for (section, tree, fields) in [
         ("init", &extra.init, schema::INIT),
         ("cluster", &extra.cluster, schema::CLUSTER),
@@ -129,16 +144,15 @@ pub(super) fn check(api: ConfigApi, version: &KubernetesVersion, extra: &Kubeadm
         check.tree(section, tree, fields);
     }
     check.etcd(&extra.cluster["etcd"]);
-    match check.problems.is_empty() {
-        true => Ok(()),
-        false => Err(ExtraProblems(check.problems)),
-    }
+    check
 }
 
 struct Check<'a> {
     api: ConfigApi,
     version: &'a KubernetesVersion,
     problems: Vec<ExtraProblem>,
+    /// The unknown fields that are accepted because the version is newer than the schemas.
+    unknown: Vec<ExtraProblem>,
 }
 
 impl Check<'_> {
@@ -158,7 +172,7 @@ impl Check<'_> {
         for (name, value) in tree {
             let path = format!("{path}.{name}");
             match schema::find(fields, name) {
-                None => self.problem(&path, unknown(fields, name)),
+                None => self.unknown_field(path, fields, name),
                 Some(field) => match self.availability(field) {
                     Some(reason) => self.problem(&path, reason),
                     // As in kubeadm's own files, null is the same as absent.
@@ -166,6 +180,20 @@ impl Check<'_> {
                     None => self.shape(&path, value, field.shape),
                 },
             }
+        }
+    }
+
+    fn unknown_field(&mut self, path: String, fields: &[Field], name: &str) {
+        match fields.iter().find(|field| field.name.eq_ignore_ascii_case(name)) {
+            Some(field) => self.problem(&path, format!("unknown field, did you mean {}?", field.name)),
+            None if self.version.is_unknown() => {
+                let reason = format!(
+                    "Muster knows only the fields of Kubernetes 1.{NEWEST_MINOR} and earlier, so it passes this one to \
+                     kubeadm unchecked"
+                );
+                self.unknown.push(ExtraProblem { path, reason });
+            }
+            None => self.problem(&path, "unknown field"),
         }
     }
 
@@ -258,7 +286,7 @@ impl Check<'_> {
         }
         let is_plain = |url: &Value| url.as_str().is_some_and(|url| !url.starts_with("https://"));
         if ca && external["endpoints"].as_array().is_some_and(|urls| urls.iter().any(is_plain)) {
-            self.problem("cluster.etcd.external.endpoints", "must begin with https://, since there is a caFile");
+            self.problem("cluster.etcd.external.endpoints", "must begin with https://, because caFile is set");
         }
     }
 
@@ -344,32 +372,6 @@ pub(crate) fn read_args(value: &Value) -> Option<Vec<Arg>> {
             .collect(),
         _ => None,
     }
-}
-
-fn unknown(fields: &[Field], name: &str) -> String {
-    match fields.iter().find(|field| field.name.eq_ignore_ascii_case(name)) {
-        Some(field) => format!("unknown field, did you mean {}?", field.name),
-        None => "unknown field".to_owned(),
-    }
-}
-
-/// Parses a duration like Go's `time.ParseDuration`, but rejects negative values.
-pub(crate) fn go_duration(text: &str) -> Option<Duration> {
-    // Factors are in seconds. If two units share a prefix, the longer one must come first.
-    const UNITS: [(&str, f64); 7] =
-        [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("ms", 1e-3), ("h", 3600.0), ("m", 60.0), ("s", 1.0)];
-    if text == "0" {
-        return Some(Duration::ZERO);
-    }
-    let (mut rest, mut seconds) = (text, None);
-    while !rest.is_empty() {
-        let number = rest.len() - rest.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.').len();
-        let (digits, after) = rest.split_at(number);
-        let (unit, factor) = UNITS.iter().find(|(unit, _)| after.starts_with(unit))?;
-        seconds = Some(seconds.unwrap_or(0.0) + digits.parse::<f64>().ok()? * factor);
-        rest = &after[unit.len()..];
-    }
-    Duration::try_from_secs_f64(seconds?).ok()
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 //! generates. Converts the result to the target kubeadm API version.
 //!
 //! Callers must first validate the fields with the `extra` module. This module ignores invalid
-//! fields.
+//! fields and copies unknown ones, which validation accepts only for a Kubernetes version that is
+//! newer than Muster's schemas.
 
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -21,13 +22,10 @@ const LIST_ARGS: [&str; 1] = ["node-labels"];
 /// the generated one or is combined with it.
 pub(super) fn merge(base: &mut Map<String, Value>, overrides: &Value, fields: &'static [Field]) {
     for (name, value) in overrides.as_object().into_iter().flatten() {
-        let Some(field) = schema::find(fields, name) else {
-            continue;
-        };
         if value.is_null() {
             continue;
         }
-        match field.shape {
+        match schema::find(fields, name).map_or(Shape::Open, |field| field.shape) {
             Shape::Owned(_) => {}
             Shape::Tree(fields) => {
                 let tree = base.entry(name).or_insert_with(|| json!({}));
@@ -215,6 +213,12 @@ mod tests {
         let args = |address: &str| json!({ "nodeRegistration": { "kubeletExtraArgs": [{ "name": "node-ip", "value": address }] } });
         assert_eq!(merged(args("2001:db8::11"), args("::"), schema::JOIN), args("2001:db8::11"));
         assert_eq!(merged(json!({ "nodeRegistration": {} }), args("::"), schema::JOIN), args("::"));
+    }
+
+    #[test]
+    fn unknown_fields_are_passed_to_kubeadm() {
+        let overrides = json!({ "future": [1], "networking": { "future": true } });
+        assert_eq!(merged(json!({}), overrides.clone(), schema::CLUSTER), overrides);
     }
 
     #[test]

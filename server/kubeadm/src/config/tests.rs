@@ -2,6 +2,7 @@
 
 mod fixtures;
 mod golden;
+mod keep_lines;
 mod lab;
 mod regressions;
 

@@ -16,8 +16,8 @@ use crate::{
 /// Flags that Kubernetes has removed. A component fails to start if it is given one. Each entry
 /// holds the components, the first minor version without the flags, and the flag names.
 ///
-/// Source: the Kubernetes changelogs. The flags were confirmed to be absent in 1.33.
-const REMOVED: [(&[&str], u32, &[&str]); 9] = [
+/// Source: the Kubernetes changelogs. The flags up to 1.33 were confirmed to be absent in 1.33.
+const REMOVED: [(&[&str], u32, &[&str]); 10] = [
     (&[API_SERVER], 24, &["address", "insecure-bind-address", "insecure-port", "port"]),
     (&[API_SERVER], 25, &["basic-auth-file", "kubelet-https", "service-account-api-audiences"]),
     (&[API_SERVER], 33, &["cloud-config", "cloud-provider", "experimental-encryption-provider-config"]),
@@ -31,7 +31,33 @@ const REMOVED: [(&[&str], u32, &[&str]); 9] = [
     (&KUBELETS, 24, &["cni-bin-dir", "cni-conf-dir", "dynamic-config-dir", "network-plugin"]),
     (&KUBELETS, 24, &["image-pull-progress-deadline"]),
     (&KUBELETS, 27, &["container-runtime"]),
+    (&KUBELETS, 37, &CADVISOR_FLAGS),
 ];
+
+/// The flags of the kubelet's embedded cAdvisor, except for `housekeeping-interval`.
+const CADVISOR_FLAGS: [&str; 18] = [
+    "application-metrics-count-limit",
+    "boot-id-file",
+    "container-hints",
+    "containerd",
+    "containerd-namespace",
+    "enable-load-reader",
+    "event-storage-age-limit",
+    "event-storage-event-limit",
+    "global-housekeeping-interval",
+    "log-cadvisor-usage",
+    "machine-id-file",
+    "storage-driver-buffer-duration",
+    "storage-driver-db",
+    "storage-driver-host",
+    "storage-driver-password",
+    "storage-driver-secure",
+    "storage-driver-table",
+    "storage-driver-user",
+];
+
+/// The first Kubernetes minor version whose default etcd, 3.7, has no `experimental-` flags.
+const NO_EXPERIMENTAL_ETCD_FLAGS: u32 = 37;
 
 /// Removed admission plugins, each with the first minor version without it.
 const REMOVED_PLUGINS: [(&str, u32); 3] =
@@ -65,6 +91,7 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     }
     api_server(fields, found);
     check_runtime_effects(fields, found);
+    check_replaced_defaults(fields, found);
     volumes(fields, found);
     etcd(fields, found);
     for flags in [CONTROLLER_MANAGER, SCHEDULER].map(|program| Flags::for_component(fields, program)) {
@@ -72,7 +99,7 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
             |name, default_value| flags.get(name).and_then(go_duration).map_or(default_value, |it| it.as_secs_f64());
         let (lease, renew) = ("leader-elect-lease-duration", "leader-elect-renew-deadline");
         if flags.get("leader-elect") != Some("false") && seconds(lease, 15.0) <= seconds(renew, 10.0) {
-            found.refuse(&flags.path, format!("{lease} (15s unless set) must be longer than {renew} (10s unless set)"));
+            found.refuse(&flags.path, format!("{lease} (default 15s) must be longer than {renew} (default 10s)"));
         }
     }
 }
@@ -84,6 +111,13 @@ fn check_removed_features(fields: &KubeadmFields, minor: u32, found: &mut Findin
                 let problem = format!("Kubernetes 1.{since} and later do not start with this flag: leave it out");
                 found.refuse(&flags.path_of(&arg.name), problem);
             }
+        }
+    }
+    if minor >= NO_EXPERIMENTAL_ETCD_FLAGS && at(fields, ETCD)["imageTag"].is_null() {
+        let flags = Flags::for_component(fields, ETCD);
+        for arg in flags.all.iter().filter(|arg| arg.name.starts_with("experimental-")) {
+            let problem = "etcd 3.7 has no experimental flags: use the flag without the prefix, or its feature gate";
+            found.refuse(&flags.path_of(&arg.name), problem);
         }
     }
     let flags = Flags::for_component(fields, API_SERVER);
@@ -147,7 +181,7 @@ fn api_server(fields: &KubeadmFields, found: &mut Findings) {
     refuse(
         items(&flags, "disable-admission-plugins").any(|off| enabled.split(',').any(|on| on.trim() == off)),
         "disable-admission-plugins",
-        "names a plugin that is in enable-admission-plugins too (NodeRestriction unless set)",
+        "names a plugin that is in enable-admission-plugins too (whose default is NodeRestriction)",
     );
     let ports = flags.get("service-node-port-range").and_then(|range| range.split_once('-'));
     let ports = ports.and_then(|(first, last)| first.parse::<u32>().ok().zip(last.parse::<u32>().ok()));
@@ -165,6 +199,31 @@ fn api_server(fields: &KubeadmFields, found: &mut Findings) {
     if is_off("anonymous-auth") {
         let problem = "is false, so kubeadm's API server probes and token discovery fail: they use no credentials";
         found.warn(&flags.path_of("anonymous-auth"), problem);
+    }
+}
+
+/// Warns about API server flags that omit kubeadm's default value, which they replace.
+fn check_replaced_defaults(fields: &KubeadmFields, found: &mut Findings) {
+    let flags = Flags::for_component(fields, API_SERVER);
+    let values = |name: &str| -> Vec<&str> {
+        let repeated = flags.all.iter().filter(|arg| arg.name == name);
+        repeated.flat_map(|arg| arg.value.split(',')).map(str::trim).collect()
+    };
+    let (name, restriction) = ("enable-admission-plugins", "NodeRestriction");
+    let (enabled, disabled) = (values(name), values("disable-admission-plugins"));
+    if !enabled.is_empty() && !enabled.contains(&restriction) && !disabled.contains(&restriction) {
+        let problem = "replaces kubeadm's default, so a kubelet could modify other Nodes and their Pods: add \
+                       NodeRestriction to the list";
+        found.warn(&flags.path_of(name), problem);
+    }
+    let name = "service-account-key-file";
+    let (keys, prefix) = (values(name), format!("{DEFAULT_CERTIFICATES_DIR}/sa."));
+    if !keys.is_empty() && !keys.iter().any(|key| key.starts_with(&prefix)) {
+        let problem = format!(
+            "replaces kubeadm's default, so ServiceAccount tokens signed with {prefix}key are rejected unless this \
+             file contains its public key: repeat the flag with {prefix}pub"
+        );
+        found.warn(&flags.path_of(name), problem);
     }
 }
 
@@ -257,7 +316,8 @@ fn etcd(fields: &KubeadmFields, found: &mut Findings) {
     let ms = |name, default_value: u64| flags.get(name).and_then(|value| value.parse().ok()).unwrap_or(default_value);
     let election = ms("election-timeout", 1000);
     if election / 5 < ms("heartbeat-interval", 100) || election > 50_000 {
-        let problem = "election-timeout (1000 unless set) must be at least five times heartbeat-interval (100 unless set), and at most 50000";
+        let problem = "election-timeout (default 1000 ms) must be at least five times heartbeat-interval (default 100 \
+            ms), and at most 50000 ms";
         found.refuse(&flags.path, problem);
     }
     if at(fields, ETCD)["dataDir"]

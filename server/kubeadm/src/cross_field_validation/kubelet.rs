@@ -1,5 +1,5 @@
 //! Checks kubelet settings against each other and against the cluster's networks. All kubelets of a
-//! cluster share these settings, so one mistake affects every node.
+//! cluster or pool share these settings, so one mistake affects many nodes.
 
 use std::net::IpAddr;
 
@@ -85,7 +85,7 @@ fn limits(settings: &Settings<'_>, refuse: &mut impl FnMut(bool, &str, &str)) {
         settings.number("imageGCLowThresholdPercent", "image-gc-low-threshold", 80)
             >= settings.number("imageGCHighThresholdPercent", "image-gc-high-threshold", 85),
         "imageGCHighThresholdPercent",
-        "must be higher than imageGCLowThresholdPercent (they are 85 and 80 unless set)",
+        "must be higher than imageGCLowThresholdPercent (the defaults are 85 for high and 80 for low)",
     );
     refuse(
         settings.seconds("imageMaximumGCAge", f64::MAX) <= settings.seconds("imageMinimumGCAge", 120.0),
@@ -132,7 +132,7 @@ fn reservations(settings: &Settings<'_>, refuse: &mut impl FnMut(bool, &str, &st
         (fields["cpuManagerPolicy"] == "static" || settings.flag("cpu-manager-policy") == Some("static"))
             && !reserves_cpu,
         "cpuManagerPolicy",
-        "static needs reservedSystemCPUs, or cpu in kubeReserved or systemReserved",
+        "the static policy needs reservedSystemCPUs, or cpu in kubeReserved or systemReserved",
     );
     refuse(
         fields["memoryManagerPolicy"] == "Static"
@@ -145,7 +145,7 @@ fn reservations(settings: &Settings<'_>, refuse: &mut impl FnMut(bool, &str, &st
     refuse(
         fields["cgroupsPerQOS"] == false && is_enforcing && settings.flag("enforce-node-allocatable").is_none(),
         "cgroupsPerQOS",
-        "false needs enforceNodeAllocatable: [none]",
+        "can be false only with enforceNodeAllocatable: [none]",
     );
     refuse(
         settings.is_set("systemCgroups", "system-cgroups") && !settings.is_set("cgroupRoot", "cgroup-root"),
@@ -163,7 +163,7 @@ fn check_kubeadm_assumptions(settings: &Settings<'_>, found: &mut Findings) {
         ("kubelet.authentication.x509.clientCAFile", &settings.fields["authentication"]["x509"]["clientCAFile"], &ca),
     ] {
         if value.as_str().is_some_and(|own| !own.is_empty() && own.trim_end_matches('/') != kubeadms) {
-            found.warn(path, format!("differs from {kubeadms}, which is where kubeadm writes"));
+            found.warn(path, format!("differs from {kubeadms}, which is the path that kubeadm uses"));
         }
     }
     if settings.fields["registerNode"] == false {
@@ -190,7 +190,13 @@ fn check_network_settings(spec: &ClusterSpec, settings: &Settings<'_>, found: &m
     let domain = if domain.is_empty() { "cluster.local" } else { domain };
     let own = settings.flag("cluster-domain").or(settings.fields["clusterDomain"].as_str());
     if own.is_some_and(|own| !own.is_empty() && own.trim_end_matches('.') != domain) {
-        found.warn("kubelet.clusterDomain", format!("DNS serves {domain}, so Pods could not resolve Service names"));
+        found.warn(
+            "kubelet.clusterDomain",
+            format!(
+                "the cluster's DNS serves {domain}, so with this value Pods could \
+            not resolve Service names"
+            ),
+        );
     }
     let listed = settings.fields["clusterDNS"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let own = settings.flag("cluster-dns").map_or_else(|| listed.collect(), |list| list.split(',').collect::<Vec<_>>());

@@ -188,7 +188,8 @@ fn check_duplicate_settings(spec: &ClusterSpec, networks: &Networks, found: &mut
     for flags in [API_SERVER, CONTROLLER_MANAGER].map(|program| Flags::for_component(&spec.kubeadm, program)) {
         let name = "service-cluster-ip-range";
         if flags.get(name).is_some_and(|range| parse(range).first() != networks.services.first()) {
-            let problem = "is not the service subnet, from which kubeadm takes the addresses of the API and of DNS: write it as spec.kubernetes.serviceSubnet";
+            let problem = "is not the service subnet, from which kubeadm derives the API and DNS Service addresses: \
+                set it in spec.kubernetes.serviceSubnet";
             found.refuse(&flags.path_of(name), problem);
         }
     }

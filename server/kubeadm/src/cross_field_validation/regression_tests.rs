@@ -326,3 +326,45 @@ fn settings_that_are_valid_but_likely_to_break_a_running_cluster_cause_a_warning
         assert_eq!(refusals(&spec, None), [], "{yaml}");
     }
 }
+
+fn fields_with_findings(yaml: &str) -> Vec<String> {
+    let fields = warnings(&spec(yaml)).into_iter().map(|fault| fault.field);
+    fields.filter(|field| !field.starts_with("spec.kubernetes.")).collect()
+}
+
+#[test]
+fn kubelet_settings_of_a_pool_are_checked_together_with_those_of_the_cluster() {
+    let both = |cluster: &str, pool: &str| {
+        format!("{}, pools: [{{ name: w, role: worker, kubelet: {{ {pool} }} }}]", kubelet(cluster))
+    };
+    assert_refused(&[
+        (both("imageGCLowThresholdPercent: 70", "imageGCHighThresholdPercent: 60"), "imageGCHighThresholdPercent"),
+        (both("", "address: 192.0.2.11"), "pools[0].kubelet.address"),
+        (both("", "cgroupDriver: Systemd"), "pools[0].kubelet.cgroupDriver"),
+    ]);
+    assert_eq!(fields_with_findings(&both("kubeReserved: { cpu: '1' }", "cpuManagerPolicy: static")), [""; 0]);
+    let inherited = fields_with_findings(&both("registerNode: false", "maxPods: 50"));
+    assert_eq!(inherited, ["spec.kubeadm.kubelet.registerNode"]);
+}
+
+#[test]
+fn api_server_flag_that_drops_the_default_value_of_kubeadm_causes_a_warning() {
+    for (own, count) in [
+        ("enable-admission-plugins: AlwaysPullImages", 1),
+        ("enable-admission-plugins: 'AlwaysPullImages,NodeRestriction'", 0),
+        ("service-account-key-file: /etc/kubernetes/pki/other.pub", 1),
+        ("service-account-key-file: /etc/kubernetes/pki/sa.pub", 0),
+    ] {
+        assert_eq!(fields_with_findings(&flags("apiServer", own)).len(), count, "{own}");
+    }
+}
+
+#[test]
+fn flags_that_kubernetes_1_37_removed_are_rejected() {
+    let fields = "join: { nodeRegistration: { kubeletExtraArgs: { containerd: /run/a } } }, \
+                  cluster: { etcd: { local: { extraArgs: { experimental-compact-hash-check-enabled: true } } } }";
+    let refused = |version: &str| {
+        refusals(&spec(&format!("kubernetes: {{ version: {version} }}, kubeadm: {{ {fields} }}")), None).len()
+    };
+    assert_eq!(["v1.36.2", "v1.37.0"].map(refused), [0, 2]);
+}

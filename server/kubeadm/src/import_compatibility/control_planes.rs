@@ -7,6 +7,7 @@ use ipnet::IpNet;
 use muster_cluster::{KubeadmFields, claim::word};
 use serde_json::Value;
 
+use super::local_changes::{kubeadm_value, matches_pattern, pod_flags};
 use super::{CompatibilityReport, Survey, UPLOAD_CONFIG_COMMAND};
 use crate::{
     cluster_configuration::ClusterConfiguration,
@@ -16,37 +17,6 @@ use crate::{
     subnets::parse,
     version::KubernetesVersion,
 };
-
-/// Name prefixes of the flags that kubeadm sets on every API server.
-const KUBEADM_FLAG_PREFIXES: [&str; 20] = [
-    "advertise-address",
-    "allow-privileged",
-    "authorization-mode",
-    "client-ca-file",
-    "enable-admission-plugins",
-    "enable-bootstrap-token-auth",
-    "etcd-cafile",
-    "etcd-certfile",
-    "etcd-keyfile",
-    "etcd-servers",
-    "insecure-port",
-    "kubelet-client-",
-    "kubelet-preferred-address-types",
-    "proxy-client-",
-    "requestheader-",
-    "secure-port",
-    "service-account-",
-    "service-cluster-ip-range",
-    "tls-cert-file",
-    "tls-private-key-file",
-];
-
-/// The API server flags that are often edited by hand, each with the value that kubeadm sets.
-const KUBEADM_FLAG_DEFAULTS: [(&str, &str); 3] = [
-    ("authorization-mode", "Node,RBAC"),
-    ("enable-admission-plugins", "NodeRestriction"),
-    ("service-account-issuer", "https://kubernetes.default.svc."),
-];
 
 /// The advice shown when a component flag refers to a file that the user must copy to each new
 /// control-plane node.
@@ -134,20 +104,17 @@ fn subnets(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFiel
     }
 }
 
-/// Returns the command-line flags of a Pod's first container, by name.
+/// Returns the command-line flags of a Pod's first container, by name. If a flag is repeated, the
+/// last value wins.
 pub(super) fn flags_of(pod: &Value) -> BTreeMap<&str, &str> {
-    let container = &pod["spec"]["containers"][0];
-    let words = [&container["command"], &container["args"]].into_iter().filter_map(Value::as_array).flatten();
-    let flags = words.filter_map(|word| word.as_str()?.strip_prefix("--"));
-    flags.map(|flag| flag.split_once('=').unwrap_or((flag, ""))).collect()
+    pod_flags(pod).into_iter().collect()
 }
 
 /// Reports API server flags that were edited by hand in the static Pod manifests.
 fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut CompatibilityReport) {
     let written = Flags::for_component(fields, API_SERVER);
-    let is_known = |name: &str| {
-        KUBEADM_FLAG_PREFIXES.iter().any(|own| name.starts_with(own)) || written.all.iter().any(|arg| arg.name == name)
-    };
+    let is_known =
+        |name: &str| kubeadm_value(API_SERVER, name).is_some() || written.all.iter().any(|arg| arg.name == name);
     let running = survey.api_servers.iter().flat_map(|pod| flags_of(pod).into_keys());
     let mut manually_added: BTreeSet<&str> = running.filter(|name| !is_known(name)).collect();
     if manually_added.remove(ENCRYPTION) {
@@ -155,14 +122,9 @@ fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut CompatibilityRep
             "its API servers run with --{ENCRYPTION}, which kubeadm-config lacks, so a new one could not read the Secrets: {COPY_FILE_HINT}, and add flag and volume with {UPLOAD_CONFIG_COMMAND}"
         ));
     }
-    let default_prefix =
-        |name: &str| KUBEADM_FLAG_DEFAULTS.iter().find(|(known, _)| *known == name).map(|(_, start)| *start);
     let differs = |(name, value): &(&str, &str)| match written.get(name) {
         Some(own) => own != *value,
-        // The issuer's name ends with the cluster's DNS domain.
-        None => default_prefix(name).is_some_and(|default_prefix| {
-            !value.starts_with(default_prefix) || (!default_prefix.ends_with('.') && *value != default_prefix)
-        }),
+        None => kubeadm_value(API_SERVER, name).is_some_and(|pattern| !matches_pattern(pattern, value)),
     };
     if let Some((name, _)) = survey.api_servers.iter().flat_map(flags_of).find(differs) {
         verdict.notes.push(format!(

@@ -1,6 +1,7 @@
 //! Tests with clusters created by other installers, and clusters that have drifted from their
 //! ConfigMaps.
 
+use muster_cluster::ClusterSpec;
 use serde_json::json;
 
 use super::*;
@@ -142,29 +143,92 @@ fn missing_node_prerequisites_are_reported() {
     }
 }
 
+/// Returns the spec that an import of the surveyed cluster stores, and the warnings about it.
+fn imported(survey: &Survey) -> (ClusterSpec, Vec<String>) {
+    let mut spec = ClusterSpec::default();
+    spec.kubernetes.version = "v1.34.3".into();
+    let notes = survey.copy_settings(&mut spec);
+    (spec, notes)
+}
+
+/// Returns a survey of the ConfigMaps and static Pods that real kubeadm writes by default.
+fn kubeadm_defaults() -> Survey {
+    let text = testing::text("kubeadm-files/defaults-1.34.3.yaml");
+    let documents: Vec<&str> = text.split("---\n").collect();
+    Survey {
+        kubelet: Lookup::Found(documents[1].into()),
+        proxy: documents[2].into(),
+        static_pods: documents[3..].iter().map(|pod| serde_saphyr::from_str(pod).unwrap()).collect(),
+        ..ClusterConfiguration::parse(documents[0]).unwrap().into()
+    }
+}
+
 #[test]
-fn import_adds_the_settings_of_the_running_cluster_without_overwriting_user_settings() {
+fn cluster_with_kubeadm_defaults_is_imported_without_kubeadm_fields_or_local_changes() {
+    let survey = kubeadm_defaults();
+    let (mut spec, mut notes) = imported(&survey);
+    notes.extend(survey.add_local_changes(&mut spec));
+    assert_eq!((spec.kubeadm, notes), (KubeadmFields::default(), Vec::new()));
+}
+
+#[test]
+fn import_copies_non_default_settings_and_warns_about_those_that_it_leaves_out() {
+    let survey = Survey {
+        kubelet: Lookup::Found("{ maxPods: 200, failSwapOn: false, healthzPort: 10248, address: 192.0.2.11 }".into()),
+        proxy: "{ mode: ipvs, conntrack: { maxPerCore: 0, min: null } }".into(),
+        ..with("encryptionAlgorithm: ECDSA-P256\napiServer: { extraArgs: { v: '2', oidc-client-secret: canary } }")
+    };
+    let (spec, notes) = imported(&survey);
+    let expected = json!({
+        "cluster": { "apiServer": { "extraArgs": { "v": "2" } } },
+        "kubelet": { "maxPods": 200, "failSwapOn": false },
+        "proxy": { "mode": "ipvs", "conntrack": { "maxPerCore": 0 } },
+    });
+    assert_eq!(serde_json::to_value(&spec.kubeadm).unwrap(), expected);
+    assert_eq!(spec.key_algorithm, Some(muster_cluster::KeyAlgorithm::EcdsaP256));
+    let notes = notes.join("\n");
+    assert!(notes.contains("kubelet.address") && notes.contains("oidc-client-secret"), "{notes}");
+    assert!(!notes.contains("canary"), "{notes}");
+}
+
+#[test]
+fn flags_and_volumes_added_to_a_static_pod_are_local_changes_unless_they_are_secret() {
+    let mut survey = kubeadm_defaults();
+    let pod = &mut survey.static_pods[0]["spec"];
+    pod["containers"][0]["args"] = json!(["--audit-log-maxage", "7", "--oidc-client-secret=canary"]);
+    let mounts = pod["containers"][0]["volumeMounts"].as_array_mut().unwrap();
+    mounts.push(json!({ "name": "audit", "mountPath": "/audit" }));
+    pod["volumes"].as_array_mut().unwrap().push(json!({ "name": "audit", "hostPath": { "path": "/var/audit" } }));
+    let (mut spec, _) = imported(&survey);
+    assert_eq!(spec.kubeadm, KubeadmFields::default());
+    assert!(!survey.add_local_changes(&mut spec).concat().contains("canary"));
+    let api_server = json!({
+        "extraArgs": [{ "name": "audit-log-maxage", "value": "7" }],
+        "extraVolumes": [{ "name": "audit", "hostPath": "/var/audit", "mountPath": "/audit" }],
+    });
+    assert_eq!(spec.kubeadm.cluster, json!({ "apiServer": api_server }));
+}
+
+#[test]
+fn file_with_a_kubeadm_section_inherits_only_the_immutable_imported_fields() {
     let mut survey = with_flag("--secure-port=8443");
     let more = "controllerManager: { extraArgs: { allocate-node-cidrs: 'false', profiling: 'false' } }
 etcd: { external: { endpoints: ['http://192.0.2.31:2379'], caFile: '', certFile: '', keyFile: '' } }
 certificatesDir: /etc/kubernetes/ssl";
     survey.configuration = written("certificatesDir: /etc/kubernetes/pki", more).configuration;
+    let stored = imported(&survey).0.kubeadm;
     let join = |flags: Value| json!({ "nodeRegistration": { "kubeletExtraArgs": flags } });
     let mut own = KubeadmFields { join: join(json!({ "v": "2" })), ..KubeadmFields::default() };
-    merge_imported_fields(&mut own, &survey.fields(), "v1.34.3");
+    merge_imported_fields(&mut own, &stored, "v1.34.3");
     let expected = json!({
         "init": { "localAPIEndpoint": { "bindPort": 8443 } },
-        "cluster": {
-            "etcd": { "external": { "endpoints": ["http://192.0.2.31:2379"] } },
-            "controllerManager": { "extraArgs": [{ "name": "allocate-node-cidrs", "value": "false" }] },
-        },
-        "kubelet": { "failSwapOn": true },
+        "cluster": { "etcd": { "external": { "endpoints": ["http://192.0.2.31:2379"] } } },
         "join": join(json!({ "v": "2", "client-ca-file": "/etc/kubernetes/pki/ca.crt" })),
     });
     assert_eq!(serde_json::to_value(&own).unwrap(), expected);
     let malformed = KubeadmFields { init: json!([]), cluster: json!(1), join: join(json!("x")), ..own };
     let mut after = malformed.clone();
-    merge_imported_fields(&mut after, &survey.fields(), "v1.34.3");
+    merge_imported_fields(&mut after, &stored, "v1.34.3");
     assert_eq!(after, malformed);
 }
 
@@ -173,9 +237,7 @@ fn import_copies_non_default_resolv_conf() {
     let of_systemd = "/run/systemd/resolve/resolv.conf";
     for (path, expected) in [(of_systemd, json!(of_systemd)), ("/etc/resolv.conf", Value::Null)] {
         let survey = Survey { kubelet: Lookup::Found(format!("resolvConf: {path}")), ..plain() };
-        let mut own = KubeadmFields::default();
-        merge_imported_fields(&mut own, &survey.fields(), "v1.34.3");
-        assert_eq!(own.kubelet["resolvConf"], expected);
+        assert_eq!(imported(&survey).0.kubeadm.kubelet["resolvConf"], expected);
     }
 }
 
@@ -257,9 +319,8 @@ fn files_that_the_api_server_reads_are_required_on_new_control_plane_nodes() {
   extraArgs: { encryption-provider-config: /in/keys.yaml, audit-policy-file: /by/a/patch.yaml }
   extraVolumes: [{ name: keys, hostPath: /etc/keys, mountPath: /in }]",
     );
-    let (mut own, mut applied) = (KubeadmFields::default(), KubeadmFields::default());
-    merge_imported_fields(&mut own, &survey.fields(), "v1.34.3");
-    assert_eq!(crate::host_files(&own), ["/etc/keys/keys.yaml"]);
+    let (own, mut applied) = (imported(&survey).0.kubeadm, KubeadmFields::default());
+    assert_eq!(crate::host_files(&own), ["/by/a/patch.yaml", "/etc/keys/keys.yaml"]);
     merge_imported_fields(&mut applied, &own, "v1.34.3");
     assert_eq!(applied, own);
 }

@@ -68,11 +68,11 @@ impl Contents {
         };
         let has = |epoch: u32| self.keys.iter().any(|key| key.epoch() == epoch);
         if !has(fleet.epoch) {
-            return wrong(format!("the key of epoch {} is missing", fleet.epoch));
+            return wrong(format!("the data key of epoch {} is missing", fleet.epoch));
         }
         match self.state.secrets().find(|(_, secret)| !has(secret.sealed.epoch)) {
             None => Ok(()),
-            Some((name, secret)) => wrong(format!("{name}: the key of epoch {} is missing", secret.sealed.epoch)),
+            Some((name, secret)) => wrong(format!("{name}: the data key of epoch {} is missing", secret.sealed.epoch)),
         }
     }
 }

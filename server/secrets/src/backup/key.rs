@@ -26,7 +26,7 @@ const WORK_FACTOR: u8 = 18;
 /// GiB.
 const WORK_FACTOR_MAX: u8 = 20;
 
-/// An age recipient (`age1…`): the public half of a key file.
+/// An age recipient (`age1…`): the public key with which a backup is encrypted.
 #[derive(Clone)]
 pub struct Recipient(RecipientKind);
 

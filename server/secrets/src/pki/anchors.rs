@@ -81,7 +81,7 @@ impl FleetAnchors {
         intermediate: impl Fn(Role) -> Option<CertificateDer<'static>>,
     ) -> Result<Self, PkiError> {
         SpiffeId::new(fleet, Role::Server, "x")?;
-        let of = |role| intermediate(role).ok_or(PkiError::Mismatch { what: "an intermediate is missing" });
+        let of = |role| intermediate(role).ok_or(PkiError::Mismatch { what: "an intermediate CA is missing" });
         let (server, node, user) = (of(Role::Server)?, of(Role::Node)?, of(Role::User)?);
         let pin = Pin::of_certificate(&root)?;
         let anchors = Self { fleet: fleet.to_owned(), root, pin, server, node, user, former: None };
@@ -143,8 +143,8 @@ impl FleetAnchors {
     /// Returns the verifier for client certificates of `role`.
     ///
     /// # Errors
-    /// Returns an error if the intermediate is not a valid trust anchor, which
-    /// [`FleetAnchors::new`] rules out.
+    /// Returns an error if the intermediate CA is not a valid trust anchor. This cannot happen in
+    /// practice, because [`FleetAnchors::new`] validates it.
     pub fn role_verifier(&self, role: Role) -> Result<RoleVerifier, VerifyError> {
         let former = self.former().map(|former| former.intermediate(role).clone());
         RoleVerifier::new(role, &self.fleet, std::iter::once(self.intermediate(role).clone()).chain(former).collect())

@@ -128,8 +128,9 @@ impl FleetPki {
         Ok(NewFleet { pki: Self::with_existing_root(&root, fleet, now_ms)?, root_key: root.key() })
     }
 
-    /// Creates new intermediate CAs under an existing root, for a restored fleet whose machines pin
-    /// that root. The restored fleet rejects certificates issued by the old intermediates.
+    /// Creates new intermediate CAs under an existing root CA, for a fleet that is restored from a
+    /// backup. The root is kept because machines have pinned it. The restored fleet rejects
+    /// certificates issued by the old intermediates.
     ///
     /// # Errors
     /// Returns an error if the fleet ID is not valid in a SPIFFE ID, or if the random number
@@ -218,7 +219,8 @@ impl FleetPki {
     /// Returns the CA certificates without their keys.
     ///
     /// # Errors
-    /// Returns an error if the CAs are inconsistent, which [`FleetPki::from_parts`] rules out.
+    /// Returns an error if the CAs are inconsistent. This cannot happen in practice, because
+    /// [`FleetPki::from_parts`] validates them.
     pub fn anchors(&self) -> Result<FleetAnchors, PkiError> {
         let of = |role| Some(self.ca(role).certificate().clone());
         FleetAnchors::new(&self.fleet, self.parts.root.clone(), of)

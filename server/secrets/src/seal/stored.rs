@@ -7,8 +7,8 @@ use super::data_key::{DataKey, UnwrapError, WrapContext, WrappedDataKey};
 use super::handover::receive;
 use super::seal_key::SealKey;
 
-/// The first byte of a serialized [`StoredDataKey::Wrapped`]. It is also the format number with
-/// which every [`WrappedDataKey`] starts.
+/// The first byte of a serialized [`StoredDataKey::Wrapped`]. It equals the format number at the
+/// start of every [`WrappedDataKey`].
 const WRAPPED: u8 = 1;
 /// The first byte of a serialized [`StoredDataKey::HandedOver`], which is a data key received from
 /// another voter.

@@ -89,7 +89,7 @@ impl Filter {
 pub(super) struct Page {
     /// The events that match the filter.
     pub(super) events: Vec<Event>,
-    /// The last sequence number scanned.
+    /// The sequence number of the last event scanned, whether or not it matched the filter.
     pub(super) reached: u64,
     /// Whether the page reaches the newest event.
     pub(super) is_last: bool,

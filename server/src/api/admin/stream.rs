@@ -10,8 +10,8 @@ use tonic::{Code, Response, Status};
 
 use crate::api::status::with_reason;
 
-/// The maximum number of stream items queued for one client, about one screen of CLI output. Items
-/// are produced only when there is room, so a slow client cannot increase memory use.
+/// The maximum number of stream items queued for one client. Items are produced only when the queue
+/// has room, so a slow client cannot increase memory use.
 const QUEUE_CAPACITY: usize = 64;
 
 /// How long a watch waits for a stalled client before it ends the stream.

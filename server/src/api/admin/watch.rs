@@ -101,7 +101,8 @@ async fn feed(
 struct Feed {
     scope: Scope,
     reader: StreamSender<WatchResponse>,
-    /// The latest revision that the client is up to date with, or `None` if it has none yet.
+    /// The latest state revision that the watch client has received, or `None` if it has received
+    /// none.
     revision: Option<Revision>,
     /// For each object, a digest of the version last sent to the client. Storing the objects
     /// themselves would take 30 MiB for 10,000 nodes.

@@ -21,9 +21,9 @@ use crate::{
 };
 
 const KIB: usize = 1024;
-/// The memory of a socket and its task.
+/// The estimated memory use of one socket and its task, in bytes.
 const SOCKET: usize = 8 * KIB;
-/// The memory of an idle connection with TLS, HTTP and one open call; see
+/// The memory use of an idle connection with TLS, HTTP and one open call, in bytes; see
 /// docs/admin/performance.md.
 const AT_REST: usize = 40 * KIB;
 /// The memory that one agent connection uses once all its buffers are allocated, in bytes; see
@@ -32,7 +32,7 @@ const ATTACHED: usize = 72 * KIB;
 /// The maximum number of bytes that rustls buffers per connection, for an incomplete handshake
 /// message or for output that the client has not read.
 const TLS_BUFFER: usize = 64 * KIB;
-/// The size of an incomplete TLS record or HTTP/2 frame.
+/// The buffer space for one partially received TLS record or HTTP/2 frame, in bytes.
 const FRAME: usize = 16 * KIB;
 /// The number of nodes that the memory estimate assumes to be malicious at the same time.
 const HOSTILE_NODES: usize = 10;

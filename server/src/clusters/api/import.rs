@@ -37,10 +37,16 @@ pub(crate) async fn cluster(server: &Server, request: Request<ImportClusterReque
         Some(kubeconfig) => Some(survey_cluster(kubeconfig).await.map_err(operation_status)?),
         None => None,
     };
-    let import = Import { spec, files, kubeconfig, found };
+    let import = Import { spec, files, kubeconfig, found: found.clone() };
     let (id, notes) = import::run(server, request, import).await.map_err(operation_status)?;
     let mut cluster = view(server, &id);
     cluster.warnings.extend(notes);
+    let stored = server.store.read(|state| state.clusters.get(&id).map(|cluster| cluster.spec.clone()));
+    if let Some((found, stored)) = found.zip(stored) {
+        let mut running = stored.clone();
+        cluster.warnings.extend(found.add_local_changes(&mut running));
+        cluster.spec_with_local_changes = (running != stored).then(|| (&running).into());
+    }
     Ok(Response::new(cluster))
 }
 

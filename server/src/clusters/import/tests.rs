@@ -7,10 +7,10 @@ use muster_state::record::{Credentials, CsrApproval, Kubernetes, Origin};
 use muster_state::testing::mk_spec;
 
 use super::*;
-use crate::clusters::apply;
+use crate::clusters::api::apply;
 use crate::{
     clock::now_ms,
-    clusters::{apply::ApplyClusterParams, set_credentials},
+    clusters::{api::apply::ApplyClusterParams, set_credentials},
     context::{sealed_secret::Secret, testing::TestServer, urls::UrlSettings},
 };
 
@@ -75,10 +75,11 @@ fn import_copies_supported_feature_gates_from_the_cluster_into_the_spec() {
         serde_json::json!({ "featureGates": { "ControlPlaneKubeletLocalMode": false, "EtcdLearnerMode": true } });
     let found = ClusterConfiguration { kubernetes_version: "v1.34.3".into(), whole, ..mk_found("k8s:6443") };
     let mut spec = bare();
-    spec.kubeadm.cluster = serde_json::json!({ "clusterName": "old" });
-    let settled = settled(spec, Some(&found)).unwrap().kubeadm.cluster;
+    spec.kubeadm.cluster = serde_json::json!({ "imageRepository": "registry.example" });
+    assert!(settled(spec, Some(&found)).unwrap_err().contains("is read from the cluster"));
+    let settled = settled(bare(), Some(&found)).unwrap().kubeadm.cluster;
     let gates = serde_json::json!({ "ControlPlaneKubeletLocalMode": false });
-    assert_eq!(settled, serde_json::json!({ "clusterName": "old", "featureGates": gates }));
+    assert_eq!(settled, serde_json::json!({ "featureGates": gates }));
 }
 
 #[test]
@@ -127,7 +128,7 @@ async fn cluster_imported_with_only_a_kubeconfig_allows_only_workers_to_join() {
     let (test_server, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
     let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
     assert_eq!((cluster.origin, cluster.initialised, cluster.keys.len()), (Origin::Imported, true, 0));
-    assert_eq!(roles(&cluster.spec), [Role::Worker]);
+    assert_eq!(roles(&cluster.spec), [Role::ControlPlane, Role::Worker]);
     assert!(cluster.workers_only.contains("PKI"), "{}", cluster.workers_only);
     assert!(cluster.credentials.is_some());
     assert_eq!(cluster.spec.csr_approval(), CsrApproval::Muster);
@@ -153,7 +154,7 @@ async fn imported_cluster_accepts_new_control_planes_only_if_it_has_a_control_pl
     test_server.stop().await;
     let (test_server, id) = import(Some(&pki), kubeconfig(), mk_found("")).await.unwrap();
     let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
-    assert_eq!(roles(&cluster.spec), [Role::Worker]);
+    assert_eq!(roles(&cluster.spec), [Role::ControlPlane, Role::Worker]);
     assert!(cluster.workers_only.contains("controlPlaneEndpoint"), "{}", cluster.workers_only);
     test_server.stop().await;
     let refused = import(Some(&mk_pki()), kubeconfig(), mk_found("192.0.2.11:6443")).await.err().unwrap();
@@ -183,7 +184,7 @@ async fn applying_a_spec_to_an_imported_cluster_keeps_the_imported_values_of_omi
     let (test_server, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
     let spec = || {
         let mut spec = with(|own| (own.version, own.endpoint) = ("v1.36.2".into(), "192.0.2.11:6443".into()));
-        (spec.key_algorithm, spec.pools) = (None, pools(false));
+        (spec.key_algorithm, spec.pools) = (None, pools());
         spec.pools[0].count = 7;
         spec
     };
@@ -196,9 +197,6 @@ async fn applying_a_spec_to_an_imported_cluster_keeps_the_imported_values_of_omi
     let mut other = spec();
     other.kubernetes.pod_subnet = "10.244.0.0/16".into();
     assert!(apply::run(&test_server.server, request("r3"), params(other)).await.is_err());
-    let planes = ClusterSpec { pools: pools(true), ..spec() };
-    let refused = apply::run(&test_server.server, request("r4"), params(planes)).await.unwrap_err();
-    assert!(refused.to_string().contains("only workers can be added"), "{refused}");
     test_server.stop().await;
 }
 

@@ -23,8 +23,8 @@ use crate::api::wire::time::{millis, timestamp};
 use crate::certificate_renewal;
 
 const DAY_MS: u64 = 86_400_000;
-/// How long before a CA's expiry the `CertificatesValid` condition starts to mention it. The notice
-/// is long because a CA rotation takes planning.
+/// How long before a CA's expiry the `CertificatesValid` condition starts to mention the expiry, in
+/// milliseconds. The period is long because a CA rotation takes planning.
 const CA_NOTICE_MS: u64 = 2 * 365 * DAY_MS;
 /// How long before a CA's expiry the `CertificatesValid` condition becomes `False`.
 const CA_URGENT_MS: u64 = 90 * DAY_MS;
@@ -49,14 +49,16 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
                 certificates(state, cluster, now_ms).unwrap_or_else(|| reported_condition(state, cluster, since_ms))
             }
             ClusterCondition::SnapshotRecent => snapshot(state, cluster, now_ms),
+            ClusterCondition::ConfigurationApplied => state.configuration_condition(cluster),
+            ClusterCondition::Drifted => state.drift_condition(cluster)?,
             observed => cluster.condition(*observed),
         };
         if condition.status == Unknown && condition.since_ms == 0 {
             condition.since_ms = began_ms;
         }
-        render(kind.into(), condition)
+        Some(render(kind.into(), condition))
     };
-    ClusterCondition::VARIANTS.iter().map(one).collect()
+    ClusterCondition::VARIANTS.iter().filter_map(one).collect()
 }
 
 /// Renders the conditions of a node. Returns none until the node has joined.
@@ -181,10 +183,11 @@ fn snapshot(state: &State, cluster: &Cluster, now_ms: u64) -> Condition {
     }
     let problem = cluster.snapshots.problem.to_string();
     let (reason, why) = match state.snapshot_taker(cluster).err().unwrap_or(&problem) {
-        "" => ("Overdue", "the next one is pending"),
+        "" => ("Overdue", "the next snapshot is pending"),
         problem => ("Failing", problem),
     };
-    Condition { since_ms, ..Condition::new(False, reason, format!("none since {}: {why}", date(pending_since_ms))) }
+    let message = format!("no etcd snapshot since {}: {why}", date(pending_since_ms));
+    Condition { since_ms, ..Condition::new(False, reason, message) }
 }
 
 #[cfg(test)]
@@ -214,8 +217,9 @@ mod tests {
     fn cluster_conditions_are_unknown_until_they_are_first_observed() {
         assert_eq!(rendered(&testing::mk_state(), NOW_MS), []);
         let all = rendered(&mk_state(), NOW_MS + 5_000);
-        assert!(all.iter().map(|it| it.r#type.as_str()).eq(ClusterCondition::VARIANTS.iter().map(<&str>::from)));
-        for condition in &all[..all.len() - 1] {
+        let kinds = ClusterCondition::VARIANTS.iter().filter(|kind| **kind != ClusterCondition::Drifted);
+        assert!(all.iter().map(|it| it.r#type.as_str()).eq(kinds.map(<&str>::from)));
+        for condition in all.iter().filter(|it| it.r#type != "SnapshotRecent") {
             assert_eq!((condition.status(), millis(condition.last_transition_time)), (Status::Unknown, NOW_MS));
         }
     }
@@ -226,7 +230,8 @@ mod tests {
         assert_eq!(rendered(&state, NOW_MS), rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS - 1));
         let late = rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS);
         assert_eq!(late, rendered(&state, NOW_MS + DAY_MS));
-        assert_eq!(late.last().map(|it| (it.status(), it.reason.as_str())), Some((Status::False, "Failing")));
+        let snapshot = late.iter().find(|it| it.r#type == "SnapshotRecent");
+        assert_eq!(snapshot.map(|it| (it.status(), it.reason.as_str())), Some((Status::False, "Failing")));
     }
 
     fn expiring(days: u64) -> Option<CertificateExpiry> {

@@ -44,7 +44,8 @@ struct World {
     now_ms: u64,
     minted: u32,
     attached: BTreeSet<NodeId>,
-    /// The steps that fail on their next run, and whether each failure is clean.
+    /// The steps that fail on their next run. The value is `true` if the failure leaves the machine
+    /// unchanged.
     fails: BTreeMap<(NodeId, &'static str), bool>,
     etcd: Vec<EtcdMember>,
     /// The ids of the unreachable etcd members.
@@ -203,7 +204,8 @@ impl World {
         };
     }
 
-    /// Runs the next open step on every connected machine, and then one round of the leader's work.
+    /// Runs the next pending join step on every connected machine, and then runs the leader's
+    /// simulated controllers once.
     fn machines_act(&mut self) {
         for id in &self.attached.clone() {
             self.step(id);

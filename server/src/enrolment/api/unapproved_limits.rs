@@ -26,8 +26,8 @@ use crate::{
 /// The burst size of the enrolment rate limit, in KiB of requests per client network (an IPv4
 /// address or IPv6 /64). A typical request is smaller than 1 KiB.
 const BURST_KIB: u32 = 2_048;
-/// The time in which the enrolment rate limit of a client network refills by 1 KiB, which is enough
-/// for one typical request.
+/// The refill interval of the enrolment rate limit: after each interval, a client network may send
+/// 1 KiB more, which is enough for one typical request.
 const REFILL_PER_KIB: Duration = Duration::from_millis(125);
 /// The maximum number of client networks with their own rate-limit bucket. Additional networks
 /// share one bucket.
@@ -98,7 +98,7 @@ impl UnapprovedLimits {
     /// too many streams.
     pub(super) fn reserve_stream(&self, key: Digest) -> Result<ConnectionSlot<(), Digest>, EnrolError> {
         self.streams.take_for(key).ok_or_else(|| {
-            retry_later("this key is already waiting on other connections to this server; retrying later")
+            retry_later("too many enrolment requests with this key are open on this server; retrying later")
         })
     }
 }

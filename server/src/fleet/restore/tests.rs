@@ -75,7 +75,10 @@ fn restore_reencrypts_all_secrets_with_new_key() {
             SecretName::CertificateKey(_) => b"the certificate key",
             SecretName::Credentials(_) => b"the kubeconfig",
             SecretName::BootstrapToken(..) => b"the token",
-            SecretName::FleetKey(_) | SecretName::Manifests(_) | SecretName::SnapshotKey(..) => &plain,
+            SecretName::FleetKey(_)
+            | SecretName::Manifests(_)
+            | SecretName::ManagedFiles(..)
+            | SecretName::SnapshotKey(..) => &plain,
         };
         assert_eq!(plain.as_slice(), expected, "{name}");
         assert!(Secret::from(&name).open(&old, secret).is_err(), "{name} opens with the old keys");

@@ -29,11 +29,12 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 /// Checks that the requested join command can be issued before the cluster is initialised.
 pub(super) fn check(cluster: &Cluster, params: &JoinCommandParams) -> Result<(), OperationError> {
     let why = if params.node_name.is_none() {
-        "a join command that waits for one must name its node: use --node-name"
+        "a join command that waits for the cluster must name its node: use --node-name"
     } else if params.discovery != Discovery::Token {
-        "waiting for one requires --discovery token"
+        "a join command that waits for the cluster requires --discovery token"
     } else if cluster.spec.has_closed_cluster_info() {
-        "its cluster-info will not be public (clusterInfo: closed), so only a machine with an agent can wait for one"
+        "its cluster-info will not be public (clusterInfo: closed), so only a machine with an agent can wait for the \
+         cluster"
     } else {
         return Ok(());
     };

@@ -23,10 +23,7 @@ const ADMIN: &str = "/etc/kubernetes/admin.conf";
 
 pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyhow::Result<Payload> {
     let cluster = &records.cluster;
-    let pool = cluster
-        .spec
-        .pool(&records.placement.pool)
-        .ok_or_else(|| anyhow!("pool {} no longer exists", records.placement.pool))?;
+    let pool = records.pool()?;
     let (mut scrub, mut files) = (Vec::new(), Vec::new());
     // Use the node's own credentials once it has them, because the token may be gone by then.
     let by_kubeconfig = || DiscoveryInputs { method: Discovery::File { path: ADMIN.into() }, tls_token: None };

@@ -1,6 +1,7 @@
 //! Builds the files that a control-plane node needs when it is restored from an etcd snapshot or
 //! adopted.
 
+use muster_cluster::configuration::config_map::ConfigMapChange;
 use muster_kubeadm::config::{DEFAULT_CERTIFICATES_DIR, InitInputs, render_init};
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
@@ -16,25 +17,43 @@ use crate::{context::Server, maintenance::cluster_version};
 /// the etcd snapshot, and may have been modified since the cluster was created.
 const SKIPPED: [&str; 5] = ["upload-config", "upload-certs", "bootstrap-token", "addon", "show-join-command"];
 
-/// Returns the cluster's PKI and the kubeadm configuration for the control plane `name`. Call only
+/// Returns the cluster's PKI, its managed files and the kubeadm configuration for the control plane `name`. Call only
 /// after the disclosure of these secrets has been recorded in the Raft log.
 pub(crate) fn render(
     server: &Server,
     cluster: &Cluster,
     name: &NodeName,
 ) -> anyhow::Result<(Vec<File>, Zeroizing<String>)> {
-    let spec = &cluster.spec;
-    let pool = spec.named_node(name).map(|(pool, _)| pool);
-    let pool = pool.or_else(|| spec.pools.iter().find(|pool| pool.role == Role::ControlPlane));
+    let pool = cluster.spec.named_node(name).map(|(pool, _)| pool);
+    let pool = pool.or_else(|| cluster.spec.pools.iter().find(|pool| pool.role == Role::ControlPlane));
+    let (mut files, mut restored) = (pki_files::render(server, cluster)?, cluster.clone());
+    if let Some(pool) = pool {
+        files.extend(super::configuration::pool_files(
+            server,
+            cluster,
+            &cluster.configuration.published,
+            (pool, true),
+        )?);
+        super::use_published_settings(&mut restored, &pool.name);
+    }
+    // The spec may describe a change that the cluster never ran.
+    let configuration = &cluster.configuration;
+    if !configuration.pending.is_empty() {
+        let (published, desired) = (&configuration.published.settings, &configuration.desired().settings);
+        let (previous, desired) = (vec![desired.cluster.clone()], published.cluster.clone());
+        ConfigMapChange { previous, desired, overwrite: false }.apply(&mut restored.spec.kubeadm.cluster);
+        restored.spec.kubeadm.kubelet.clone_from(&published.kubelet);
+    }
+    let spec = &restored.spec;
     let inputs = init::inputs(&NodeSettings { spec, pool, name, machine: None })?;
     let running = cluster_version::observed(cluster);
     let inputs = InitInputs { version: running.unwrap_or(inputs.version), ..inputs };
     let rendered = render_init(&InitInputs { skip_phases: SKIPPED.map(str::to_owned).to_vec(), ..inputs })?;
-    Ok((pki_files::render(server, cluster)?, Zeroizing::new(rendered.file.expose().to_owned())))
+    Ok((files, Zeroizing::new(rendered.file.expose().to_owned())))
 }
 
-/// Returns the cluster's CA certificate as the payload for adopting an existing control-plane node.
-/// The agent compares it with the CA certificate on the machine, and writes nothing.
+/// Returns the cluster's CA certificate as the payload for adopting an existing node. The agent
+/// compares it with the CA certificate on the machine, and does not write it.
 pub(super) fn adopt(cluster: &Cluster) -> Payload {
     let files = cluster.certificates.iter().filter(|ca| ca.name == CA_CRT).map(|ca| File {
         path: format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}"),

@@ -23,7 +23,11 @@ pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
             let Failure { cause, message, clean } = wire.failure.unwrap_or_default();
             JobOutcome::Failed { cause: clip(&cause), message: clip(&message), clean }
         }
-        Ok(Outcome::Unspecified) | Err(_) => return Err("the outcome of a report is not known to this server".into()),
+        Ok(Outcome::Unspecified) | Err(_) => {
+            return Err("the job report has an outcome that this server does not \
+            recognise"
+                .into());
+        }
     };
     Ok(Report {
         node,

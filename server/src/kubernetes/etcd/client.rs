@@ -1,5 +1,5 @@
-//! An etcd API client that lists members with their status and removes members. Every call has a
-//! timeout.
+//! An etcd API client that lists members with their status, removes members and scans values. Every
+//! call has a timeout.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,8 +9,8 @@ use muster_cluster::etcd::EtcdReport;
 use muster_proto::{
     Connector,
     etcd::{
-        Member, MemberListRequest, MemberRemoveRequest, StatusRequest, StatusResponse, cluster_client::ClusterClient,
-        maintenance_client::MaintenanceClient,
+        Member, MemberListRequest, MemberRemoveRequest, RangeRequest, RangeResponse, StatusRequest, StatusResponse,
+        cluster_client::ClusterClient, kv_client::KvClient, maintenance_client::MaintenanceClient,
     },
 };
 use muster_state::limits;
@@ -20,6 +20,7 @@ use tonic::{
     Code, Status,
     transport::{Channel, Endpoint},
 };
+use zeroize::Zeroizing;
 
 use crate::kubernetes::route::{ConnectError, Destination, Dialer, Evidence, Target};
 
@@ -27,6 +28,10 @@ use crate::kubernetes::route::{ConnectError, Destination, Dialer, Evidence, Targ
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 /// The maximum response size: about 10 times the size of a list of 64 members with long names.
 pub(super) const RESPONSE_BYTES_MAX: usize = 256 * 1024;
+/// The maximum size of one page of a scan. By default, etcd limits a single value to 1.5 MiB.
+const PAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The maximum number of values in one page of a scan. Typical objects fill a quarter of a page.
+const PAGE_VALUES_MAX: i64 = 512;
 /// The maximum number of client URLs to try per member.
 const URLS_TRIED: usize = 2;
 
@@ -157,6 +162,68 @@ impl Client {
             Ok(Err(status)) => classify_removal_error(&status),
             Err(error) => Err(EtcdError::Unreachable(error.message)),
         }
+    }
+
+    /// Passes each key below `prefix`, without that prefix, and its value to `visit`, all at one
+    /// revision. `prefix` must end with a slash. `visit` may return the key's directory to let the
+    /// scan skip the rest of it.
+    ///
+    /// # Errors
+    /// Returns an error if the scan is incomplete.
+    pub(super) async fn scan(
+        &self,
+        prefix: &str,
+        mut visit: impl FnMut(&str, &[u8]) -> Option<String>,
+    ) -> Result<(), String> {
+        // `0` is the character after `/`.
+        let end_of = |directory: &str| format!("{}0", directory.strip_suffix('/').unwrap_or(directory)).into_bytes();
+        let mut request =
+            RangeRequest { key: prefix.into(), range_end: end_of(prefix), limit: PAGE_VALUES_MAX, revision: 0 };
+        loop {
+            let page = match self.range(request.clone()).await {
+                Ok(page) => page,
+                // etcd limits only the number of values, so the page may have been too large.
+                Err(_) if request.limit > 1 => {
+                    request.limit = (request.limit / 8).max(1);
+                    continue;
+                }
+                Err(problem) => return Err(problem),
+            };
+            if request.revision == 0 {
+                request.revision = page.header.as_ref().map_or(0, |header| header.revision);
+            }
+            let (mut next, mut bytes) = (Vec::new(), 0);
+            for entry in page.kvs {
+                let value = Zeroizing::new(entry.value);
+                bytes += value.len();
+                let key = String::from_utf8_lossy(&entry.key);
+                let path = key.strip_prefix(prefix).ok_or("etcd returned a key outside the requested range")?;
+                next = match visit(path, &value).map(|directory| format!("{prefix}{directory}/")) {
+                    Some(directory) if key.starts_with(&directory) => end_of(&directory),
+                    _ => [&entry.key[..], &[0][..]].concat(),
+                };
+            }
+            if !page.more {
+                return Ok(());
+            }
+            if request.revision == 0 || next <= request.key {
+                return Err("etcd returned an incomplete page of keys".to_owned());
+            }
+            request.key = next;
+            if bytes < PAGE_BYTES_MAX / 4 {
+                request.limit = (request.limit * 2).min(PAGE_VALUES_MAX);
+            }
+        }
+    }
+
+    /// Reads one page from the member that last confirmed a quorum.
+    async fn range(&self, request: RangeRequest) -> Result<RangeResponse, String> {
+        let destination = self.quorate.as_ref().ok_or("no reachable etcd member has a quorum")?;
+        let range = |channel| async move {
+            KvClient::new(channel).max_decoding_message_size(PAGE_BYTES_MAX).range(request).await
+        };
+        let answer = self.call(destination, range).await.map_err(|error| error.message)?;
+        answer.map_err(|status| failure(destination, status.message()).message)
     }
 
     /// Makes one gRPC call. Connects if necessary, and drops the connection if the call fails.

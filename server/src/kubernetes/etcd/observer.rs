@@ -154,6 +154,27 @@ impl<'a> Observer<'a> {
         }
     }
 
+    /// Passes each key below `prefix`, without that prefix, and its value to `visit`, all at one
+    /// revision. `visit` may return the key's directory to let the scan skip the rest of it.
+    ///
+    /// # Errors
+    /// Returns an error if Muster lacks the etcd CA key, etcd has no quorum, or the scan is
+    /// incomplete.
+    pub(crate) async fn scan(
+        &mut self,
+        prefix: &str,
+        visit: impl FnMut(&str, &[u8]) -> Option<String>,
+    ) -> Result<(), String> {
+        let observed = Box::pin(self.observe()).await;
+        if !matches!(&observed, Observed::Report(report) if report.has_quorum) {
+            return Err(observed.problem());
+        }
+        match &self.client {
+            Some((client, _)) => Box::pin(client.scan(prefix, visit)).await,
+            None => Err("Muster cannot read values without the etcd CA key".to_owned()),
+        }
+    }
+
     /// Returns the etcd client, recreating it before its certificate expires.
     fn client(&mut self) -> anyhow::Result<&mut Client> {
         let client = match self.client.take().filter(|(_, since)| since.elapsed() < RENEW_AFTER) {

@@ -161,6 +161,30 @@ async fn certificates_from_another_ca_are_rejected() {
     Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), of_cluster).list_members().await.unwrap_err();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs etcd"]
+async fn scan_visits_each_value_once_despite_oversized_pages_and_skipped_directories() {
+    let mut etcd = Etcd::start(mk_pki(), 1).await;
+    etcd.put((0..600).map(|number| format!("/registry/pods/{number:03}")), b"pod").await;
+    etcd.put((0..10).map(|number| format!("/registry/secrets/{number}")), &vec![0; 1 << 20]).await;
+    etcd.put(["/registry/podtemplates/t", "/registry2/secrets/other"].map(str::to_owned), b"x").await;
+    let mut client = etcd.client(&[1]);
+    client.list_members().await.unwrap();
+    let mut seen: Vec<String> = Vec::new();
+    let scan = client.inner.scan("/registry/", |path, _| {
+        seen.push(path.to_owned());
+        path.starts_with("pods/").then(|| "pods".to_owned())
+    });
+    scan.await.unwrap();
+    let (pods, others): (Vec<String>, Vec<String>) = seen.into_iter().partition(|path| path.starts_with("pods/"));
+    let secrets = (0..10).map(|number| format!("secrets/{number}"));
+    assert_eq!(others, std::iter::once("podtemplates/t".to_owned()).chain(secrets).collect::<Vec<_>>());
+    assert!(pods.len() < 600);
+
+    etcd.kill(1);
+    client.inner.scan("/registry/", |_, _| None).await.unwrap_err();
+}
+
 fn mk_status(member_id: u64, leader: u64, errors: &[&str]) -> StatusResponse {
     StatusResponse {
         header: Some(ResponseHeader { member_id, ..ResponseHeader::default() }),

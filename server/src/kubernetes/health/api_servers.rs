@@ -93,7 +93,7 @@ impl ApiServers {
             probes.extend(probes.is_empty().then_some(probe));
         }
         let conditions = [(ApiServersReady, combine_probes(&probes, pods, &reports)), (EndpointReady, endpoint)].into();
-        ClusterHealth { conditions, api_server_versions: versions }
+        ClusterHealth { conditions, api_server_versions: versions, ..ClusterHealth::default() }
     }
 
     /// Returns the cached [`Access`], recreating it before its certificate expires. Without

@@ -16,6 +16,7 @@ use muster_cluster::{
         ConditionStatus::{False, NotApplicable, True, Unknown},
     },
     drift::Addon,
+    maintenance::gates::Lease,
 };
 use muster_state::{
     State, limits,
@@ -150,11 +151,7 @@ impl Components {
     }
 
     async fn read(&mut self, shared: &Shared, client: &Client) -> (Leases, Result<Vec<Value>, LinkError>) {
-        let [manager, scheduler] = ELECTED.map(|(_, component)| {
-            let mut pods = self.static_pods.iter().filter(|pod| pod.component == component);
-            let name = pods.find_map(|pod| pod.flag("leader-elect-resource-name")).unwrap_or(component);
-            format!("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{name}")
-        });
+        let [manager, scheduler] = ELECTED.map(|(_, component)| lease_path(&self.static_pods, component));
         let (manager, scheduler, dns, pods) = tokio::join!(
             find(client, &manager),
             find(client, &scheduler),
@@ -230,6 +227,31 @@ impl Components {
         self.renewals.insert(kind, renewal);
         condition
     }
+}
+
+fn lease_path(static_pods: &[StaticPod], component: &str) -> String {
+    let mut pods = static_pods.iter().filter(|pod| pod.component == component);
+    let name = pods.find_map(|pod| pod.flag("leader-elect-resource-name")).unwrap_or(component);
+    format!("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{name}")
+}
+
+/// Reads the leader election Leases of the controller manager and the scheduler.
+pub(crate) async fn read_leases(client: &Client) -> Result<BTreeMap<ClusterCondition, Lease>, LinkError> {
+    let pods = list(client, STATIC_PODS).await?;
+    let pods: Vec<StaticPod> = pods.iter().take(STATIC_PODS_MAX).map(StaticPod::from_object).collect();
+    let mut leases = BTreeMap::new();
+    for (kind, component) in ELECTED {
+        let object = find(client, &lease_path(&pods, component)).await?.unwrap_or_default();
+        let lease = if pods.iter().any(|pod| pod.component == component && pod.flag("leader-elect") == Some("false")) {
+            Lease::NotUsed
+        } else if text(&object["spec"]["holderIdentity"]).is_empty() {
+            Lease::Free
+        } else {
+            Lease::Held(word(text(&object["spec"]["renewTime"])))
+        };
+        leases.insert(kind, lease);
+    }
+    Ok(leases)
 }
 
 fn unreadable(error: &LinkError) -> Condition {

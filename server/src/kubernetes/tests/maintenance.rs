@@ -1,6 +1,9 @@
 //! Tests drain rounds and settings reconciliation against the fake API server.
 
-use muster_cluster::maintenance::drain::{CORDONED_BY, Drain, DrainedNode};
+use muster_cluster::maintenance::{
+    drain::{CORDONED_BY, Drain, DrainOptions, DrainedNode},
+    gates::{Lease, NodeCheck},
+};
 use muster_kubeadm::rbac::KUBEADM_APPROVAL_BINDINGS;
 use muster_state::{
     command::{RecordHello, UpdateCluster},
@@ -22,7 +25,7 @@ use crate::{
 };
 
 fn mk_pod(name: &str, node: &str, owner: &str) -> Value {
-    let owners = [json!({ "kind": owner, "controller": true })];
+    let owners = [json!({ "apiVersion": "apps/v1", "kind": owner, "name": name, "controller": true })];
     json!({ "metadata": { "namespace": "shop", "name": name, "ownerReferences": owners }, "spec": { "nodeName": node } })
 }
 
@@ -40,7 +43,7 @@ async fn drain_evicts_a_pod_only_when_its_disruption_budget_allows_it() {
         fake_api.put(PODS, pod);
     }
     let drain = Drain {
-        drain: vec![DrainedNode { name: "w1".into(), why: "reboot".into(), force: false }],
+        drain: vec![DrainedNode { name: "w1".into(), why: "reboot".into(), ..DrainedNode::default() }],
         ..Drain::default()
     };
     let cordon = |name| {
@@ -64,6 +67,72 @@ async fn drain_evicts_a_pod_only_when_its_disruption_budget_allows_it() {
 
     fake_api.fault(Fault::Status(500));
     round(&client, &drain).await.expect_err("no answer must not count as an empty Node");
+    world.stop().await;
+}
+
+fn mk_ready_pod(name: &str, node: &str, owner: &str) -> Value {
+    let mut pod = mk_pod(name, node, owner);
+    pod["status"]["conditions"] = json!([{ "type": "Ready", "status": "True" }]);
+    pod
+}
+
+fn drain_of(name: &str, options: DrainOptions) -> Drain {
+    let node = DrainedNode { name: name.into(), why: "reboot".into(), options, is_first_round: true };
+    Drain { drain: vec![node], ..Drain::default() }
+}
+
+#[tokio::test]
+async fn drain_with_eviction_disabled_bypasses_budgets_but_keeps_the_last_ready_dns_replica() {
+    let (fake_api, world) = start().await;
+    let client = connect(&world.server, &world.cluster(), Identity::Routine).await.unwrap();
+    let dns = |mut pod: Value| {
+        pod["metadata"]["namespace"] = "kube-system".into();
+        pod["metadata"]["labels"]["k8s-app"] = "kube-dns".into();
+        fake_api.put(PODS, pod);
+    };
+    let mut guarded = mk_pod("db", "w1", "StatefulSet");
+    guarded["metadata"]["annotations"]["budget"] = "db".into();
+    fake_api.put(NODES, node("w1", "True"));
+    fake_api.put(PODS, guarded);
+    ["dns-1", "dns-2"].into_iter().for_each(|name| dns(mk_ready_pod(name, "w1", "ReplicaSet")));
+    let drain = drain_of("w1", DrainOptions { disable_eviction: Some(true), ..DrainOptions::default() });
+
+    Box::pin(round(&client, &drain)).await.unwrap();
+    assert_eq!(fake_api.names(PODS), ["dns-2"]);
+    dns(mk_pod("dns-3", "w2", "ReplicaSet"));
+    let left = Box::pin(round(&client, &drain)).await.unwrap().nodes.remove(0);
+    assert!(left.waits_for.contains("kept until Pod kube-system/dns-3 is Ready"), "{left:?}");
+    dns(mk_ready_pod("dns-3", "w2", "ReplicaSet"));
+    Box::pin(round(&client, &drain)).await.unwrap();
+    assert_eq!(fake_api.names(PODS), ["dns-3"]);
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn round_reports_the_pod_that_a_health_gate_waits_for() {
+    const DAEMON_SETS: &str = "/apis/apps/v1/namespaces/shop/daemonsets";
+    let (fake_api, world) = start().await;
+    let client = connect(&world.server, &world.cluster(), Identity::Routine).await.unwrap();
+    fake_api.put(NODES, node("w1", "True"));
+    fake_api.put(DAEMON_SETS, json!({ "metadata": { "name": "disk" } }));
+    fake_api.put(PODS, mk_ready_pod("disk", "w1", "DaemonSet"));
+    let mut drained = Box::pin(round(&client, &drain_of("w1", DrainOptions::default()))).await.unwrap();
+    let pods = serde_json::from_value(json!([{ "namespace": "shop", "selector": "app=db" }])).unwrap();
+    let daemons = drained.nodes.remove(0).daemons.unwrap();
+    let check = NodeCheck { name: "w1".into(), daemons, has_rebooted: false, pods };
+    let verify = Drain { verify: vec![check], reads_leases: true, ..Drain::default() };
+    let waits_for = async || Box::pin(round(&client, &verify)).await.unwrap().verified["w1"].clone();
+
+    fake_api.put(PODS, mk_pod("disk", "w1", "DaemonSet"));
+    assert_eq!(waits_for().await.unwrap(), "Pod shop/disk on w1 is not Ready");
+    fake_api.remove(DAEMON_SETS, "disk");
+    assert_eq!(waits_for().await.unwrap(), "no Pod in namespace shop matches app=db");
+    let mut db = mk_ready_pod("db", "w2", "StatefulSet");
+    db["metadata"]["labels"]["app"] = "db".into();
+    fake_api.put(PODS, db);
+    let passed = Box::pin(round(&client, &verify)).await.unwrap();
+    assert!(passed.verified["w1"].is_none() && passed.addons.is_none(), "{passed:?}");
+    assert_eq!(passed.leases.unwrap().unwrap().values().filter(|it| matches!(it, Lease::Held(_))).count(), 2);
     world.stop().await;
 }
 

@@ -56,12 +56,23 @@ pub(super) fn answer(
     let all = || fake_api.names(path).into_iter().filter_map(|name| fake_api.get(path, &name));
     let list = |items: Vec<Value>| json_response(&json!({ "items": items }));
     Some(match name {
-        _ if collection.ends_with("/leases") => json_response(&json!({ "spec": { "renewTime": now() } })),
+        _ if collection.ends_with("/leases") => {
+            json_response(&json!({ "spec": { "holderIdentity": "fake", "renewTime": now() } }))
+        }
+        _ if path.starts_with("/apis/apps/") && method == Method::GET => found(fake_api.get(collection, name)),
+        _ if collection.ends_with("/pods") && method == Method::DELETE => found(fake_api.remove(PODS, name)),
         "muster:controller" | "muster-controller" if method == Method::GET => admin(fake_api, method, path, body),
         _ if collection == CLUSTER_BINDINGS && KUBEADM_APPROVAL_BINDINGS.contains(&name) => {
             admin(fake_api, method, path, body)
         }
         "endpointslices" => list(vec![json!({ "endpoints": [{ "conditions": { "ready": true } }] })]),
+        "pods" if query.starts_with("labelSelector=") => {
+            let has_label = |pod: &Value| {
+                let mut labels = pod["metadata"]["labels"].as_object().into_iter().flatten();
+                labels.any(|(key, value)| query.contains(&format!("={key}%3D{}&", value.as_str().unwrap())))
+            };
+            list(fake_api.names(PODS).iter().filter_map(|name| fake_api.get(PODS, name)).filter(has_label).collect())
+        }
         "pods" => {
             let is_selected =
                 |pod: &Value| query.contains(&format!("%3D{},", pod["spec"]["nodeName"].as_str().unwrap()));

@@ -1,22 +1,24 @@
-//! Runs one round of cordons and evictions. A round does not wait for Pods to terminate;
+//! Runs one round of cordons, evictions and health checks. A round does not wait for Pods;
 //! `maintenance` repeats it. See docs/clusters/drain-reboot.md for the rules.
 
 mod cordon;
-mod pods;
+pub(super) mod pods;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::try_join_all;
 use http::Method;
 use kube::Client;
-use muster_cluster::maintenance::drain::{Drain, Drained, DrainedNode, PodsLeft};
+use muster_cluster::maintenance::drain::{Drain, DrainOptions, Drained, DrainedNode, PodsLeft};
 use serde_json::{Value, json};
-use tokio::time::Instant;
+use tokio::{sync::Mutex, time::Instant};
 
 use self::pods::{BlockReason, DrainAction};
+use super::gates;
+use super::pod::{self, CACHED};
 use crate::clock::now_ms;
-use crate::kubernetes::error::LinkError;
 use crate::kubernetes::http_calls::{METADATA, find, full_name, list, list_as, node_rows, send, text};
+use crate::kubernetes::{error::LinkError, health::read_leases};
 
 /// The number of Nodes processed concurrently, with one request in flight for each.
 const CONCURRENCY: usize = 16;
@@ -26,13 +28,9 @@ const ROUND_TIME_LIMIT: Duration = Duration::from_secs(10);
 /// The number of attempts to patch a cordon. The patch is conditional on the resourceVersion, so it
 /// can conflict with kubelet status updates.
 const PATCH_ATTEMPTS: usize = 3;
-/// The query for a list from the API server's cache, which is indexed by Node.
-const CACHED: &str = "resourceVersion=0";
 /// The query string for a consistent (uncached) list of a Node's Pods. Setting a limit makes the
 /// API server read etcd in pages; no Node has this many Pods.
 const CURRENT: &str = "limit=5000";
-/// The field selector that excludes terminated Pods, of which a Node may have any number.
-const NOT_TERMINATED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";
 /// The maximum number of Node names in each list of a drain's progress report, such as the list of
 /// NotReady Nodes.
 pub(super) const NAMES_MAX: usize = 1000;
@@ -41,7 +39,17 @@ pub(super) const NAMES_MAX: usize = 1000;
 /// server's reason for rejecting the patch.
 type Patched = Result<Option<Value>, String>;
 
-/// Runs one drain round: uncordons and cordons Nodes, evicts Pods, and lists the Pods that remain.
+/// Evicts Pods during one pass over the Nodes that are being drained.
+struct Evictor<'a> {
+    api: &'a Client,
+    /// Whether this pass over the draining Nodes has evicted a DNS Pod. Nodes are drained
+    /// concurrently, so the mutex is held while the other DNS replicas are checked and the Pod is
+    /// evicted.
+    has_evicted_dns: Mutex<bool>,
+}
+
+/// Runs one drain round: uncordons and cordons Nodes, evicts Pods, lists the Pods that remain, and
+/// observes the health gates.
 pub(crate) async fn round(api: &Client, drain: &Drain) -> Result<Drained, LinkError> {
     let mut drained = Drained::default();
     // Uncordon first, so that evicted Pods can be scheduled on these Nodes.
@@ -63,12 +71,13 @@ pub(crate) async fn round(api: &Client, drain: &Drain) -> Result<Drained, LinkEr
         let setting: Vec<_> = nodes.iter().map(|node| patch(api, &node.name, Some(&node.why))).collect();
         cordoned.extend(try_join_all(setting).await?);
     }
+    let evictor = Evictor { api, has_evicted_dns: Mutex::new(false) };
     let until = Instant::now() + ROUND_TIME_LIMIT;
     for (nodes, objects) in drain.drain.chunks(CONCURRENCY).zip(cordoned.chunks(CONCURRENCY)) {
         // Slow evictions on the first Nodes must not starve the others.
         let until = until.max(Instant::now() + Duration::from_secs(1));
         let emptying: Vec<_> =
-            nodes.iter().zip(objects).map(|(node, it)| evict_pods(api, node, it, CACHED, until)).collect();
+            nodes.iter().zip(objects).map(|(node, it)| evictor.drain_node(node, it, CACHED, until)).collect();
         drained.nodes.extend(try_join_all(emptying).await?);
     }
     // Only a consistent list proves that a Node is empty. Before Kubernetes 1.31, the API server
@@ -76,61 +85,96 @@ pub(crate) async fn round(api: &Client, drain: &Drain) -> Result<Drained, LinkEr
     let until = Instant::now() + ROUND_TIME_LIMIT;
     for ((left, node), object) in drained.nodes.iter_mut().zip(&drain.drain).zip(&cordoned) {
         if left.pods == 0 && Instant::now() < until {
-            *left = evict_pods(api, node, object, CURRENT, until).await?;
+            *left = Box::pin(evictor.drain_node(node, object, CURRENT, until)).await?;
         } else if left.pods == 0 {
             (left.pods, left.waits_for) = (1, "the next round will check for remaining Pods".to_owned());
         }
     }
     drained.cordoned_by_others = cordoned_by_others(api).await?;
-    let not_ready = node_rows(api).await?.into_iter().filter(|node| !node.ready);
-    drained.not_ready = not_ready.map(|node| node.name).take(NAMES_MAX).collect();
+    let nodes = node_rows(api).await?;
+    let not_ready: BTreeSet<String> = nodes.into_iter().filter(|node| !node.ready).map(|node| node.name).collect();
+    if drain.reads_leases {
+        drained.leases = Some(Box::pin(read_leases(api)).await.map_err(|error| error.to_string()));
+    }
+    drained.addons = gates::addons(api, &not_ready).await;
+    drained.verified = Box::pin(gates::verify(api, &drain.verify)).await;
+    drained.not_ready = not_ready.into_iter().take(NAMES_MAX).collect();
     Ok(drained)
 }
 
-/// Evicts the evictable Pods from a Node and reports the Pods that remain.
-async fn evict_pods(
-    api: &Client,
-    node: &DrainedNode,
-    object: &Patched,
-    query: &str,
-    until: Instant,
-) -> Result<PodsLeft, LinkError> {
-    let left = |pods, waits_for| PodsLeft { node: node.name.clone(), pods, waits_for };
-    let object = match object {
-        Ok(Some(object)) => object,
-        Ok(None) => return Ok(left(0, String::new())),
-        Err(why) => return Ok(left(1, format!("cannot cordon the Node: {why}"))),
-    };
-    let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{},{NOT_TERMINATED}&{query}", node.name);
-    let mut blocked = Vec::new();
-    for pod in list(api, &path).await? {
-        let why = match pods::drain_action(&pod, object, node.force, now_ms()) {
-            DrainAction::Ignore => None,
-            DrainAction::Blocked(why) => Some(why),
-            DrainAction::DryRunEvict => evict(api, &pod, true).await,
-            DrainAction::Evict if Instant::now() < until => evict(api, &pod, false).await,
-            DrainAction::Evict => Some(BlockReason::Deferred),
+impl Evictor<'_> {
+    /// Evicts the evictable Pods from a Node and reports the Pods that remain.
+    async fn drain_node(
+        &self,
+        node: &DrainedNode,
+        object: &Patched,
+        query: &str,
+        until: Instant,
+    ) -> Result<PodsLeft, LinkError> {
+        let left = |pods, waits_for| PodsLeft { node: node.name.clone(), pods, waits_for, daemons: None };
+        let object = match object {
+            Ok(Some(object)) => object,
+            Ok(None) => return Ok(left(0, String::new())),
+            Err(why) => return Ok(left(1, format!("cannot cordon the Node: {why}"))),
         };
-        blocked.extend(why.map(|why| (why, full_name(&pod))));
+        let (options, mut blocked) = (&node.options, Vec::new());
+        let all = list(self.api, &format!("{}&{query}", pod::on_node(&node.name))).await?;
+        for pod in &all {
+            let why = match pods::drain_action(pod, object, options, now_ms()) {
+                DrainAction::Ignore => None,
+                DrainAction::Blocked(why) => Some(why),
+                DrainAction::DryRunEvict => evict(self.api, pod, options, true).await,
+                DrainAction::Evict if Instant::now() >= until => Some(BlockReason::Deferred),
+                DrainAction::Evict if pod::is_dns_replica(pod) => Box::pin(self.evict_dns(pod, options)).await?,
+                DrainAction::Evict => evict(self.api, pod, options, false).await,
+            };
+            blocked.extend(why.map(|why| (why, full_name(pod))));
+        }
+        let first = blocked.iter().min().map(|(why, pod)| muster_state::limits::clip(&why.describe(pod)));
+        let lists_daemons = node.is_first_round || blocked.is_empty();
+        Ok(PodsLeft {
+            daemons: lists_daemons.then(|| all.iter().filter_map(pod::of_daemon_set).collect()),
+            ..left(u32::try_from(blocked.len()).unwrap_or(u32::MAX), first.unwrap_or_default())
+        })
     }
-    let first = blocked.iter().min().map(|(why, pod)| why.describe(pod));
-    Ok(left(u32::try_from(blocked.len()).unwrap_or(u32::MAX), muster_state::limits::clip(&first.unwrap_or_default())))
+
+    /// Evicts a DNS replica, unless that would interrupt DNS. kubeadm gives CoreDNS no
+    /// PodDisruptionBudget.
+    async fn evict_dns(&self, replica: &Value, options: &DrainOptions) -> Result<Option<BlockReason>, LinkError> {
+        let mut has_evicted = self.has_evicted_dns.lock().await;
+        if *has_evicted {
+            return Ok(Some(BlockReason::Deferred));
+        }
+        let replicas = list(self.api, &format!("{}&{CURRENT}", pod::dns_replicas())).await?;
+        if let Some(awaited) = pods::awaited_dns_replica(replica, &replicas, now_ms()) {
+            return Ok(Some(BlockReason::LastDnsReplica(awaited)));
+        }
+        let why = evict(self.api, replica, options, false).await;
+        // A request that failed may still have taken effect.
+        *has_evicted = !matches!(why, Some(BlockReason::Budget(_) | BlockReason::TwoBudgets));
+        Ok(why)
+    }
 }
 
-/// Evicts a Pod and returns why it still blocks the drain. Returns `None` if the Pod no longer
-/// exists or a dry run succeeds.
-async fn evict(api: &Client, pod: &Value, dry_run: bool) -> Option<BlockReason> {
+/// Evicts or deletes a Pod and returns why it still blocks the drain. Returns `None` if the Pod no
+/// longer exists or a dry run succeeds.
+async fn evict(api: &Client, pod: &Value, options: &DrainOptions, dry_run: bool) -> Option<BlockReason> {
     let [namespace, name, uid] = ["namespace", "name", "uid"].map(|field| text(&pod["metadata"][field]));
-    let eviction = json!({
-        "apiVersion": "policy/v1",
-        "kind": "Eviction",
-        "metadata": { "name": name, "namespace": namespace },
-        // A StatefulSet recreates the Pod with the same name on another Node.
-        "deleteOptions": { "preconditions": { "uid": uid } },
-    });
-    let query = if dry_run { "?dryRun=All" } else { "" };
-    let path = format!("/api/v1/namespaces/{namespace}/pods/{name}/eviction{query}");
-    match send(api, Method::POST, &path, &eviction).await {
+    // A StatefulSet recreates the Pod with the same name on another Node.
+    let mut delete = json!({ "apiVersion": "v1", "kind": "DeleteOptions", "preconditions": { "uid": uid } });
+    if let Some(grace_period) = options.grace_period {
+        delete["gracePeriodSeconds"] = grace_period.0.into();
+    }
+    let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
+    let (method, path, body) = if options.disable_eviction == Some(true) && !dry_run {
+        (Method::DELETE, path, delete)
+    } else {
+        let metadata = json!({ "name": name, "namespace": namespace });
+        let eviction =
+            json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": metadata, "deleteOptions": delete });
+        (Method::POST, format!("{path}/eviction{}", if dry_run { "?dryRun=All" } else { "" }), eviction)
+    };
+    match send(api, method, &path, &body).await {
         Ok(answer) if answer.is_ok() && dry_run => None,
         Ok(answer) if answer.is_ok() => {
             let loses_empty_dir = pods::has_empty_dir(pod);

@@ -10,13 +10,13 @@ use muster_cluster::maintenance::upgrade::{DeprecatedApi, EtcdStatus, Kubelets, 
 use muster_state::{ClusterId, command::RecordSurvey, record::Cluster};
 use serde_json::Value;
 
-use super::drain::NAMES_MAX;
+use super::{blocking_pods, drain::NAMES_MAX};
 use crate::context::Server;
 use crate::kubernetes::{
     access::{self, Access, Identity},
     error::LinkError,
     etcd::Observer,
-    http_calls::{METADATA, NodeRow, endpoint_slices, find, full_name, items, list, list_as, node_rows, raw, text},
+    http_calls::{METADATA, NodeRow, endpoint_slices, find, items, list, list_as, node_rows, raw, text},
     route::{Destination, Target},
 };
 
@@ -111,13 +111,10 @@ async fn full_survey(server: &Server, cluster: &Cluster) -> Result<Survey, LinkE
     if responses.is_empty() {
         responses.extend(metrics(api).await);
     }
-    let budgets = list(api, "/apis/policy/v1/poddisruptionbudgets").await?;
-    let allows_none = |it: &&Value| it["status"]["disruptionsAllowed"] == 0 && it["status"]["expectedPods"] != 0;
-    let budgets = budgets.iter().filter(allows_none).take(ENTRIES_MAX).map(full_name).collect();
     Ok(Survey {
         deprecated: deprecated(api, &responses).await?,
         webhooks: webhooks(api).await?,
-        budgets,
+        blocking_pods: Box::pin(blocking_pods::find(api)).await?,
         unread_api_servers: u32::try_from(clients.len().max(1) - responses.len()).unwrap_or(u32::MAX),
         ..survey
     })

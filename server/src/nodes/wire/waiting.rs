@@ -25,7 +25,8 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
         (Some(was), _) => {
             let why = state.removed_nodes.get(&was.id).map(|removed| removed.reason.clone()).unwrap_or_default();
             let text = format!(
-                "it was removed as {} ({why}); if that was a mistake and it is unchanged, --undo restores that node",
+                "it was removed as {} ({why}); if that was a mistake and the machine is unchanged, --undo restores \
+                 that node",
                 was.label()
             );
             (text, Some(" --undo".to_owned()))
@@ -82,7 +83,7 @@ fn why_approval_is_needed(node: &Node, claim: DeviceKeyOutcome) -> String {
     let why = match claim {
         DeviceKeyOutcome::Rejoins => "that node is locked",
         DeviceKeyOutcome::Copied => "that key was copied",
-        DeviceKeyOutcome::NotAllowed => "its pool does not allow keys in the firmware any more",
+        DeviceKeyOutcome::NotAllowed => "its pool no longer allows device keys that are stored in firmware",
         DeviceKeyOutcome::NobodyToAsk => {
             "the agent of that node ran with --once, so Muster cannot check whether it is gone"
         }

@@ -50,8 +50,8 @@ impl Client {
         self.is_connection_to_voter(&(to, lane(PeerCall::AnnounceStart), at.address.clone()))
     }
 
-    /// Asks the process at address `peer` whether it has the given start id and advertised address.
-    /// If not, two processes are running as server `to`.
+    /// Asks the process at address `peer` whether it is the one that announced its startup with the
+    /// ID `start` and the address `advertised`. If not, two processes are running as server `to`.
     pub async fn confirm_start(
         &self,
         to: ServerId,

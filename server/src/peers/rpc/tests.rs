@@ -117,7 +117,11 @@ fn invalid_entries_are_rejected_and_the_error_does_not_leak_their_content() {
     let refused = |previous, stored: &[Vec<u8>]| {
         parse_entries::<TestMachine>(previous, stored).map(drop).unwrap_err().to_string()
     };
-    assert_eq!(refused(Some(log_id(9, 4)), &stored), "an entry of a peer's message does not follow the one before it");
+    assert_eq!(
+        refused(Some(log_id(9, 4)), &stored),
+        "an entry of a peer's message has a lower term than the previous \
+        entry"
+    );
     stored[1] = b"\x02\x01\0\0\0\0\0\0\0\x03{\"secret\":1}".to_vec();
     let unknown = refused(Some(log_id(2, 4)), &stored);
     assert!(unknown.starts_with("an entry of a peer's message") && !unknown.contains("secret"), "{unknown}");

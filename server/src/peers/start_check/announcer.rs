@@ -185,8 +185,9 @@ impl<M: Machine> Announcer<M> {
             })
             .collect();
         tracing::warn!(
-            "waiting for another voter to accept this server's start: {}. Are they up? If all have moved, add the \
-             new address of one to server.peer_addresses in this server's settings, and restart it",
+            "waiting for another voter to accept this server's start: {}. Check that they are running. If all have \
+             changed address, add the new address of one to server.peer_addresses in this server's settings, and \
+             restart it",
             others.join(", ")
         );
     }

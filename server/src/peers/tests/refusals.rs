@@ -251,7 +251,7 @@ async fn peer_client_sends_no_requests_until_startup_checks_pass_and_it_has_a_ce
     let client = crate::peers::Client::new(access.clone(), crate::peers::start_check::PeerHistories::default());
     let ask = || Transport::<TestMachine>::read_index(&client, 1, &first_server.peer, LONG);
     let text = |why: &str| Err(TransportError::Unreachable(why.to_owned()));
-    assert_eq!(ask().await, text("it has not yet answered the caller's start announcement"));
+    assert_eq!(ask().await, text("the peer has not yet answered this server's start announcement"));
     assert!(access.allow(&std::collections::BTreeSet::new()));
     assert_eq!(ask().await, text("this server has no certificate yet"));
     client.set_credentials(fleet.credentials(1));

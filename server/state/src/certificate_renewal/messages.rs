@@ -8,7 +8,8 @@ messages! {
         "the new certificates are already due for renewal: the node's clock may be behind";
     ca_ca_rotation_finished(count) =
         "certificates of the previous CAs are no longer accepted; {count} machines still had such a certificate";
-    cannot_issue_api_certificate() = "is not running, or Muster does not have its CA key";
+    cannot_issue_api_certificate() =
+        "is not running, or Muster does not have its CA key, so Muster cannot issue a certificate for it";
     kind_user_with_key() = "user with this key and role";
     with_role_bindings() = ", and the role bindings for user groups";
     api_certificate(cluster, role, seconds, key, bindings) =

@@ -214,7 +214,9 @@ impl RecordHealth {
         let health = bounded(&self.health);
         state.clusters.get(&self.cluster).map(|cluster| &cluster.health).is_some_and(|known| {
             let is_known = |(kind, new)| known.conditions.get(kind).is_some_and(|old| old.is_equivalent(new));
-            known.api_server_versions != health.api_server_versions || !health.conditions.iter().all(is_known)
+            known.api_server_versions != health.api_server_versions
+                || known.outdated_unmanaged_node != health.outdated_unmanaged_node
+                || !health.conditions.iter().all(is_known)
         })
     }
 
@@ -222,6 +224,7 @@ impl RecordHealth {
         let (id, health) = (self.cluster, bounded(&self.health));
         let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
         cluster.health.api_server_versions = health.api_server_versions;
+        cluster.health.outdated_unmanaged_node = health.outdated_unmanaged_node;
         let mut events = Vec::new();
         for (kind, mut new) in health.conditions {
             let old = cluster.health.conditions.get(&kind);
@@ -256,6 +259,7 @@ fn bounded(health: &ClusterHealth) -> ClusterHealth {
     ClusterHealth {
         conditions: health.conditions.iter().map(|(kind, it)| (*kind, condition(it))).collect(),
         api_server_versions: versions.map(|(name, version)| (clip(name), clip(version))).collect(),
+        outdated_unmanaged_node: health.outdated_unmanaged_node.as_ref().map(|(name, it)| (clip(name), clip(it))),
     }
 }
 

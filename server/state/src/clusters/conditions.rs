@@ -75,6 +75,8 @@ impl State {
                 (NodeCondition::EtcdMemberReady, member),
             ]);
         }
+        all.push((NodeCondition::ConfigurationApplied, cluster.node_configuration_condition(node)));
+        all.extend(crate::configuration::node_drift_condition(node).map(|it| (NodeCondition::Drifted, it)));
         all
     }
 }

@@ -31,8 +31,9 @@ messages! {
     csr_approval_immutable() =
         "can't be changed once the cluster has a control plane: the built-in CSR approval is configured at that point";
     cluster_info_closed() =
-        "is closed and Muster cannot reopen it; run `kubeadm init phase bootstrap-token` on a control plane";
-    field_immutable(was) = "is {was:?} and can't be changed any more";
+        "is closed to anonymous clients and Muster cannot reopen it; run `kubeadm init phase bootstrap-token` on a \
+         control plane";
+    field_immutable(was) = "is {was:?}, and is immutable from now on";
     workers_only(workers_only) = "only workers can be added: {workers_only}";
     drift_corrected() = "configuration drift was corrected";
     drift_corrected_after(span) = "configuration drift was corrected (last correct {span} ago)";

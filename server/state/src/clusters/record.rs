@@ -39,8 +39,8 @@ pub struct ClusterLock {
     /// Whether Muster must check etcd for a leftover learner before it releases this lock. Set if
     /// the holder's join ended before its etcd member became a voter.
     pub etcd_check_requested: bool,
-    /// The sequence number of the latest event when `etcd_check_requested` was set. It serves as a
-    /// logical timestamp: only etcd member lists fetched after it are used to release the lock.
+    /// The sequence number of the latest event when `etcd_check_requested` was set. The lock is
+    /// released only on the basis of an etcd member list that was fetched after that event.
     pub evidence_after: u64,
     /// Whether the lock holder was reset or removed. If so, Muster may remove its unstarted etcd
     /// learner.
@@ -74,6 +74,9 @@ pub struct Cluster {
     pub spec: ClusterSpec,
     /// The spec's revision, which increases with every change.
     pub revision: u64,
+    /// The versions (generations) of the cluster's configuration: the one that is rolled out, and
+    /// any that are pending.
+    pub configuration: crate::record::Configuration,
     /// Whether the cluster was created or imported.
     pub origin: Origin,
     /// When the record was created, in Unix milliseconds.
@@ -88,8 +91,8 @@ pub struct Cluster {
     /// The 32-byte key with which kubeadm encrypts the `kubeadm-certs` Secret for joining
     /// control-plane nodes (`--certificate-key`). Stored encrypted.
     pub certificate_key: SealedSecret,
-    /// When the `kubeadm-certs` Secret was last uploaded, in Unix milliseconds. 0 if it has not
-    /// been uploaded since kubeadm's certificate key changed, or is about to be deleted.
+    /// When the `kubeadm-certs` Secret was last uploaded, in Unix milliseconds. 0 if no upload uses
+    /// the current kubeadm certificate key, or if the Secret is about to be deleted.
     pub certificates_uploaded_ms: u64,
     /// Whether the leader must still delete the `kubeadm-certs` Secret, which no joining
     /// control-plane node needs any more.
@@ -113,8 +116,8 @@ pub struct Cluster {
     pub requests_told: Option<CsrEventCounter>,
     /// The API credentials of a cluster that was imported with a kubeconfig.
     pub credentials: Option<Credentials>,
-    /// The reason why no control-plane node can be added. Empty if control-plane nodes can be
-    /// added.
+    /// The reason why no new control-plane node can join. Empty if one can. Existing control-plane
+    /// nodes can be adopted in either case.
     pub workers_only: String,
     /// The objects that Muster applies to the cluster. Read them with [`Cluster::manifests`].
     #[serde(default, skip_serializing_if = "crate::is_default")]

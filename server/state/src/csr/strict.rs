@@ -47,8 +47,8 @@ impl Request<'_> {
         self.seen.map(|seen| seen.hold).unwrap_or_default()
     }
 
-    /// Checks whether the bootstrap token is valid for this CSR: it is live, or was revoked only as
-    /// part of this CSR's delayed approval.
+    /// Checks whether the bootstrap token is valid for this CSR. It is valid if it is live, or if
+    /// Muster itself revoked it while delaying this CSR's approval.
     pub(super) fn token_is_valid(&self) -> bool {
         match self.hold() {
             // The Secret exists before the state records it, but the node gets the token only after

@@ -207,8 +207,8 @@ impl State {
         }
     }
 
-    /// Records that a node's agent has responded, so no pending machine with its hardware
-    /// identifiers can be that node.
+    /// Records that a node's agent has responded. This proves that any pending machine with the
+    /// same hardware identifiers is a different machine.
     pub(crate) fn record_probe_answer(&mut self, id: &NodeId) {
         for waiting in self.wake_waiting_like(id) {
             let machine = self.nodes.get_mut(&waiting).filter(|it| it.other_than.len() < OTHER_THAN_MAX);

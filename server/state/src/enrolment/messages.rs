@@ -9,7 +9,7 @@ messages! {
     beside_with_replace() = "cannot be combined with --replace";
     replaced_by_new_keys() = "replaced by a machine with new keys";
     node_approved(key) = "approved with key {key}";
-    control_plane_holds_keys() = "a control plane holds the keys of its cluster";
+    control_plane_holds_keys() = "this approval affects a control plane, which holds the keys of its cluster";
     force_removes_node() = "--force removes a working node";
     replaced_node_being_probed(node) =
         "Muster is checking whether {node} is still connected: try again in a few seconds";

@@ -82,7 +82,7 @@ impl State {
         }
     }
 
-    /// Returns the record of the removed node that this pending machine used to be, if the removal
+    /// Returns the former node record of a pending machine that was removed earlier, if the removal
     /// can be undone. The machine must still have that node's keys and agent state, and the node's
     /// pool and name must still be available.
     pub fn undoable(&self, machine: &Node) -> Option<&Node> {

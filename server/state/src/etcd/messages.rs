@@ -10,7 +10,7 @@ messages! {
     members_per_etcd() = "members per etcd cluster";
     etcd_list_recovered() = "etcd members can be listed again";
     etcd_member_removed(id) = "etcd member {id} was removed";
-    etcd_member_changed(member) = "it is now a {member}";
+    etcd_member_changed(member) = "the member has changed and is now a {member}";
     etcd_has_no_learner() = "etcd shows no learner";
     etcd_learner_reused() = "etcd's only learner has never started, and its machine is back and will reuse that member";
     remove_with_muster(name) = "`muster etcd remove {name} …`";

@@ -66,8 +66,9 @@ pub struct SnapshotContent {
     pub revision: u64,
     /// Whether the snapshot is a fake one from a simulated machine.
     pub simulated: bool,
-    /// The names of the PKI files, such as `ca.crt`, whose keys differ between Muster and the node
-    /// that took the snapshot. A snapshot export contains Muster's copies.
+    /// The names of the PKI files, such as `ca.crt`, for which Muster stores a different key than
+    /// the node that took the snapshot. An exported snapshot includes Muster's versions of these
+    /// files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale_pki: Vec<String>,
 }

@@ -254,8 +254,8 @@ pub struct RecordRollback {
 
 impl RecordRollback {
     /// Checks whether the presented certificate is new proof that the Muster servers' data was
-    /// rolled back. It must expire later than every certificate recorded for its node or for any
-    /// removed node.
+    /// rolled back. To count as proof, it must expire later than every certificate recorded for its
+    /// node or for any removed node.
     pub fn is_proof(&self, state: &State) -> bool {
         let own_ms = state.nodes.get(&self.node).map_or(0, |node| node.identity.certified_until_ms());
         self.not_after_ms > own_ms.max(state.left_certified_until_ms)

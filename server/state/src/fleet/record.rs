@@ -59,10 +59,10 @@ pub struct PreviousCas {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rollback {
-    /// When a machine last presented evidence of the rollback, in Unix milliseconds.
+    /// When a machine last showed that the servers' data was rolled back, in Unix milliseconds.
     pub proved_ms: u64,
-    /// The keys of the machines that revealed the rollback. The fleet issued certificates for these
-    /// keys but has no record of doing so.
+    /// The keys of the machines that showed that the servers' data was rolled back. The fleet
+    /// issued certificates for these keys but has no record of doing so.
     pub keys: BTreeSet<Digest>,
 }
 

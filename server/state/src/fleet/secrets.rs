@@ -27,6 +27,9 @@ pub enum SecretName {
     BootstrapToken(ClusterId, TokenId),
     /// The manifests of a cluster.
     Manifests(ClusterId),
+    /// The files that Muster writes to a cluster's nodes, for one version (generation) of the
+    /// cluster's configuration.
+    ManagedFiles(ClusterId, u64),
     /// The private key of one of a cluster's etcd snapshots, by key ID.
     SnapshotKey(ClusterId, String),
 }
@@ -46,6 +49,7 @@ impl ToMessage for SecretName {
             Self::Credentials(cluster) => msg::secret_credentials(&cluster),
             Self::BootstrapToken(_, token) => msg::secret_bootstrap_token(&token),
             Self::Manifests(cluster) => msg::secret_manifests(&cluster),
+            Self::ManagedFiles(cluster, number) => msg::secret_managed_files(&number, &cluster),
             Self::SnapshotKey(cluster, id) => msg::secret_snapshot_key(&id, &cluster),
         }
     }
@@ -66,7 +70,10 @@ impl State {
             let certificate_key = [(SecretName::CertificateKey(id()), &cluster.certificate_key)];
             let snapshots = cluster.snapshots.keys();
             let snapshots = snapshots.map(move |key| (SecretName::SnapshotKey(id(), key.id.clone()), &key.secret));
-            keys.chain(certificate_key).chain(credentials).chain(manifests).chain(snapshots)
+            let files = cluster.configuration.generations();
+            let files =
+                files.filter_map(move |it| Some((SecretName::ManagedFiles(id(), it.number), it.files.as_ref()?)));
+            keys.chain(certificate_key).chain(credentials).chain(manifests).chain(files).chain(snapshots)
         });
         let tokens = self.bootstrap_tokens.values();
         let tokens =
@@ -97,6 +104,9 @@ impl State {
             SecretName::CertificateKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.certificate_key),
             SecretName::Credentials(cluster) => Some(&mut self.clusters.get_mut(cluster)?.credentials.as_mut()?.secret),
             SecretName::Manifests(cluster) => Some(&mut self.clusters.get_mut(cluster)?.manifests.as_mut()?.secret),
+            SecretName::ManagedFiles(cluster, number) => {
+                self.clusters.get_mut(cluster)?.configuration.generation_mut(*number)?.files.as_mut()
+            }
             SecretName::SnapshotKey(cluster, id) => self.clusters.get_mut(cluster)?.snapshots.secret_mut(id),
             SecretName::BootstrapToken(cluster, token) => {
                 let token = self.bootstrap_tokens.get_mut(token).filter(|token| token.cluster == *cluster)?;

@@ -105,7 +105,9 @@ impl State {
                 Blocker::Busy(name, JobKind::Reboot)
             });
         }
-        if kind == JobKind::RenewCertificates && cluster.maintenance.changes_control_planes() {
+        // Unlike an upgrade, a configuration change renews no certificates, so it must not delay them.
+        let installs_release = cluster.maintenance.running().is_some_and(|rollout| rollout.release().is_some());
+        if kind == JobKind::RenewCertificates && installs_release && cluster.maintenance.changes_control_planes() {
             return unable(msg::upgrade_renews_certificates());
         }
         let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));

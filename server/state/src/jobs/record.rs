@@ -220,4 +220,7 @@ pub enum Task {
     TakeSnapshot(String),
     /// Correct drift in the machine's configuration, such as its kubeadm patches.
     ReconcileMachine(MachineSettings),
+    /// Check that the machine can download what a planned upgrade needs. Holds the job's argument,
+    /// which is cleared when the job ends.
+    CheckUpdate(String),
 }

@@ -13,13 +13,13 @@ use crate::{
     limits,
     message::{Message, msg},
     record::{
-        BootstrapToken, BootstrapTokenState, Job, JobKind, JobState, LockKind, Node, Purpose, Role, SealedSecret,
-        TokenDifference, TokenStatus,
+        BootstrapToken, BootstrapTokenState, Job, JobKind, JobState, Labelling, LockKind, Node, Purpose, Role,
+        SealedSecret, TokenDifference, TokenStatus,
     },
     state::{Change, Context},
 };
 
-/// Adopts an approved machine that already runs its cluster's control plane components, for example
+/// Adopts an approved machine that already runs its Node, for example in an imported cluster or
 /// after a manual restore. The agent verifies this, and the node then counts as joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,11 +33,15 @@ impl AdoptNode {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
         let wrong = |problem: Message| Err(Refusal::WrongPhase { phase: node.phase, problem });
-        let Some(place) = node.placement().filter(|_| node.is_control_plane() && node.has_verified_key()) else {
-            return wrong(msg::adopt_needs_control_plane());
+        let Some(place) = node.placement().filter(|_| node.has_verified_key()) else {
+            return wrong(msg::node_not_approved());
         };
+        if node.steps.iter().any(|step| step.kind == JobKind::Adopt) {
+            return Ok(());
+        }
         let cluster = state.cluster(&place.cluster)?;
-        if !cluster.initialised && !cluster.is_paused_for(PauseReason::MayExist) {
+        let proves_init = node.is_control_plane() && cluster.is_paused_for(PauseReason::MayExist);
+        if !cluster.initialised && !proves_init {
             return wrong(msg::adopt_needs_initialised_cluster());
         }
         if !cluster.initialised && cluster.lock(LockKind::Init).holder.is_some_and(|holder| holder != node.id) {
@@ -55,8 +59,9 @@ impl AdoptNode {
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         node.attempt += 1;
         node.steps = Job::steps(&self.node, &[JobKind::Adopt, JobKind::WaitReady], context.now_ms);
-        // Treat preflight as passed: its fatal findings are caused by the running control plane
-        // itself.
+        // Muster has set none of the Node's labels and taints, so it must not remove any.
+        node.labelling = Labelling::default();
+        // Treat preflight as passed: its fatal findings are caused by the running Node itself.
         (node.preflight_passed, node.failure, node.bootstrap_token, node.observation) = (true, None, None, None);
         let text = msg::adoption_started(&node.attempt);
         state.node_event(false, Reason::JoinStarted, text, &self.node);

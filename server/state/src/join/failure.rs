@@ -24,6 +24,7 @@ fn rule_of(cause: Cause) -> Rule {
         | Cause::MalformedToken
         | Cause::MalformedPin
         | Cause::MalformedCertificateKey
+        | Cause::LocalChanges
         | Cause::InvalidConfiguration
         | Cause::NoStableEndpoint
         | Cause::KubeletTooNew

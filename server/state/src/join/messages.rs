@@ -3,13 +3,12 @@
 use crate::message::messages;
 
 messages! {
-    adopt_needs_control_plane() = "only a machine that was approved as a control plane can be adopted";
-    adopt_needs_initialised_cluster() = "its cluster has never had a control plane";
+    adopt_needs_initialised_cluster() = "it cannot be adopted, because its cluster has never had a control plane";
     init_lock_held_by_other() =
         "another node holds the init lock: wait for its result, or run `muster lock release`";
     already_joining() = "it has already joined or is joining";
     agent_never_connected() = "its agent has not connected yet";
-    adoption_started(attempt) = "attempt {attempt} started: adopting the running control plane";
+    adoption_started(attempt) = "attempt {attempt} started: adopting the running Node";
     lock_holder(kind) = "the holder of lock {kind}";
     init_already_succeeded() = "kubeadm init has already succeeded";
     lock_holder_connected(node) =
@@ -32,9 +31,10 @@ messages! {
     init_lock_not_held() = "it does not hold the init lock";
     init_with_bootstrap_token() = "the first control plane must not have a bootstrap token";
     bootstrap_token_not_in_cluster() = "its bootstrap token is not in the cluster";
-    not_at_first_step() = "it is not at the first step of this join attempt";
+    not_at_first_step() = "it can get a kubelet certificate only at the first step of its current join attempt";
     bootstrap_token_invalid() = "its bootstrap token has expired or was revoked";
-    kubelet_must_submit_csr() = "its kubelet must submit a CSR in this attempt";
+    kubelet_must_submit_csr() =
+        "in this join attempt, its kubelet must submit a CSR to the cluster to get a certificate";
     kind_ready_node() = "Ready Node";
     kubelet_certificates_per_attempt() = "kubelet certificates per join attempt";
     preflight_report() = "the preflight report";
@@ -44,7 +44,7 @@ messages! {
     kubeadm_certs_refreshed() = "kubeadm-certs was refreshed";
     kubeadm_certs_uploaded() = "kubeadm-certs was uploaded";
     kubeadm_certs_deleted() = "kubeadm-certs was deleted";
-    job_not_due() = "it cannot run that job now";
+    job_not_due() = "it cannot run that job now, so it may not fetch the job's secrets";
     step_secrets_released(job, attempt, key, caller) =
         "secrets of step {job} (attempt {attempt}) were released to key {key} by {caller}";
     certificate_key_in_use() = "a control plane is joining with the current certificate key";

@@ -1,24 +1,22 @@
 //! State machine commands for maintenance.
 
 pub(crate) mod advance_maintenance;
+pub(crate) mod check_update;
 pub(crate) mod maintain_nodes;
+pub(crate) mod start_rollout;
 
-use advance_maintenance::enter_stage;
 use muster_cluster::{
     claim,
     maintenance::{
         drain::{Drain, Drained},
         upgrade::Survey,
     },
-    release::Release,
 };
 use serde::{Deserialize, Serialize};
 
-use super::record::{ClusterUpgrade, Purpose, Stage};
 use crate::{
-    ClusterId, NodeId, PauseReason, Reason, Refusal, State, limits,
+    ClusterId, NodeId, PauseReason, Reason, Refusal, State,
     message::{Message, ToMessage, msg},
-    record::{JobKind, Node},
     state::Context,
 };
 
@@ -41,8 +39,8 @@ pub enum MaintenanceAction {
     Pause,
     /// Resumes maintenance, whether a user paused it or Muster did so automatically for safety.
     Resume,
-    /// Stops the upgrade in its current state.
-    CancelUpgrade,
+    /// Stops the rollout in its current state.
+    CancelRollout,
 }
 
 impl ToMessage for MaintenanceAction {
@@ -50,7 +48,7 @@ impl ToMessage for MaintenanceAction {
         match self {
             Self::Pause => msg::maintenance_pause(),
             Self::Resume => msg::maintenance_resumption(),
-            Self::CancelUpgrade => msg::upgrade_cancellation(),
+            Self::CancelRollout => msg::upgrade_cancellation(),
         }
     }
 }
@@ -72,16 +70,16 @@ impl ControlMaintenance {
                 record.safety_pauses.clear();
                 (Reason::MaintenanceResumed, msg::maintenance_resumed())
             }
-            MaintenanceAction::CancelUpgrade => {
+            MaintenanceAction::CancelRollout => {
                 let Some(upgrade) = record.running_mut() else {
                     return Err(Refusal::invalid("cluster", msg::no_upgrade_to_cancel()));
                 };
                 (upgrade.ended_ms, upgrade.cancelled) = (context.now_ms, true);
-                let text = msg::upgrade_cancelled(&upgrade.to());
-                (Reason::ClusterUpgradeEnded, text)
+                let text = msg::rollout_cancelled(&upgrade.target());
+                (Reason::RolloutEnded, text)
             }
         };
-        if self.action == MaintenanceAction::CancelUpgrade {
+        if self.action == MaintenanceAction::CancelRollout {
             for node in state.nodes_of(&id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
                 state
                     .nodes
@@ -180,90 +178,5 @@ impl RecordSurvey {
         let noted = self.result.map(|it| state.note_survey(&self.cluster, self.started_ms.min(context.now_ms), it));
         state.note_attempt(&self.cluster, noted.err().map(|why| msg::survey_failed(&why)));
         Ok(())
-    }
-}
-
-/// How long a cluster inspection stays recent enough to be reused when an upgrade starts, in
-/// milliseconds.
-const SURVEY_AGE_MAX_MS: u64 = 120_000;
-
-/// Starts a Kubernetes upgrade. The server that submits this command has validated the versions
-/// against those that the cluster runs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct UpgradeCluster {
-    /// The cluster.
-    pub cluster: ClusterId,
-    /// The version of the cluster's oldest API server.
-    pub from: String,
-    /// The releases to upgrade through, in order.
-    pub releases: Vec<Release>,
-    /// Whether the upgrade may also run outside the cluster's maintenance windows.
-    pub any_hour: bool,
-    /// Whether to skip the etcd snapshot before each version.
-    pub no_snapshot: bool,
-}
-
-impl UpgradeCluster {
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        self.check(state)?;
-        let Self { cluster: id, from, releases, any_hour, no_snapshot } = self;
-        let number = state.last_event + 1;
-        let upgrade = ClusterUpgrade {
-            from: claim::word(&from),
-            releases,
-            at: 0,
-            number,
-            run: number,
-            stages: Vec::new(),
-            any_hour,
-            no_snapshot,
-            old_members: Vec::new(),
-            survey_from_ms: context.now_ms.saturating_sub(SURVEY_AGE_MAX_MS),
-            began_ms: context.now_ms,
-            ended_ms: 0,
-            cancelled: false,
-        };
-        let text = msg::upgrade_started(&upgrade.from, &upgrade.to());
-        if let Some(cluster) = state.clusters.get_mut(&id) {
-            cluster.maintenance.upgrade = Some(upgrade);
-        }
-        state.event(false, Reason::ClusterUpgradeStarted, text, Some(id.clone()), None);
-        enter_stage(state, &id, Stage::Check);
-        state.record_maintenance_progress(&id);
-        Ok(())
-    }
-
-    /// Checks whether the command would be accepted now, without changing the state.
-    pub fn check(&self, state: &State) -> Result<(), Refusal> {
-        if let Some(upgrade) = state.cluster(&self.cluster)?.maintenance.running() {
-            return Err(Refusal::Exists { kind: msg::kind_upgrade(), name: upgrade.to().to_owned() });
-        }
-        if !(1..=limits::RELEASES_MAX).contains(&self.releases.len()) {
-            return Err(Refusal::invalid("releases", msg::invalid_release_count(&limits::RELEASES_MAX)));
-        }
-        // The API validates the releases first, and reports the details.
-        if let Some(release) = self.releases.iter().find(|release| !release.faults().is_empty()) {
-            return Err(Refusal::invalid("releases", msg::invalid_release(&claim::word(&release.version))));
-        }
-        // The result of a job from the cancelled upgrade must not count for the new version.
-        let is_at_work = |node: &&Node| {
-            node.maintenance_job().is_some_and(|job| job.kind != JobKind::Reboot)
-                || node.maintenance.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Upgrade && it.is_at_work())
-        };
-        state.nodes_of(&self.cluster).find(is_at_work).map_or(Ok(()), |node| {
-            let problem = msg::cancelled_upgrade_still_running(&node.label());
-            Err(Refusal::WrongPhase { phase: node.phase, problem })
-        })
-    }
-
-    /// Describes the versions and the digests of their files, for the audit log.
-    pub(crate) fn describe(&self) -> Message {
-        let of_release = |release: &Release| {
-            let files = Message::list(release.files.iter().map(|file| msg::release_file(&file.name, &file.sha256)));
-            let files = if release.files.is_empty() { msg::packages() } else { files };
-            msg::release(&release.version, &files)
-        };
-        self.releases.iter().map(of_release).reduce(|first, next| msg::then(&first, &next)).unwrap_or_default()
     }
 }

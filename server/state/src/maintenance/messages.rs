@@ -21,7 +21,7 @@ messages! {
     upgrade_to(version) = "upgrade to {version}";
     maintenance_requested(action) = "a user requested to {action}";
     node_has_no_cluster() = "it does not belong to a cluster";
-    cluster_not_upgrading() = "its cluster is not being upgraded";
+    cluster_not_upgrading() = "its cluster has no running rollout";
     cannot_skip_control_plane() =
         "a control plane cannot be skipped: repair it, or remove it as described in \
          docs/clusters/replace-control-plane.md";
@@ -30,26 +30,43 @@ messages! {
     node_not_joined() = "it has not joined";
     agent_too_old_to_reboot() = "its agent is too old: install a newer one";
     diskless_control_plane() = "it is a diskless control plane and would lose its etcd member";
-    last_job_failed() = "its last job failed: run `muster node retry` first";
+    last_job_failed() = "its last job or drain failed: run `muster node retry` first";
     immediately() = ", immediately";
-    node_action(action, nodes, more, force, now) = "{action} {nodes}{more}{force}{now}";
-    drain_failed(why) = "draining failed: {why}";
+    node_action(action, nodes, more, options, now) = "{action} {nodes}{more}{options}{now}";
+    with_drain_options(options) = " with {options}";
+    drain_option(name, value) = "{name}={value}";
+    no_failed_maintenance() = "it has no failed update, reboot or drain";
+    locked_node_not_retried() = "it is locked: run `muster node unlock` first";
+    drain_timed_out(timeout, pod) =
+        "the drain did not finish within {timeout} (--drain-timeout allows more time, and --skip-drain evicts \
+         nothing): {pod}";
+    health_gate(why) = "waiting for the health gates, which `muster node uncordon` skips: {why}";
+    health_gate_delay(delay) = "the pool's healthGate.delay of {delay} has not passed yet";
+    control_plane_restarting(node, kind) = "control plane {node} is running {kind}";
+    control_plane_restarts_next() = "a control plane must be restarted first";
+    leases_not_renewed(leases) =
+        "these Leases in kube-system have not been renewed since a control plane restarted: {leases}";
+    leases_unreadable(why) = "the Leases of the controller manager and the scheduler cannot be read: {why}";
+    drain_failed(why) = "the drain will be retried: {why}";
     survey_failed(why) = "checking the cluster failed: {why}";
     maintenance_paused() = "maintenance is paused: no further machine is upgraded, rebooted or drained";
     maintenance_resumed() = "maintenance was resumed";
-    no_upgrade_to_cancel() = "is not being upgraded";
-    upgrade_cancelled(version) = "the upgrade to {version} was cancelled; each machine keeps its current version";
+    no_upgrade_to_cancel() = "has no running rollout";
+    rollout_cancelled(target) = "the rollout of {target} was cancelled; each machine keeps its current version and configuration";
+    rollout_replaced(target) = "the rollout of {target} was replaced by a new one";
+    rollout_options_changed() = "the options of the running rollout were changed";
+    rollout_in_progress(target) = "the rollout of {target} is in progress: wait for it, or stop it with `muster cluster cancel`";
+    overwriting_drift() = ", discarding local changes";
     upgrade_started(from, to) = "upgrading Kubernetes from {from} to {to}";
-    kind_upgrade() = "an upgrade to";
-    invalid_release_count(max) = "must list 1 to {max} versions";
-    cancelled_upgrade_still_running(node) = "{node} is still running a job of the cancelled upgrade";
+    invalid_release_count(max) = "must list at most {max} versions";
+    cancelled_upgrade_still_running(node) = "{node} is still running a job of the cancelled rollout: try again when it has finished";
     release_file(name, sha256) = "{name} {sha256}";
     release(version, files) = "{version} ({files})";
     maintenance_unfinished(purpose) = "its {purpose} has not finished";
     not_joined_yet() = "it has not joined yet";
     maintenance_job_failed(kind, message) = "{kind} failed: {message}";
     maintenance_job_done(id, kind, elapsed_ms) = "{id} ({kind}) is done after {elapsed_ms} ms";
-    maintenance_retried() = "retrying the failed job; nothing is reset";
+    maintenance_retried() = "retrying the failed job or drain; nothing is reset";
     pods_to_evict(pods) = "{pods} of its Pods still to be evicted";
     node_drained() = "the node is drained and stays cordoned";
     cordoned_by_other() = "it stays cordoned because someone else cordoned it";
@@ -62,7 +79,7 @@ messages! {
     pause_restored() = "Muster's records were restored from a backup and may be out of date";
     pause_clock_mismatch() = "the clocks of the servers and of the control planes differ by more than 5 minutes";
     pause_clock_moved_backwards() = "the servers' clock went back, so it was wrong before or is wrong now";
-    init_paused() = "kubeadm init is not run";
+    init_paused() = "kubeadm init is not run during the pause";
     disruptions_paused() = "no reboot, certificate renewal, upgrade or drift correction starts";
     pause_ended(reason) = "the pause for {reason} has ended: its cause is gone";
     node_reports_membership(node) =
@@ -80,6 +97,6 @@ messages! {
     packages() = "packages";
     maintenance_pause() = "maintenance pause";
     maintenance_resumption() = "maintenance resumption";
-    upgrade_cancellation() = "upgrade cancellation";
+    upgrade_cancellation() = "rollout cancellation";
     invalid_release(version) = "release {version:?} is not valid";
 }

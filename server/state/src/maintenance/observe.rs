@@ -6,12 +6,14 @@ use muster_cluster::{
     release::{EtcdVerdict, VersionNumbers},
 };
 
-use super::record::{ClusterUpgrade, Purpose, Step, Turn};
-use super::{Etcd, Machine, Needs, View, poll_interval_ms};
+use super::record::{Purpose, Rollout, Step, Turn};
+use super::{Etcd, Machine, Needs, Request, View, poll_interval_ms};
 use crate::{
     State,
+    command::Publication,
+    configuration::Expected,
     jobs::control_plane_lock::why_down,
-    record::{Cluster, JobKind, JobState, Node, Pool},
+    record::{Cluster, JobKind, Node, Pool},
 };
 
 /// How long the list of unavailable Nodes, which the leader collects while draining, is considered
@@ -32,9 +34,23 @@ impl Node {
             && !(self.facts.ephemeral_state && self.is_control_plane())
     }
 
+    /// Returns the jobs that the node still needs to reach the configuration generation `expected`.
+    fn configuration_needs(&self, rollout: &Rollout, expected: &Expected<'_>) -> Needs {
+        if self.maintenance.skipped_in == rollout.number {
+            return Needs::default();
+        }
+        let outdated = expected.outdated(self, rollout.options.overwrite_drift);
+        // The agent reports its new configuration before the result of its job.
+        let has_job = |kind| self.maintenance_job().is_some_and(|job| job.kind == kind);
+        let needs = |is_outdated: bool, kind| (is_outdated || has_job(kind)) && !self.has_done(rollout, kind);
+        let control_plane = needs(outdated.control_plane, JobKind::UpdateControlPlane);
+        let kubelet = needs(outdated.kubelet, JobKind::UpdateKubelet);
+        Needs { fetch: needs(control_plane || kubelet, JobKind::PrepareUpdate), etcd: false, control_plane, kubelet }
+    }
+
     /// Returns the jobs that the node still needs to reach `version`, the Kubernetes version being
     /// rolled out.
-    fn needs(&self, upgrade: &ClusterUpgrade, version: Option<VersionNumbers>) -> Needs {
+    fn needs(&self, upgrade: &Rollout, version: Option<VersionNumbers>) -> Needs {
         let is_diskless = self.upgrades_by_reboot();
         // A diskless machine's image has only one version: the upgrade's last.
         let is_left_out = self.maintenance.skipped_in == upgrade.number
@@ -42,26 +58,26 @@ impl Node {
             || (!self.has_joined() && self.has_stopped() && !self.is_returning());
         let lacks = |kind| !self.has_done(upgrade, kind);
         // During the node's turn, the new kubelet may be installed but not running yet.
-        let is_in_turn = self.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Upgrade);
-        let was_there = self.runs_at_least(version) && lacks(JobKind::FetchBinaries) && !is_in_turn;
-        if is_left_out || was_there || !lacks(JobKind::UpgradeKubelet) {
+        let is_in_turn = self.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Update);
+        let was_there = self.runs_at_least(version) && lacks(JobKind::PrepareUpdate) && !is_in_turn;
+        if is_left_out || was_there || !lacks(JobKind::UpdateKubelet) {
             return Needs::default();
         }
         let is_old_member = |name: &String| self.placement().is_some_and(|place| place.name.as_str() == name);
         Needs {
-            fetch: !is_diskless && lacks(JobKind::FetchBinaries),
+            fetch: !is_diskless && lacks(JobKind::PrepareUpdate),
             etcd: self.is_control_plane()
                 && lacks(JobKind::UpgradeEtcd)
                 && upgrade.old_members.iter().any(is_old_member),
-            control_plane: self.is_control_plane() && lacks(JobKind::UpgradeControlPlane),
+            control_plane: self.is_control_plane() && lacks(JobKind::UpdateControlPlane),
             kubelet: true,
         }
     }
 }
 
 impl Cluster {
-    /// Checks whether all etcd members except `but` responded, in a cluster inspection that started
-    /// at or after `from_ms`.
+    /// Checks whether all etcd members except the one named by `but` responded, in a cluster
+    /// inspection that started at or after `from_ms`.
     fn are_etcd_members_healthy(&self, from_ms: u64, but: Option<&str>) -> bool {
         let answer = |mut survey: Survey| {
             let had_members = !survey.etcd.is_empty();
@@ -77,12 +93,22 @@ impl State {
         let (record, drift) = (&cluster.maintenance, &cluster.drift);
         let upgrade = record.running();
         let version = upgrade.and_then(|upgrade| VersionNumbers::of(upgrade.version()));
-        let machines: Vec<Machine> = nodes.iter().map(|node| self.machine(cluster, node, version, now_ms)).collect();
+        let generation = upgrade.and_then(|rollout| cluster.configuration.generation(rollout.generation()?));
+        let expected = generation.map(|generation| Expected::new(cluster, generation));
+        let machine = |node: &&Node| {
+            let machine = self.machine(cluster, node, version, now_ms);
+            let Some((rollout, expected)) = upgrade.zip(expected.as_ref()) else { return machine };
+            // A diskless machine changes its configuration in place.
+            Machine { needs: node.configuration_needs(rollout, expected), diskless: false, ..machine }
+        };
+        let machines: Vec<Machine> = nodes.iter().map(machine).collect();
+        let configures = expected.is_some();
         let mut sizes = vec![0; cluster.spec.pools.len()];
         let members =
             machines.iter().zip(nodes).filter(|(machine, node)| node.has_joined() || machine.counts_as_down());
         members.for_each(|(machine, _)| sizes[machine.pool] += 1);
         let verdict = cluster.etcd_verdict();
+        let is_round_fresh = now_ms.saturating_sub(record.round_ms) < ROUND_FRESH_MS;
         // A control plane that joined late is upgraded in the next stage, before any kubelet.
         let reports_version = |node: &Node| {
             cluster.health.api_server_versions.get(&node.label()).and_then(|text| VersionNumbers::of(text)) >= version
@@ -91,7 +117,7 @@ impl State {
         View {
             stage: record.stage(),
             paused: record.paused || cluster.safety_pause().is_some(),
-            in_hours: upgrade.is_some_and(|upgrade| upgrade.any_hour)
+            in_hours: upgrade.is_some_and(|upgrade| upgrade.options.any_hour)
                 || cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)),
             etcd: match &verdict {
                 None | Some(EtcdVerdict::Unhealthy(_)) => Etcd::Unknown,
@@ -102,12 +128,22 @@ impl State {
             has_etcd_step: matches!((&verdict, upgrade), (Some(EtcdVerdict::Old(old)), Some(upgrade))
                 if old.iter().all(|member| upgrade.old_members.contains(member))),
             etcd_has_changed: verdict.is_none(),
-            has_snapshot: upgrade.is_some_and(|upgrade| upgrade.no_snapshot)
+            configures,
+            publication: upgrade.and_then(|rollout| match rollout.publication {
+                Publication::Waiting(_) => None,
+                Publication::Done => Some(true),
+                Publication::Failed(_) => Some(false),
+            }),
+            has_snapshot: upgrade.is_some_and(|upgrade| upgrade.options.no_snapshot)
+                || (configures && !machines.iter().any(|machine| machine.needs.control_plane))
                 || cluster.spec.has_external_etcd()
                 || self.newest_snapshot(cluster).is_some_and(|snapshot| snapshot.taken_ms >= record.stage_ms()),
-            settings_kept: (drift.upgraded_ms == 0 || drift.settings.checked_ms > drift.upgraded_ms)
-                && self.joined_control_planes(&cluster.id).all(reports_version),
-            knows_who_is_down: now_ms.saturating_sub(record.round_ms) < ROUND_FRESH_MS,
+            settings_kept: configures
+                || ((drift.upgraded_ms == 0 || drift.settings.checked_ms > drift.upgraded_ms)
+                    && self.joined_control_planes(&cluster.id).all(reports_version)),
+            knows_who_is_down: is_round_fresh,
+            leases_renewed: self.are_leases_renewed(cluster),
+            addons_ready: is_round_fresh && record.has_seen_addons_ready(),
             budgets: cluster.spec.pools.iter().zip(sizes).map(|(pool, size)| pool.budget(size)).collect(),
             machines,
         }
@@ -130,15 +166,10 @@ impl State {
         let is_round_due = |turn: &Turn| {
             let is_due =
                 now_ms.saturating_sub(record.round_ms) >= poll_interval_ms(now_ms.saturating_sub(turn.step_ms));
-            turn.is_round_due(now_ms) || (turn.step == Step::Returning && is_due && !is_back(turn))
+            self.is_in_round(cluster, node, now_ms) || (turn.step == Step::Returning && is_due && !is_back(turn))
         };
         let trusted_from_ms = now_ms.saturating_sub(TRUSTED_MS);
         let do_others_answer = |turn: &Turn| cluster.are_etcd_members_healthy(turn.step_ms.max(trusted_from_ms), name);
-        // A failed job may be the cause of a condition that names no node, and its retry the repair.
-        let is_retry = || {
-            let last = node.jobs.iter().rfind(|job| job.is_maintenance());
-            last.is_some_and(|job| job.state == JobState::Failed && job.kind.lock().is_some())
-        };
         // A node that is already drained has no Pods to evict, and may be where DNS ran.
         let is_held_back = |evicts| cluster.blocking_condition(name.unwrap_or_default(), evicts).is_some();
         Machine {
@@ -148,13 +179,17 @@ impl State {
             joining: !has_joined && (!node.has_stopped() || node.is_returning()),
             able,
             down: (has_joined && !node.counts_as_ready()) || node.is_returning() || is_unavailable,
-            hindered: control_plane && self.blocker(node, JobKind::UpgradeControlPlane, false).is_some(),
-            degraded: control_plane && is_held_back(false) && !is_retry(),
+            hindered: control_plane && self.blocker(node, JobKind::UpdateControlPlane, false).is_some(),
+            // A failed job may be the cause of a condition that names no node, and its retry the repair.
+            degraded: control_plane && is_held_back(false) && !node.has_failed_restart(),
+            may_repair: self.may_repair(cluster, node, now_ms),
+            ignores_addons: cluster.ignores_addons(node),
+            evicts: self.may_evict(cluster, node, now_ms),
             unsafe_to_drain: is_held_back(turn.is_none()),
             skipped: upgrade.is_some_and(|upgrade| own.skipped_in == upgrade.number),
             needs: upgrade.map(|upgrade| node.needs(upgrade, version)).unwrap_or_default(),
-            upgraded: upgrade.is_some_and(|upgrade| node.has_done(upgrade, JobKind::UpgradeKubelet)),
-            asked: own.asked,
+            upgraded: upgrade.is_some_and(|upgrade| node.has_done(upgrade, JobKind::UpdateKubelet)),
+            asked: own.asked.as_ref().map(|asked| Request { purpose: asked.purpose, now: asked.now }),
             wants_reboot: node.wants_reboot(pool.map(|at| &cluster.spec.pools[at]), now_ms),
             turn: turn.map(|turn| (turn.purpose, turn.step)),
             urgent: turn.is_some_and(|turn| turn.now),

@@ -1,11 +1,13 @@
 //! The maintenance planner: a pure function that decides which upgrade, drain and reboot actions
 //! may start now in a cluster.
 //!
-//! It enforces three rules:
+//! It enforces these rules:
 //!
 //! - Only one control-plane node is stopped at a time.
 //! - No worker is taken down while its pool is at its limit of unavailable nodes.
 //! - No kubelet is upgraded until all API servers have been upgraded.
+//! - No control-plane node is restarted while a drain is making progress, and no drain starts until
+//!   the cluster gate holds again.
 
 use super::record::{Purpose, Stage, Step};
 use super::{Etcd, Machine, Move, Needs, Plan, View, Wait};
@@ -18,8 +20,8 @@ struct PoolCounts {
     down: u32,
     /// The number of machines in maintenance that will finish without user action.
     turns: u32,
-    /// Whether the pool's canary (its first machine) has been upgraded, so that the others can
-    /// follow in batches.
+    /// Whether the pool's canary (its first machine) has been updated and has passed its health
+    /// checks, so that the others can follow in batches.
     proved: bool,
     /// Whether one of the pool's machines has already started its upgrade. Machines whose drain is
     /// slow do not count.
@@ -37,6 +39,8 @@ struct Planner<'a> {
     stopped: Vec<usize>,
     /// Whether a control-plane node is in maintenance that will finish without user action.
     has_plane_turn: bool,
+    /// Whether this plan restarts a control plane, or will do so once the current drains have ended.
+    restarts: bool,
     /// For each machine, by index: whether this plan already starts a job or a drain on it.
     moved: Vec<bool>,
 }
@@ -45,6 +49,8 @@ struct Planner<'a> {
 /// them.
 pub fn plan(view: &View) -> Plan {
     let mut planner = Planner::new(view);
+    // Watch the Leases even before anything waits for them, so that the wait overlaps with others.
+    planner.plan.round = !view.leases_renewed;
     (0..view.machines.len()).for_each(|at| planner.continue_machine(at));
     view.stage.into_iter().for_each(|stage| planner.upgrade(stage));
     // When an upgrade ends, skipped machines count against their budgets again.
@@ -64,9 +70,9 @@ impl<'a> Planner<'a> {
             let pool = &mut pools[machine.pool];
             pool.down += u32::from(machine.counts_as_down());
             pool.turns += u32::from(machine.is_in_turn());
-            pool.proved |= machine.upgraded;
+            pool.proved |= machine.upgraded && !machine.is_in_upgrade();
             pool.has_first |= machine.is_in_upgrade() && !machine.slow;
-            pool.first_works |= machine.is_in_upgrade() && machine.is_at_work();
+            pool.first_works |= machine.is_in_upgrade() && (machine.is_at_work() || machine.upgraded);
             has_failure |= machine.failed;
             has_plane_turn |= machine.control_plane && machine.is_in_turn();
             if machine.control_plane && (machine.is_at_work() || machine.job.is_some_and(|job| job.lock().is_some())) {
@@ -74,7 +80,7 @@ impl<'a> Planner<'a> {
             }
         }
         let moved = vec![false; view.machines.len()];
-        Self { view, plan: Plan::default(), pools, has_failure, stopped, has_plane_turn, moved }
+        Self { view, plan: Plan::default(), pools, has_failure, stopped, has_plane_turn, restarts: false, moved }
     }
 
     fn wait(&mut self, why: Wait) {
@@ -98,6 +104,29 @@ impl<'a> Planner<'a> {
         false
     }
 
+    /// Checks whether the cluster is healthy enough for maintenance, and records the reason for
+    /// waiting if not. The controller manager and the scheduler must have renewed their Leases. If
+    /// `needs_addons` is set, kube-proxy and CoreDNS must also be ready.
+    fn passes_gate(&mut self, needs_addons: bool) -> bool {
+        if self.restarts || !self.view.leases_renewed {
+            self.wait(Wait::Leases);
+        } else if needs_addons && !self.view.addons_ready {
+            self.plan.round = true;
+            self.wait(Wait::Addons);
+        } else {
+            return true;
+        }
+        false
+    }
+
+    /// Ends the rollout of the current version or configuration generation, once the controller
+    /// manager, the scheduler and the add-ons are healthy.
+    fn end_pass(&mut self) {
+        if self.passes_gate(true) {
+            self.plan.moves.push(Move::EndVersion);
+        }
+    }
+
     /// Plans a job of this kind for the machine at index `at` if the machine can run it now.
     /// Otherwise records the reason for waiting.
     fn open(&mut self, at: usize, kind: JobKind) {
@@ -112,7 +141,10 @@ impl<'a> Planner<'a> {
         if needs_lock && (machine.hindered || self.stopped.iter().any(|other| *other != at)) {
             return self.wait(Wait::Hindered(at));
         }
-        if machine.drained_long_ago && matches!(kind, JobKind::UpgradeKubelet | JobKind::Reboot) {
+        if needs_lock && !(self.view.leases_renewed || machine.urgent || machine.may_repair || machine.is_at_work()) {
+            return self.wait(Wait::Leases);
+        }
+        if machine.drained_long_ago && matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot) {
             self.moved[at] = true;
             return self.plan.moves.push(Move::DrainAgain(at));
         }
@@ -120,6 +152,11 @@ impl<'a> Planner<'a> {
         if needs_lock && kind == JobKind::Reboot && !machine.others_answer {
             self.plan.survey = true;
             return self.wait(Wait::Etcd);
+        }
+        self.restarts |= needs_lock;
+        // A suspended drain waits for the control plane, so the control plane must not wait for it.
+        if needs_lock && self.machines().any(|(_, it)| it.evicts && !it.slow) {
+            return self.wait(Wait::Drains(at));
         }
         self.stopped.extend(needs_lock.then_some(at));
         self.pools[machine.pool].first_works |= machine.is_in_upgrade();
@@ -138,13 +175,14 @@ impl<'a> Planner<'a> {
         }
         let Some((purpose, step)) = machine.turn else { return };
         let pool = self.pools[machine.pool];
-        let is_upgrade = purpose == Purpose::Upgrade;
+        let is_upgrade = purpose == Purpose::Update;
         match step {
-            Step::Draining => self.wait(Wait::Pods(at)),
+            Step::Draining if machine.failed => {}
+            Step::Draining => self.wait(if machine.evicts { Wait::Pods(at) } else { Wait::Leases }),
             Step::Drained if self.has_failure && !machine.urgent => {}
             Step::Drained if is_upgrade && !pool.proved && pool.first_works => self.wait(Wait::First(machine.pool)),
             Step::Drained | Step::Working => {
-                self.open(at, if is_upgrade && !machine.diskless { JobKind::UpgradeKubelet } else { JobKind::Reboot });
+                self.open(at, if is_upgrade && !machine.diskless { JobKind::UpdateKubelet } else { JobKind::Reboot });
             }
             Step::Returning if machine.is_back => self.plan.moves.push(Move::Return(at)),
             Step::Returning => {
@@ -152,6 +190,7 @@ impl<'a> Planner<'a> {
                 self.wait(Wait::Return(at));
             }
             Step::Uncordoning => self.wait(Wait::Uncordon(at)),
+            Step::Verifying => self.wait(Wait::Verify(at)),
             Step::Held => {}
         }
     }
@@ -160,11 +199,11 @@ impl<'a> Planner<'a> {
         let view = self.view;
         // A machine that joins later downloads immediately, regardless of the stage.
         for (at, _) in self.machines().filter(|(_, it)| stage > Stage::Check && it.needs.fetch && !it.is_at_work()) {
-            if view.paused { self.wait(Wait::Paused) } else { self.open(at, JobKind::FetchBinaries) }
+            if view.paused { self.wait(Wait::Paused) } else { self.open(at, JobKind::PrepareUpdate) }
         }
         let next = match stage {
-            Stage::Check => self.etcd(Stage::Fetch, Some(Stage::Fetch)),
-            Stage::Fetch => {
+            Stage::Check => self.etcd(Stage::Prepare, Some(Stage::Prepare)),
+            Stage::Prepare => {
                 let is_fetched = self.machines().all(|(_, it)| !it.needs.fetch || it.joining);
                 (is_fetched && self.may_begin(true)).then_some(Stage::Snapshot)
             }
@@ -177,18 +216,39 @@ impl<'a> Planner<'a> {
             Stage::ControlPlanes if view.etcd_has_changed || matches!(view.etcd, Etcd::Old | Etcd::TooOld) => {
                 Some(Stage::Etcd)
             }
-            Stage::ControlPlanes => self.control_planes(JobKind::UpgradeControlPlane).then_some(Stage::Settings),
+            Stage::ControlPlanes => self.control_planes(JobKind::UpdateControlPlane).then_some(Stage::Settings),
             Stage::Settings if view.settings_kept => Some(Stage::Kubelets),
             Stage::Settings => return self.wait(Wait::Settings),
             Stage::Kubelets => {
                 let is_done = |it: &Machine| it.needs == Needs::default() && !it.is_in_upgrade();
-                if self.control_planes(JobKind::UpgradeControlPlane) && view.machines.iter().all(is_done) {
-                    self.plan.moves.push(Move::EndVersion);
+                if self.control_planes(JobKind::UpdateControlPlane) && view.machines.iter().all(is_done) {
+                    if view.configures { self.plan.moves.push(Move::Enter(Stage::Publish)) } else { self.end_pass() }
                 }
                 None
             }
+            Stage::Publish => return self.publish(),
         };
         self.plan.moves.extend(next.map(Move::Enter));
+    }
+
+    /// Ends the rollout of a configuration generation once it has been written to kubeadm's
+    /// ConfigMaps.
+    fn publish(&mut self) {
+        // The next generation may rely on this one, so a control plane that joins now must get it.
+        if let Some((at, _)) = self.machines().find(|(_, it)| it.control_plane && it.joining) {
+            return self.wait(Wait::Unable(at));
+        } else if !self.control_planes(JobKind::UpdateControlPlane) {
+            return;
+        }
+        match self.view.publication {
+            Some(true) => self.end_pass(),
+            Some(false) => self.wait(Wait::PublicationFailed),
+            None => {
+                if self.may_begin(true) {
+                    self.wait(Wait::Publication);
+                }
+            }
+        }
     }
 
     /// Chooses the next upgrade stage by etcd's version: `if_fit` if it is compatible, or `if_old`
@@ -211,7 +271,9 @@ impl<'a> Planner<'a> {
         let needs = |it: &Machine| if kind == JobKind::UpgradeEtcd { it.needs.etcd } else { it.needs.control_plane };
         // The order is stable, so an interrupted control plane is picked again.
         let Some((at, next)) = self.machines().find(|(_, it)| needs(it)) else { return true };
-        let is_under_way = self.machines().any(|(_, it)| it.job == Some(kind));
+        // A control plane that joined late must accept a new configuration before another runs it.
+        let is_unchecked = |it: &Machine| self.view.configures && it.control_plane && it.needs.fetch;
+        let is_under_way = self.machines().any(|(_, it)| it.job == Some(kind) || is_unchecked(it));
         if !is_under_way && self.may_begin(true) && !next.needs.fetch && !next.is_at_work() {
             if next.degraded { self.wait(Wait::Unhealthy(at)) } else { self.open(at, kind) }
         }
@@ -230,11 +292,20 @@ impl<'a> Planner<'a> {
         let upgrades = view.stage == Some(Stage::Kubelets) && view.machines.iter().all(|it| !it.needs.control_plane);
         for (at, machine) in self.machines().filter(|(_, it)| is_free(it) && it.asked.is_none()) {
             if upgrades && machine.needs.kubelet && !machine.needs.fetch && self.may_begin(true) {
-                self.begin(at, Purpose::Upgrade, false);
+                self.begin(at, Purpose::Update, false);
             } else if view.stage.is_none() && machine.wants_reboot && machine.turn.is_none() && self.may_begin(true) {
                 self.begin(at, Purpose::Reboot, false);
             }
         }
+    }
+
+    /// Checks whether the workers' kubelets must be updated first. This applies if some workers
+    /// still need the update and the cluster has only one control-plane node, because evicted Pods
+    /// cannot be replaced while that node restarts.
+    fn workers_go_first(&self) -> bool {
+        let is_pending = |it: &Machine| !it.control_plane && (it.needs.kubelet || it.is_in_upgrade());
+        let control_planes = self.machines().filter(|(_, it)| it.control_plane && !it.joining).count();
+        control_planes == 1 && self.view.machines.iter().any(is_pending)
     }
 
     /// Starts maintenance on the machine at index `at`, unless its pool has too many unavailable
@@ -253,9 +324,10 @@ impl<'a> Planner<'a> {
         } else if machine.control_plane {
             if !now && (self.has_plane_turn || (has_job && machine.hindered)) {
                 return self.wait(Wait::Hindered(at));
+            } else if purpose == Purpose::Update && !machine.may_repair && self.workers_go_first() {
+                return self.wait(Wait::Workers(at));
             }
-            self.has_plane_turn = true;
-        } else if purpose == Purpose::Upgrade && !pool.proved && pool.has_first {
+        } else if purpose == Purpose::Update && !pool.proved && pool.has_first {
             return self.wait(Wait::First(machine.pool));
         } else if !now {
             self.plan.round |= !self.view.knows_who_is_down;
@@ -266,9 +338,14 @@ impl<'a> Planner<'a> {
                 return self.wait(Wait::Round);
             }
         }
+        let is_exempt = now || (machine.may_repair && !self.restarts);
+        if !is_exempt && !self.passes_gate(!machine.ignores_addons) {
+            return;
+        }
+        self.has_plane_turn |= machine.control_plane;
         let pool = &mut self.pools[machine.pool];
         (pool.down, pool.turns) = (pool.down + u32::from(!is_counted), pool.turns + 1);
-        pool.has_first |= purpose == Purpose::Upgrade;
+        pool.has_first |= purpose == Purpose::Update;
         self.moved[at] = true;
         self.plan.moves.push(Move::Begin(at, purpose));
     }

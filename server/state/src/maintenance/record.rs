@@ -4,6 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::release::Release;
+use muster_cluster::{
+    condition::ClusterCondition,
+    maintenance::{
+        drain::DrainOptions,
+        gates::{AddonProblem, DaemonPod, Lease},
+    },
+};
 use serde::{Deserialize, Serialize};
 use strum::Display;
 
@@ -19,8 +26,8 @@ pub struct ClusterMaintenance {
     /// The reasons for which Muster has paused the cluster automatically.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub safety_pauses: BTreeSet<PauseReason>,
-    /// The running upgrade, or else the last one.
-    pub upgrade: Option<ClusterUpgrade>,
+    /// The running rollout, or else the last one.
+    pub rollout: Option<Rollout>,
     /// The last [`Survey`](muster_cluster::maintenance::upgrade::Survey) as JSON, truncated to the storage
     /// limits.
     pub survey: String,
@@ -45,16 +52,40 @@ pub struct ClusterMaintenance {
     /// The unfinished maintenance operations of removed nodes, by node name. Their Node objects are
     /// still cordoned, so the next node with the same name completes the operation.
     pub left_turns: BTreeMap<NodeName, Turn>,
+    /// The leader's observations of the controller manager and scheduler Leases, and of kube-proxy
+    /// and CoreDNS.
+    pub gate: ClusterGate,
+}
+
+/// The state of the cluster-wide health checks that must pass before maintenance continues.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ClusterGate {
+    /// The end time of the last job that may have restarted a control plane, in Unix milliseconds.
+    pub restarted_ms: u64,
+    /// When maintenance began to wait for the controller manager and scheduler Leases, in Unix
+    /// milliseconds. This is the creation time of the first job that may have interrupted their
+    /// renewal.
+    pub closed_ms: u64,
+    /// The controller manager and scheduler Leases that must still be renewed after the last
+    /// control plane restart. Each value is the Lease as first observed after that restart, for
+    /// comparison.
+    pub leases: BTreeMap<ClusterCondition, Option<Lease>>,
+    /// The error from the last attempt to read the controller manager and scheduler Leases. Empty
+    /// if it succeeded.
+    pub lease_error: Message,
+    /// The problem with kube-proxy or CoreDNS that the leader's last check found, if any.
+    pub addons: Option<AddonProblem>,
 }
 
 impl ClusterMaintenance {
-    /// Returns the running upgrade, if any.
-    pub fn running(&self) -> Option<&ClusterUpgrade> {
-        self.upgrade.as_ref().filter(|upgrade| upgrade.ended_ms == 0)
+    /// Returns the running rollout, if any.
+    pub fn running(&self) -> Option<&Rollout> {
+        self.rollout.as_ref().filter(|rollout| rollout.ended_ms == 0)
     }
 
-    pub(crate) fn running_mut(&mut self) -> Option<&mut ClusterUpgrade> {
-        self.upgrade.as_mut().filter(|upgrade| upgrade.ended_ms == 0)
+    pub(crate) fn running_mut(&mut self) -> Option<&mut Rollout> {
+        self.rollout.as_mut().filter(|rollout| rollout.ended_ms == 0)
     }
 
     /// Returns the stage of the running upgrade, if any.
@@ -67,34 +98,70 @@ impl ClusterMaintenance {
         self.running().and_then(|upgrade| upgrade.stages.last()).map_or(0, |entry| entry.at_ms)
     }
 
-    /// Checks whether the control-plane nodes are being upgraded. No control-plane node joins or
-    /// renews its certificates during that time.
+    /// Checks whether the control-plane nodes are being updated. No control-plane node joins during
+    /// that time.
     pub fn changes_control_planes(&self) -> bool {
         !self.paused && matches!(self.stage(), Some(Stage::Etcd | Stage::ControlPlanes))
     }
 }
 
-/// A Kubernetes upgrade through one or more versions.
+/// The options of a rollout.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RolloutOptions {
+    /// Whether the rollout also runs outside the cluster's maintenance windows.
+    pub any_hour: bool,
+    /// Whether to skip the etcd snapshot before the control planes change.
+    pub no_snapshot: bool,
+    /// Whether to discard local changes to the nodes' files and to kubeadm's ConfigMaps.
+    pub overwrite_drift: bool,
+    /// Whether the rollout may upgrade to a minor version that Muster does not know.
+    pub allow_unknown_version: bool,
+    /// The drain options, which override those of the pools.
+    pub drain: DrainOptions,
+}
+
+impl RolloutOptions {
+    /// Returns these options, using the value from `earlier` for each option that is not set.
+    #[must_use]
+    pub fn or(&self, earlier: &Self) -> Self {
+        Self {
+            any_hour: self.any_hour || earlier.any_hour,
+            no_snapshot: self.no_snapshot || earlier.no_snapshot,
+            overwrite_drift: self.overwrite_drift || earlier.overwrite_drift,
+            allow_unknown_version: self.allow_unknown_version || earlier.allow_unknown_version,
+            drain: self.drain.or(&earlier.drain),
+        }
+    }
+}
+
+/// A configuration change or Kubernetes upgrade of a running cluster. It makes one *pass* over the
+/// nodes for each configuration generation, and then one for each Kubernetes version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ClusterUpgrade {
+pub struct Rollout {
     /// The version of the oldest API server when the upgrade began.
     pub from: String,
-    /// The releases to upgrade through, in order. Never empty.
+    /// The configuration generations that are still to be applied, starting with the current one.
+    pub generations: Vec<u64>,
+    /// The last configuration generation that the rollout applies, or 0 if it applies none.
+    pub last_generation: u64,
+    /// The progress of writing the new configuration to kubeadm's ConfigMaps, during
+    /// [`Stage::Publish`].
+    pub publication: crate::command::Publication,
+    /// The releases to upgrade through, in order. Empty if only the configuration changes.
     pub releases: Vec<Release>,
     /// The index of the current release in `releases`.
     pub at: usize,
-    /// The ID of this upgrade: the sequence number of its first event.
+    /// The ID of this rollout: the sequence number of its first event.
     pub number: u64,
-    /// The ID of the current version's rollout. An upgrade has one rollout for each Kubernetes
-    /// version that it passes through. The ID is the sequence number of the rollout's first event.
+    /// The ID of the rollout's current pass over the nodes. It is the sequence number of that
+    /// pass's first event.
     pub run: u64,
     /// The stages that have begun, oldest first.
     pub stages: Vec<StageEntry>,
-    /// Whether the upgrade also runs outside the cluster's maintenance windows.
-    pub any_hour: bool,
-    /// Whether to skip the etcd snapshot before each version.
-    pub no_snapshot: bool,
+    /// The options.
+    pub options: RolloutOptions,
     /// The names of the etcd members that must be upgraded to an intermediate etcd version before
     /// the current Kubernetes version is rolled out.
     pub old_members: Vec<String>,
@@ -108,26 +175,40 @@ pub struct ClusterUpgrade {
     pub cancelled: bool,
 }
 
-impl ClusterUpgrade {
-    /// Returns the version that is currently being rolled out.
-    pub fn version(&self) -> &str {
-        self.releases.get(self.at).map_or("", |release| &release.version)
+impl Rollout {
+    /// Returns the configuration generation that is being rolled out now, or `None` if a Kubernetes
+    /// version is being rolled out.
+    pub fn generation(&self) -> Option<u64> {
+        self.generations.first().copied()
     }
 
-    /// Returns the final version of the upgrade.
+    /// Returns the Kubernetes release that is being rolled out now, or `None` if a configuration
+    /// change is being rolled out.
+    pub fn release(&self) -> Option<&Release> {
+        self.releases.get(self.at).filter(|_| self.generations.is_empty())
+    }
+
+    /// Returns the Kubernetes version that the cluster will run after the rollout's current pass
+    /// over the nodes.
+    pub fn version(&self) -> &str {
+        self.release().map_or(&self.from, |release| &release.version)
+    }
+
+    /// Returns the Kubernetes version that the cluster runs after the rollout.
     pub fn to(&self) -> &str {
-        self.releases.last().map_or("", |release| &release.version)
+        self.releases.last().map_or(&self.from, |release| &release.version)
     }
 }
 
-/// The stages that an upgrade goes through for each version, in order.
+/// The stages of rolling out one Kubernetes version or configuration generation, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Stage {
     /// The versions of the etcd members are checked.
     Check,
-    /// All machines download binaries and images.
-    Fetch,
+    /// The affected machines check that they can apply the update, and download binaries and
+    /// images.
+    Prepare,
     /// An etcd snapshot is taken.
     Snapshot,
     /// Old etcd members are upgraded to an intermediate version, and all members must be healthy.
@@ -136,8 +217,11 @@ pub enum Stage {
     ControlPlanes,
     /// Cluster settings that kubeadm has reverted are restored.
     Settings,
-    /// Each machine is drained and its kubelet is upgraded.
+    /// Each machine is drained and its kubelet is updated.
     Kubelets,
+    /// kubeadm's ConfigMaps and kube-proxy are updated. Only configuration changes have this stage.
+    /// It comes last, so that joining nodes never inherit a change that failed.
+    Publish,
 }
 
 /// An upgrade stage and its start time.
@@ -146,6 +230,8 @@ pub enum Stage {
 pub struct StageEntry {
     /// The version of Kubernetes that the stage leads to.
     pub version: String,
+    /// The configuration generation that the stage applies, or 0 if it upgrades Kubernetes.
+    pub generation: u64,
     /// The stage.
     pub stage: Stage,
     /// When the upgrade entered this stage.
@@ -158,18 +244,18 @@ pub struct StageEntry {
 pub struct NodeMaintenance {
     /// The drain or reboot that a user has requested, until it starts.
     pub asked: Option<MaintenanceRequest>,
-    /// The machine's current maintenance operation, which lasts from cordon to uncordon.
+    /// The machine's current maintenance operation, from the cordon until its health gates pass.
     pub turn: Option<Turn>,
     /// The error of the last maintenance job, if it failed. No new maintenance starts in the
     /// cluster until a user intervenes.
     pub failure: Option<Message>,
     /// The ID of the Kubernetes version rollout that `done` refers to (see
-    /// [`ClusterUpgrade::run`]).
+    /// [`Rollout::run`]).
     pub run: u64,
     /// The upgrade jobs that have succeeded on this machine. Valid only for the Kubernetes version
     /// rollout whose ID is in `run`.
     pub done: Vec<JobKind>,
-    /// The [`ClusterUpgrade::number`] of the upgrade from which a user has excluded the machine.
+    /// The [`Rollout::number`] of the upgrade from which a user has excluded the machine.
     pub skipped_in: u64,
     /// The version that the kubelet was last upgraded to. Empty if it was never upgraded.
     pub upgraded_to: String,
@@ -180,13 +266,13 @@ pub struct NodeMaintenance {
 }
 
 /// A user's request to drain or reboot one machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MaintenanceRequest {
     /// Whether a drain or a reboot is requested.
     pub purpose: Purpose,
-    /// Whether to also evict Pods that have no controller.
-    pub force: bool,
+    /// The drain options, which override those of the pool.
+    pub drain: DrainOptions,
     /// Whether to start immediately, even if the cluster is paused, another machine has failed, or
     /// the pool's limit of unavailable nodes is reached.
     pub now: bool,
@@ -196,15 +282,16 @@ pub struct MaintenanceRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display)]
 #[strum(serialize_all = "lowercase")]
 pub enum Purpose {
-    /// A kubelet upgrade.
-    Upgrade,
+    /// An update of the kubelet's version or configuration.
+    Update,
     /// A reboot.
     Reboot,
     /// A drain that a user requested for manual work.
     Drain,
 }
 
-/// One maintenance operation on a machine: cordon and drain it, run its job, and uncordon it.
+/// One maintenance operation on a machine: cordon and drain it, run its job, uncordon it, and wait
+/// for the health gates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Turn {
@@ -212,9 +299,10 @@ pub struct Turn {
     pub purpose: Purpose,
     /// The current step of the maintenance operation.
     pub step: Step,
-    /// Whether to also evict Pods that have no controller.
-    pub force: bool,
-    /// Whether this machine's maintenance continues even if that of another machine has failed.
+    /// The drain options, which override those of the rollout and the pool.
+    pub drain: DrainOptions,
+    /// Whether this machine's drain and job proceed even if another machine has failed or the
+    /// cluster-wide health checks have not passed.
     pub now: bool,
     /// Whether the machine stays cordoned after the work, because a user has drained it.
     pub stays: bool,
@@ -222,17 +310,28 @@ pub struct Turn {
     pub began_ms: u64,
     /// When the last Pod was evicted.
     pub drained_ms: u64,
-    /// When the current maintenance step began.
+    /// When the current maintenance step began, in Unix milliseconds. If a control plane restart
+    /// suspends a drain, the suspended time is added, so that it does not count towards the drain
+    /// timeout.
     pub step_ms: u64,
     /// When the leader last tried to drain or uncordon this machine, in Unix milliseconds. Only
     /// tries during the current maintenance step count.
     pub round_ms: u64,
-    /// A description of the Pod that blocks the drain, and why.
+    /// A description of the Pod or object that blocks the current step, and why.
     pub waits_for: Message,
-    /// Whether an event has already been emitted to report that the machine's drain is blocked.
+    /// Whether an event has already been emitted to report that the current step is blocked.
     pub wait_told: bool,
     /// The machine's boot ID when it was instructed to reboot.
     pub boot_id: Option<String>,
+    /// The DaemonSet Pods that were Ready when the drain began. `None` until they have been listed.
+    pub daemons: Option<Vec<DaemonPod>>,
+    /// Whether the node must pass its health checks after it is uncordoned.
+    pub verifies: bool,
+    /// When the node passed its health checks after maintenance, in Unix milliseconds. The pool's
+    /// `healthGate.delay` is counted from this time.
+    pub healthy_ms: Option<u64>,
+    /// Whether the Node stayed unschedulable after the uncordon, because someone else cordoned it.
+    pub still_cordoned: bool,
 }
 
 /// A step of a machine's maintenance operation.
@@ -248,6 +347,8 @@ pub enum Step {
     Returning,
     /// The machine is waiting to be uncordoned.
     Uncordoning,
+    /// The machine is uncordoned, and counts as unavailable until the health gates pass.
+    Verifying,
     /// The machine stays cordoned until a user uncordons it.
     Held,
 }
@@ -258,7 +359,7 @@ impl Turn {
         Self {
             purpose,
             step,
-            force: false,
+            drain: DrainOptions::default(),
             now: false,
             stays: false,
             began_ms: now_ms,
@@ -268,12 +369,17 @@ impl Turn {
             waits_for: Message::default(),
             wait_told: false,
             boot_id: None,
+            daemons: None,
+            verifies: false,
+            healthy_ms: None,
+            still_cordoned: false,
         }
     }
 
     pub(crate) fn enter(&mut self, step: Step, now_ms: u64) {
         (self.step, self.step_ms, self.round_ms) = (step, now_ms, 0);
-        self.waits_for = Message::default();
+        (self.waits_for, self.healthy_ms) = (Message::default(), None);
+        self.wait_told &= step != Step::Verifying;
         if step == Step::Held {
             (self.purpose, self.stays) = (Purpose::Drain, true);
         }
@@ -282,7 +388,22 @@ impl Turn {
     /// Advances to the final maintenance step: the machine is uncordoned, or stays cordoned if a
     /// user has drained it.
     pub(crate) fn leave(&mut self, now_ms: u64) {
+        self.verifies |= self.is_at_work();
         self.enter(if self.stays { Step::Held } else { Step::Uncordoning }, now_ms);
+    }
+
+    /// Lets the maintenance operation end without waiting for the health gates.
+    pub(crate) fn skip_verification(&mut self, now_ms: u64) {
+        self.verifies = false;
+        if self.step == Step::Verifying {
+            self.enter(Step::Uncordoning, now_ms);
+        }
+    }
+
+    /// Checks whether the maintenance work is done, and the node only needs to be uncordoned or to
+    /// pass its health checks.
+    pub fn is_ending(&self) -> bool {
+        matches!(self.step, Step::Uncordoning | Step::Verifying)
     }
 
     /// Checks whether the machine is possibly down for its maintenance job, or is not yet known to

@@ -3,12 +3,12 @@
 use muster_cluster::{
     claim,
     maintenance::{
-        drain::{Drain, Drained, PodsLeft},
+        drain::{Drain, DrainOptions, Drained, PodsLeft},
         upgrade::Survey,
     },
 };
 
-use super::record::{Purpose, Step};
+use super::record::{Purpose, Step, Turn};
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,
     message::{Message, msg},
@@ -17,6 +17,9 @@ use crate::{
 
 /// The maximum number of items kept in each list of a stored cluster inspection result.
 const LISTED_MAX: usize = 64;
+/// The maximum number of drain-blocking Pods that are stored from a cluster inspection. It allows a
+/// full list for each reason that a Pod can block a drain.
+const BLOCKING_PODS_LISTED_MAX: usize = 5 * muster_cluster::maintenance::drain::BLOCKING_PODS_MAX;
 /// The maximum number of unfinished maintenance operations that a cluster keeps for its removed
 /// nodes.
 const LEFT_TURNS_MAX: usize = 1_000;
@@ -39,14 +42,15 @@ impl State {
         if let Some(turn) = node.maintenance.turn.as_mut().filter(|turn| turn.step == Step::Working) {
             if job.kind == JobKind::Reboot {
                 turn.enter(Step::Returning, now_ms);
-            } else if job.kind == JobKind::UpgradeKubelet {
+            } else if job.kind == JobKind::UpdateKubelet {
                 turn.leave(now_ms);
             }
         }
-        if let Some(upgrade) = cluster.maintenance.upgrade.as_ref().filter(|_| job.kind == JobKind::UpgradeKubelet) {
-            node.maintenance.upgraded_to = upgrade.version().to_owned();
+        let release = cluster.maintenance.rollout.as_ref().and_then(|rollout| rollout.release());
+        if let Some(release) = release.filter(|_| job.kind == JobKind::UpdateKubelet) {
+            node.maintenance.upgraded_to = release.version.clone();
         }
-        if job.kind == JobKind::UpgradeControlPlane {
+        if job.kind == JobKind::UpdateControlPlane && release.is_some() {
             (cluster.drift.settings.changed_ms, cluster.drift.upgraded_ms) = (now_ms, now_ms);
         }
         if let Some(upgrade) = cluster.maintenance.running_mut().filter(|_| job.kind != JobKind::Reboot) {
@@ -55,7 +59,7 @@ impl State {
                 upgrade.survey_from_ms = now_ms;
             }
         }
-        if matches!(job.kind, JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane) {
+        if matches!(job.kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane) {
             let text = msg::maintenance_job_done(&job.id, &job.kind, &job.elapsed_ms);
             self.node_event(false, Reason::JobDone, text, &job.node);
         }
@@ -68,7 +72,7 @@ impl State {
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
         let is_upgraded = cluster.is_some_and(|cluster| cluster.maintenance.running().is_some());
         match &mut node.maintenance.turn {
-            Some(turn) if turn.purpose == Purpose::Upgrade && !is_upgraded => turn.enter(Step::Held, self.now_ms),
+            Some(turn) if turn.purpose == Purpose::Update && !is_upgraded => turn.enter(Step::Held, self.now_ms),
             turn if is_upgraded || turn.as_ref().is_some_and(|turn| turn.is_at_work()) => {
                 turn.iter_mut()
                     .filter(|turn| turn.is_at_work())
@@ -80,7 +84,7 @@ impl State {
         self.node_event(true, Reason::MaintenanceFailed, why, id);
     }
 
-    /// Retries the node's failed maintenance job, without resetting the node.
+    /// Retries the node's failed maintenance job or drain, without resetting the node.
     pub(crate) fn retry_maintenance(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         node.maintenance.failure = None;
@@ -90,6 +94,9 @@ impl State {
             // plane may have left no API server to drain it with.
             turn.enter(if is_worker { Step::Draining } else { Step::Working }, self.now_ms);
             turn.boot_id = None;
+        } else if let Some(turn) = node.maintenance.turn.as_mut().filter(|turn| turn.step == Step::Draining) {
+            // The drain has timed out, and gets its full time again.
+            turn.enter(Step::Draining, self.now_ms);
         }
         node.placement()
             .map(|place| place.cluster.clone())
@@ -123,7 +130,8 @@ impl State {
         survey.deprecated.truncate(LISTED_MAX);
         survey.webhooks.truncate(LISTED_MAX);
         survey.kubelets.truncate(LISTED_MAX);
-        for names in [&mut survey.budgets, &mut survey.control_planes, &mut survey.not_ready] {
+        survey.blocking_pods.truncate(BLOCKING_PODS_LISTED_MAX);
+        for names in [&mut survey.control_planes, &mut survey.not_ready] {
             names.truncate(LISTED_MAX);
         }
         (cluster.maintenance.survey, cluster.maintenance.survey_ms) = (serde_json::json!(survey).to_string(), asked_ms);
@@ -137,9 +145,15 @@ impl State {
             let is_earlier = |id: &NodeId| Some(state.nodes.get(id)?.maintenance.turn.as_ref()?.step_ms <= started_ms);
             known(state, name).filter(|id| is_earlier(id) == Some(true))
         };
-        for name in asked.drain.iter().map(|asked| &asked.name) {
-            let left = found.nodes.iter().find(|left| left.node == *name);
-            covered(self, name).into_iter().for_each(|node| self.note_pods(&node, left));
+        for asked in &asked.drain {
+            let left = found.nodes.iter().find(|left| left.node == asked.name);
+            covered(self, &asked.name).into_iter().for_each(|node| self.note_pods(&node, left, &asked.options));
+        }
+        self.note_gate(id, found, started_ms);
+        for name in asked.verify.iter().map(|check| &check.name) {
+            if let Some((node, pod)) = covered(self, name).zip(found.verified.get(name)) {
+                self.note_verification(id, &node, pod.as_deref());
+            }
         }
         for name in &asked.uncordon {
             let lifted = found.uncordoned.contains(name).then(|| found.still_cordoned.contains(name));
@@ -156,17 +170,25 @@ impl State {
         }
     }
 
-    fn note_pods(&mut self, id: &NodeId, left: Option<&PodsLeft>) {
+    fn note_pods(&mut self, id: &NodeId, left: Option<&PodsLeft>, options: &DrainOptions) {
         let now_ms = self.now_ms;
-        let turn = self.nodes.get_mut(id).and_then(|node| node.maintenance.turn.as_mut());
-        let Some(turn) = turn.filter(|turn| turn.step == Step::Draining) else { return };
+        let own = self.nodes.get_mut(id).map(|node| &mut node.maintenance);
+        let Some(own) = own.filter(|own| own.failure.is_none()) else { return };
+        let Some(turn) = own.turn.as_mut().filter(|turn| turn.step == Step::Draining) else { return };
         self.changes.push(Change::Node(id.clone()));
         turn.round_ms = now_ms;
         let Some(left) = left else { return };
         turn.drained_ms = if left.pods == 0 { now_ms } else { 0 };
-        if left.pods > 0 {
-            let own = msg::pods_to_evict(&left.pods);
-            turn.waits_for = msg::detail(&own, &left.waits_for);
+        left.daemons.iter().for_each(|daemons| turn.note_daemons(daemons));
+        let elapsed_ms = now_ms.saturating_sub(turn.step_ms);
+        let exceeded = options.timeout.filter(|timeout| timeout.0 > 0 && elapsed_ms >= timeout.as_millis());
+        if let Some(timeout) = exceeded.filter(|_| left.pods > 0) {
+            let why = msg::drain_timed_out(&timeout.to_string(), &left.waits_for);
+            own.failure = Some(why.clone());
+            self.node_event(true, Reason::MaintenanceFailed, why, id);
+            self.refresh_node(id);
+        } else if left.pods > 0 {
+            turn.waits_for = msg::detail(&msg::pods_to_evict(&left.pods), &left.waits_for);
             if turn.is_slow(now_ms) && !std::mem::replace(&mut turn.wait_told, true) {
                 let text = turn.waits_for.clone();
                 self.node_event(true, Reason::MaintenanceWaiting, text, id);
@@ -188,9 +210,20 @@ impl State {
         self.changes.push(Change::Node(id.clone()));
         turn.round_ms = now_ms;
         let Some(is_cordoned) = lifted else { return };
+        turn.still_cordoned = is_cordoned;
+        if turn.verifies { turn.enter(Step::Verifying, now_ms) } else { self.end_turn(id) }
+    }
+
+    /// Ends the maintenance operation of a node that has been uncordoned.
+    pub(super) fn end_turn(&mut self, id: &NodeId) {
+        let Some(node) = self.nodes.get_mut(id) else { return };
+        let Some(turn) = node.maintenance.turn.take() else { return };
+        let is_cordoned = turn.still_cordoned;
         let cordon = if is_cordoned { msg::cordoned_by_other() } else { msg::node_uncordoned() };
-        let text = msg::maintenance_finished(&turn.purpose, &((now_ms - turn.began_ms) / 1000), &cordon);
-        own.last = own.turn.take();
+        let text = msg::maintenance_finished(&turn.purpose, &((self.now_ms - turn.began_ms) / 1000), &cordon);
+        node.maintenance.last = Some(Turn { daemons: None, waits_for: Message::default(), ..turn });
+        let cluster = node.placement().map(|place| place.cluster.clone());
+        cluster.iter().for_each(|cluster| self.record_maintenance_progress(cluster));
         self.node_event(is_cordoned, Reason::MaintenanceEnded, text, id);
     }
 
@@ -239,14 +272,14 @@ impl State {
     pub(crate) fn note_return(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
-        let is_upgrade = node.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Upgrade);
+        let is_upgrade = node.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Update);
         if let Some(upgrade) = cluster.and_then(|cluster| cluster.maintenance.running()).filter(|_| is_upgrade) {
             if !node.runs_at_least(muster_cluster::release::VersionNumbers::of(upgrade.version())) {
                 let runs = claim::word(node.preflight.as_ref().map_or("", |report| &report.kubelet_version));
                 let why = msg::booted_old_version(&runs, &upgrade.version());
                 return self.fail_maintenance(id, why);
             }
-            node.note_done(upgrade.run, JobKind::UpgradeKubelet);
+            node.note_done(upgrade.run, JobKind::UpdateKubelet);
         }
         node.maintenance.turn.iter_mut().for_each(|turn| turn.leave(self.now_ms));
     }
@@ -266,7 +299,7 @@ impl Node {
     pub(crate) fn hold(&mut self, why: Message, now_ms: u64) {
         self.withdraw_jobs(Job::is_maintenance, why, now_ms);
         self.maintenance.failure = None;
-        let turn = self.maintenance.turn.as_mut().filter(|turn| turn.step != Step::Uncordoning);
+        let turn = self.maintenance.turn.as_mut().filter(|turn| !turn.is_ending());
         turn.into_iter().for_each(|turn| turn.enter(Step::Held, now_ms));
     }
 
@@ -280,13 +313,13 @@ impl Node {
         }
         let is_disconnected = self.attached.is_none();
         self.withdraw_jobs(
-            |job| job.is_maintenance() && (is_disconnected || job.kind == JobKind::FetchBinaries),
+            |job| job.is_maintenance() && (is_disconnected || job.kind == JobKind::PrepareUpdate),
             why,
             now_ms,
         );
         let has_job = self.maintenance_job().is_some();
         self.maintenance.failure = None;
-        let Some(turn) = self.maintenance.turn.as_mut().filter(|turn| turn.purpose == Purpose::Upgrade) else { return };
+        let Some(turn) = self.maintenance.turn.as_mut().filter(|turn| turn.purpose == Purpose::Update) else { return };
         match turn.step {
             Step::Draining | Step::Drained if turn.stays => {
                 turn.purpose = Purpose::Drain;
@@ -294,7 +327,9 @@ impl Node {
             }
             Step::Draining | Step::Drained => turn.leave(now_ms),
             Step::Working | Step::Returning if !has_job => turn.enter(Step::Held, now_ms),
-            Step::Working | Step::Returning | Step::Uncordoning | Step::Held => {}
+            // A Pod that the update has broken must not block the rollout that repairs it.
+            Step::Uncordoning | Step::Verifying => turn.skip_verification(now_ms),
+            Step::Working | Step::Returning | Step::Held => {}
         }
     }
 }

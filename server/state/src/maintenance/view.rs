@@ -1,7 +1,7 @@
 //! The planner's input and output types. Machines are identified by their index in
 //! [`View::machines`], and pools by their index in [`View::budgets`].
 
-use super::record::{MaintenanceRequest, Purpose, Stage, Step};
+use super::record::{Purpose, Stage, Step};
 use crate::record::JobKind;
 
 /// The maintenance planner's input: a summary of one cluster.
@@ -9,6 +9,11 @@ use crate::record::JobKind;
 pub struct View {
     /// The stage of the running upgrade, if any.
     pub stage: Option<Stage>,
+    /// Whether a configuration change, rather than a Kubernetes version, is being rolled out.
+    pub configures: bool,
+    /// Whether the new configuration was written to kubeadm's ConfigMaps successfully. `None` until
+    /// the write has succeeded or failed.
+    pub publication: Option<bool>,
     /// Whether a user or Muster has paused the cluster's maintenance.
     pub paused: bool,
     /// Whether the current time is within one of the cluster's maintenance windows.
@@ -28,6 +33,11 @@ pub struct View {
     pub settings_kept: bool,
     /// Whether the leader has recently listed which Nodes are unavailable.
     pub knows_who_is_down: bool,
+    /// Whether the controller manager and the scheduler have renewed their Leases since the last
+    /// control plane restart. `false` while a restart is in progress.
+    pub leases_renewed: bool,
+    /// Whether the leader has recently seen that kube-proxy and CoreDNS have rolled out.
+    pub addons_ready: bool,
     /// The number of machines that may be unavailable in each pool.
     pub budgets: Vec<u32>,
     /// The cluster's machines.
@@ -71,6 +81,14 @@ pub struct Machine {
     pub degraded: bool,
     /// Whether an unhealthy cluster condition blocks draining the machine.
     pub unsafe_to_drain: bool,
+    /// Whether the machine's maintenance might fix an unhealthy control plane. If so, it starts
+    /// without waiting for the controller manager, the scheduler or the add-ons to become healthy.
+    pub may_repair: bool,
+    /// Whether the machine's maintenance may start while kube-proxy or CoreDNS is not ready,
+    /// because the machine is already drained or runs that add-on's failing Pod.
+    pub ignores_addons: bool,
+    /// Whether the machine is being drained, and its Pods may be evicted now.
+    pub evicts: bool,
     /// Whether a user has excluded the machine from the upgrade. If so, it does not count towards
     /// its pool's limit of unavailable nodes.
     pub skipped: bool,
@@ -79,7 +97,7 @@ pub struct Machine {
     /// Whether the machine's kubelet was upgraded to the Kubernetes version being rolled out.
     pub upgraded: bool,
     /// The drain or reboot that a user has requested, if any.
-    pub asked: Option<MaintenanceRequest>,
+    pub asked: Option<Request>,
     /// Whether the machine needs a reboot and its pool allows automatic reboots.
     pub wants_reboot: bool,
     /// The purpose and step of the machine's maintenance operation, if one is in progress.
@@ -103,16 +121,25 @@ pub struct Machine {
     pub failed: bool,
 }
 
+/// The planner's summary of a user's request to drain or reboot a machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Request {
+    /// Whether a drain or a reboot is requested.
+    pub purpose: Purpose,
+    /// Whether to start regardless of pauses, failures, budgets and the cluster's health.
+    pub now: bool,
+}
+
 /// The jobs that a machine still needs to be upgraded to one Kubernetes version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Needs {
-    /// Whether the job `fetch-binaries` is needed.
+    /// Whether the job `prepare-update` is needed.
     pub fetch: bool,
     /// Whether the job `upgrade-etcd` is needed.
     pub etcd: bool,
-    /// Whether the job `upgrade-control-plane` is needed.
+    /// Whether the job `update-control-plane` is needed.
     pub control_plane: bool,
-    /// Whether the job `upgrade-kubelet` is needed, or a reboot for a diskless machine.
+    /// Whether the job `update-kubelet` is needed, or a reboot for a diskless machine.
     pub kubelet: bool,
 }
 
@@ -139,6 +166,9 @@ pub enum Move {
 pub enum Wait {
     /// The machine's job has failed.
     Failed(usize),
+    /// Writing the new configuration to kubeadm's ConfigMaps failed, or kube-proxy did not roll out
+    /// with it.
+    PublicationFailed,
     /// etcd is too old for Muster to upgrade it to a compatible version.
     EtcdTooOld,
     /// A user or Muster has paused the cluster's maintenance.
@@ -159,12 +189,26 @@ pub enum Wait {
     Job(usize),
     /// The machine is being uncordoned.
     Uncordon(usize),
+    /// The machine has not yet passed the health checks that follow its maintenance.
+    Verify(usize),
+    /// The control-plane node's restart must wait for a drain that is still making progress.
+    Drains(usize),
+    /// A control plane is restarting, or the controller manager or the scheduler has not renewed
+    /// its Lease since the last restart.
+    Leases,
+    /// Muster has not yet confirmed that kube-proxy and CoreDNS are ready.
+    Addons,
+    /// The cluster's only control-plane node must wait until the kubelets of all workers are
+    /// updated.
+    Workers(usize),
     /// The pool's budget of unavailable machines is used up.
     Budget(usize),
     /// The rest of the pool is waiting until its first machine has been upgraded successfully.
     First(usize),
     /// The etcd members are being queried, and all must respond.
     Etcd,
+    /// The leader is updating kubeadm's ConfigMaps and kube-proxy.
+    Publication,
     /// An etcd snapshot is being taken.
     Snapshot,
     /// The cluster's settings are being reconciled.
@@ -202,6 +246,6 @@ impl Machine {
     }
 
     pub(super) fn is_in_upgrade(&self) -> bool {
-        matches!(self.turn, Some((Purpose::Upgrade, _)))
+        matches!(self.turn, Some((Purpose::Update, _)))
     }
 }

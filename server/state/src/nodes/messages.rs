@@ -16,7 +16,7 @@ messages! {
     with_advice(reason, advice) = "{reason}; {advice}";
     previously_removed(label, reason) = "it was removed as {label} ({reason}); to approve it again, ";
     pending_with_wrong_clock(day) = "its clock shows {day}, and it cannot proceed until that is corrected; ";
-    token_needs_name(why) = "its token requires a usable name, but {why}; ";
+    token_needs_name(why) = "its token admits it only with a usable node name, but {why}; ";
     name_option() = " --name NAME";
     pending_approval(clock, name, removal, id, option) =
         "{clock}{name}{removal}compare the fingerprint, then `muster node approve {id}{option}`";
@@ -37,7 +37,7 @@ messages! {
     node_name_in_use(node) =
         "its name is taken: the cluster has a Ready Node {node}; if it is an old one, `kubectl delete node` or wait \
          until it is NotReady";
-    waiting_for_upgrade() = "it joins when the other control planes have been upgraded";
+    waiting_for_upgrade() = "it joins when the other control planes have been updated";
     api_link_down(condition, message) = "the connection to the cluster's API is {condition}: {message}";
     waiting_for_bootstrap_token() = "its bootstrap token is being created in the cluster";
     no_control_planes_left(name) =

@@ -398,8 +398,8 @@ impl Node {
             && self.failure.is_none()
     }
 
-    /// Checks whether this node has not joined yet and its name is already used by a Ready Node.
-    /// kubeadm would reject such a join.
+    /// Checks whether a Ready Node in the cluster already has the name that this node is about to
+    /// join with. kubeadm would reject such a join.
     pub fn has_name_conflict(&self) -> bool {
         let seen = self.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
         self.steps.is_empty() && seen.is_some_and(|node| node.ready)

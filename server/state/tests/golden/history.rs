@@ -18,7 +18,7 @@ use crate::{
 
 const COMMANDS: u32 = 600;
 const HASHED_EVERY: usize = 50;
-/// Number of parts of [`State::hash_part`].
+/// The number of parts into which [`State::hash_part`] splits the state.
 const PARTS: u64 = 64;
 
 /// Derives a deterministic pseudo-random choice from `number`.

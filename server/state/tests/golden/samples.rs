@@ -1,6 +1,7 @@
 //! Sample values of every stored type.
 
 mod certificates;
+mod configuration;
 mod drift;
 mod importing;
 mod kubectl;
@@ -79,7 +80,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     all.extend(certificates::commands());
     all.extend(snapshots::commands());
     all.extend(drift::commands());
-    all.extend(maintenance::commands());
+    all.extend(maintenance::commands().into_iter().chain(configuration::commands()));
     all.extend(linking::commands().into_iter().chain(importing::commands()));
     all
 }
@@ -317,7 +318,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("FinishServerUpgrade", Reply::FinishServerUpgrade(Version(2))),
         ("DeleteCluster", Reply::DeleteCluster(())),
     ];
-    all.extend(kubectl::replies().into_iter().chain(maintenance::replies()));
+    all.extend(kubectl::replies().into_iter().chain(maintenance::replies()).chain(configuration::replies()));
     all.extend(certificates::replies().into_iter().chain(snapshots::replies()).chain(drift::replies()));
     all.extend(linking::replies().into_iter().chain(importing::replies()));
     all
@@ -360,6 +361,7 @@ pub(crate) fn rich() -> State {
     certificates::add_to(&mut world);
     snapshots::add_to(&mut world);
     drift::add_to(&mut world);
+    configuration::add_to(&mut world);
     maintenance::add_to(&mut world);
     let request = Request { caller: "spiffe://fleet/user/anna".into(), id: "r-1".into(), digest: digest(1) };
     let command = CommandEnvelope { request: Some(request), command: Sweep {}.into() };

@@ -44,7 +44,7 @@ fn unhealthy_control_plane_blocks_upgrades_and_drains() {
     fleet.world.done(upgrade(&[NEW]));
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
     fleet.run();
-    assert_eq!((fleet.done.len(), fleet.jobs(JobKind::FetchBinaries).len()), (5, 5), "fetching stops nothing");
+    assert_eq!((fleet.done.len(), fleet.jobs(JobKind::PrepareUpdate).len()), (5, 5), "fetching stops nothing");
     for kind in CONTROL_PLANE_CONDITIONS {
         for status in [False, Unknown] {
             fleet.observe(kind, status, &[]);
@@ -57,7 +57,7 @@ fn unhealthy_control_plane_blocks_upgrades_and_drains() {
     fleet.observe(NodesReady, False, &[]);
     fleet.observe(EtcdSpaceAvailable, False, &[]);
     fleet.run();
-    assert_eq!((fleet.jobs(JobKind::UpgradeControlPlane).len(), fleet.step(&id(4))), (3, Some(Step::Held)));
+    assert_eq!((fleet.jobs(JobKind::UpdateControlPlane).len(), fleet.step(&id(4))), (3, Some(Step::Held)));
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn dns_failure_blocks_drains_but_not_control_plane_upgrade() {
     fleet.observe(DnsReady, False, &[]);
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
-    assert_eq!((fleet.jobs(JobKind::UpgradeControlPlane).len(), fleet.jobs(JobKind::UpgradeKubelet).len()), (3, 0));
+    assert_eq!((fleet.jobs(JobKind::UpdateControlPlane).len(), fleet.jobs(JobKind::UpdateKubelet).len()), (3, 0));
     assert!(fleet.is_held_back());
     fleet.observe(DnsReady, True, &[]);
     fleet.run();
@@ -110,12 +110,12 @@ fn dns_failure_does_not_block_draining_the_node_that_causes_it() {
 fn failed_control_plane_upgrade_can_be_retried_while_cluster_health_is_unknown() {
     for mut fleet in [Fleet::single(), Fleet::new()] {
         fleet.world.done(upgrade(&[NEW]));
-        let job = fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
+        let job = fleet.run_to(&id(1), JobKind::UpdateControlPlane);
         fleet.end(&job, failed("the API server does not start"));
         CONTROL_PLANE_CONDITIONS.into_iter().for_each(|kind| fleet.observe(kind, Unknown, &[]));
         fleet.world.done(RetryNode { node: id(1), automatic: false });
         fleet.run();
-        assert_eq!(fleet.jobs(JobKind::UpgradeControlPlane), [id(1)], "the others wait for a healthy cluster");
+        assert_eq!(fleet.jobs(JobKind::UpdateControlPlane), [id(1)], "the others wait for a healthy cluster");
         CONTROL_PLANE_CONDITIONS.into_iter().for_each(|kind| fleet.observe(kind, True, &[]));
         fleet.run();
         assert_eq!(fleet.cluster().maintenance.running(), None, "{:?}", fleet.waits());
@@ -123,10 +123,22 @@ fn failed_control_plane_upgrade_can_be_retried_while_cluster_health_is_unknown()
 }
 
 #[test]
+fn kubelet_of_a_sole_control_plane_is_updated_after_those_of_the_workers() {
+    let mut world = World::new();
+    world.control_plane(1, "cp1");
+    world.worker(4);
+    world.worker(5);
+    let mut fleet = Fleet::from_world(world);
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run();
+    assert_eq!(fleet.jobs(JobKind::UpdateKubelet)[2..], [id(1)]);
+}
+
+#[test]
 fn sole_control_plane_finishes_its_maintenance_even_though_draining_it_stops_dns() {
     let mut fleet = Fleet::single();
     fleet.world.done(upgrade(&[NEW]));
-    fleet.run_to(&id(1), JobKind::UpgradeKubelet);
+    fleet.run_to(&id(1), JobKind::UpdateKubelet);
     fleet.observe(DnsReady, False, &[]);
     fleet.run();
     assert_eq!((fleet.cluster().maintenance.running(), fleet.step(&id(1))), (None, None));
@@ -160,7 +172,7 @@ fn kubelet_upgrade_is_blocked_until_all_api_servers_report_the_new_version() {
         assert_eq!(fleet.waits(), [Wait::Settings], "{version:?}");
     }
     fleet.api_server_reports(&id(3), NEW);
-    fleet.run_to(&id(1), JobKind::UpgradeKubelet);
+    fleet.run_to(&id(1), JobKind::UpdateKubelet);
 }
 
 #[test]
@@ -172,6 +184,6 @@ fn late_joining_control_plane_is_upgraded_before_kubelets() {
     fleet.world.settle();
     fleet.api_server_reports(&late, OLD);
     (1..=3).for_each(|machine| fleet.api_server_reports(&id(machine), NEW));
-    fleet.run_to(&late, JobKind::UpgradeControlPlane);
-    assert_eq!(fleet.jobs(JobKind::UpgradeKubelet), []);
+    fleet.run_to(&late, JobKind::UpdateControlPlane);
+    assert_eq!(fleet.jobs(JobKind::UpdateKubelet), []);
 }

@@ -5,8 +5,8 @@
 
 use muster_state::{
     maintenance::{
-        Etcd, Machine, Move, Needs, Plan, View, Wait, plan,
-        record::{MaintenanceRequest, Purpose, Stage, Step},
+        Etcd, Machine, Move, Needs, Plan, Request, View, Wait, plan,
+        record::{Purpose, Stage, Step},
     },
     record::JobKind,
 };
@@ -19,16 +19,23 @@ const STEPS: (u32, u32) = (60, 600);
 struct History {
     chance: u64,
     view: View,
-    /// The actual state of etcd, which a survey would report.
+    /// The actual state of etcd, which a cluster inspection would report.
     etcd: Etcd,
     /// Whether a control plane join or certificate renewal is in progress.
     has_other_work: bool,
-    /// Bit sets of the machines with an unevictable Pod, and (`stays`) of those drained by a user.
+    /// Bit sets of the machines with an unevictable or unready Pod, and (`stays`) of those drained by a user.
     blocked: u32,
     stays: u32,
     /// Bit set of the machines named by an unhealthy control plane condition; `None` while healthy.
     unhealthy: Option<u32>,
     is_dns_down: bool,
+    /// Whether the planner is waiting for the controller manager and the scheduler to renew their
+    /// Leases after a control plane restart.
+    awaits_leases: bool,
+    /// Whether the controller manager and the scheduler have stopped renewing their Leases.
+    are_leases_stuck: bool,
+    /// Whether an add-on is rolling out.
+    are_addons_rolling: bool,
     versions_left: u32,
     is_calm: bool,
 }
@@ -38,8 +45,12 @@ fn needs(machine: &Machine) -> Needs {
 }
 
 fn is_stopped(machine: &Machine) -> bool {
-    let has_job = machine.job.is_some_and(|job| job != JobKind::FetchBinaries);
+    let has_job = machine.job.is_some_and(|job| job != JobKind::PrepareUpdate);
     machine.control_plane && (has_job || matches!(machine.turn, Some((_, Step::Working | Step::Returning))))
+}
+
+fn is_restarting(machine: &Machine) -> bool {
+    machine.control_plane && machine.job.is_some_and(|job| job != JobKind::PrepareUpdate)
 }
 
 fn is_in_turn(machine: &Machine) -> bool {
@@ -102,7 +113,7 @@ impl History {
     /// Applies one random fault, repair or user request.
     fn disturb(&mut self) {
         let at = self.random_below(self.view.machines.len() as u32) as usize;
-        let (what, now, is_rare) = (self.random_below(24), self.is_one_in(6), self.is_one_in(3));
+        let (what, now, is_rare) = (self.random_below(26), self.is_one_in(6), self.is_one_in(3));
         let (is_any_stopped, has_room) = (self.view.machines.iter().any(is_stopped), self.view.machines.len() < 16);
         let (is_upgraded, machine) = (self.view.stage.is_some(), &mut self.view.machines[at]);
         match what {
@@ -112,12 +123,8 @@ impl History {
             3 => self.view.paused = is_rare,
             4 => self.view.in_hours = !is_rare,
             5 => self.has_other_work = is_rare && !is_any_stopped,
-            6 if !machine.failed => {
-                machine.asked = Some(MaintenanceRequest { purpose: Purpose::Reboot, force: false, now })
-            }
-            7 if machine.turn.is_none() => {
-                machine.asked = Some(MaintenanceRequest { purpose: Purpose::Drain, force: false, now })
-            }
+            6 if !machine.failed => machine.asked = Some(Request { purpose: Purpose::Reboot, now }),
+            7 if machine.turn.is_none() => machine.asked = Some(Request { purpose: Purpose::Drain, now }),
             8 => machine.wants_reboot = true,
             9 if is_rare && is_upgraded && !machine.control_plane && machine.turn.is_none() => {
                 (machine.skipped, machine.needs, machine.job, machine.failed) = (true, Needs::default(), None, false);
@@ -129,6 +136,8 @@ impl History {
             20 => machine.drained_long_ago = true,
             21 => self.unhealthy = is_rare.then_some(u32::from(machine.control_plane) << at),
             22 => self.is_dns_down = is_rare,
+            23 => self.are_leases_stuck = is_rare,
+            24 => (self.are_addons_rolling, self.view.addons_ready) = (is_rare, false),
             13..=19 => self.repair(at),
             _ => {}
         }
@@ -145,6 +154,8 @@ impl History {
 
     fn plan(&mut self) -> Plan {
         let planes_down = self.view.machines.iter().filter(|it| it.control_plane && !it.able).count();
+        let has_restart = self.view.machines.iter().any(is_restarting);
+        self.view.leases_renewed = !self.awaits_leases && !has_restart;
         for (at, machine) in self.view.machines.iter_mut().enumerate() {
             let step = machine.turn.map(|(_, step)| step);
             machine.hindered =
@@ -152,13 +163,39 @@ impl History {
             let is_degraded = self.unhealthy.is_some_and(|named| named & (1 << at) == 0);
             machine.degraded = machine.control_plane && is_degraded;
             machine.unsafe_to_drain = is_degraded || (self.is_dns_down && self.unhealthy.is_none());
-            machine.round_due = matches!(step, Some(Step::Draining | Step::Uncordoning));
+            machine.may_repair = !has_restart && self.unhealthy.is_some_and(|named| named & (1 << at) != 0);
+            machine.ignores_addons = step.is_some();
+            machine.evicts =
+                step == Some(Step::Draining) && (machine.urgent || machine.may_repair || self.view.leases_renewed);
+            machine.round_due = machine.evicts || matches!(step, Some(Step::Uncordoning | Step::Verifying));
             machine.slow = step == Some(Step::Draining) && self.blocked & (1 << at) != 0;
             machine.drained_long_ago &= step == Some(Step::Drained);
             machine.others_answer &= machine.job.is_none() && step.is_some();
             machine.is_back = step == Some(Step::Returning) && machine.able && !machine.down;
         }
         plan(&self.view)
+    }
+
+    /// Asserts the health gates' invariants before the control plane `machine` is restarted.
+    fn check_restart(&self, machine: &Machine) {
+        let is_exempt = machine.urgent || machine.may_repair || is_stopped(machine);
+        assert!(is_exempt || !self.awaits_leases, "a control plane restarts before the Leases are renewed");
+        assert!(self.view.machines.iter().all(|it| !it.evicts || it.slow), "a control plane restarts during a drain");
+    }
+
+    /// Asserts that the cluster is healthy enough for non-urgent maintenance to begin on `machine`.
+    fn check_gate(&self, machine: &Machine, purpose: Purpose) {
+        let all = &self.view.machines;
+        assert!(!all.iter().any(is_restarting), "a drain begins while a control plane restarts");
+        if machine.may_repair {
+            return;
+        }
+        assert!(!self.awaits_leases, "a drain begins before the Leases are renewed");
+        assert!(machine.ignores_addons || !self.are_addons_rolling, "a drain begins while an add-on rolls out");
+        if purpose == Purpose::Update && machine.control_plane && all.iter().filter(|it| it.control_plane).count() == 1
+        {
+            assert!(all.iter().all(|it| it.control_plane || !it.needs.kubelet), "the only control plane is not last");
+        }
     }
 
     /// Asserts the invariants that must hold before a machine gets a job.
@@ -168,12 +205,13 @@ impl History {
             machine.able && machine.job.is_none() && !machine.failed,
             "{kind} was assigned to a machine that cannot run it"
         );
-        if machine.control_plane && kind != JobKind::FetchBinaries {
+        if machine.control_plane && kind != JobKind::PrepareUpdate {
             let others = view.machines.iter().enumerate().filter(|(other, it)| *other != at && it.control_plane);
             assert!(
                 others.into_iter().all(|(_, it)| it.able && !is_stopped(it)),
                 "two etcd members are stopped at once"
             );
+            self.check_restart(machine);
             assert!(!self.has_other_work, "an etcd member is stopped during a join");
             assert!(
                 kind != JobKind::Reboot || machine.others_answer,
@@ -181,7 +219,7 @@ impl History {
             );
         }
         let has_failure = view.machines.iter().any(|it| it.failed);
-        if matches!(kind, JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane) {
+        if matches!(kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane) {
             assert!(view.has_snapshot && !machine.needs.fetch, "stopped without an etcd snapshot or its binaries");
             assert!(
                 !view.paused && view.in_hours && !has_failure,
@@ -192,16 +230,18 @@ impl History {
                 kind == JobKind::UpgradeEtcd || self.etcd == Etcd::Fit,
                 "upgrade to etcd 3.6 without the intermediate version"
             );
-        } else if kind != JobKind::FetchBinaries {
+        } else if kind != JobKind::PrepareUpdate {
             let (purpose, step) = machine.turn.expect("stopped without a turn");
             assert!(!machine.drained_long_ago, "stopped, and may have Pods again");
             assert!(step == Step::Working || (step == Step::Drained && (machine.urgent || !has_failure)));
             let pool = || view.machines.iter().filter(|it| it.pool == machine.pool);
-            let is_tried = |it: &Machine| matches!(it.turn, Some((Purpose::Upgrade, Step::Working | Step::Returning)));
-            let is_second = purpose == Purpose::Upgrade && step == Step::Drained && pool().any(is_tried);
+            let is_updating = |it: &Machine| matches!(it.turn, Some((Purpose::Update, _)));
+            let is_tried =
+                |it: &Machine| is_updating(it) && !matches!(it.turn, Some((_, Step::Draining | Step::Drained)));
+            let is_second = purpose == Purpose::Update && step == Step::Drained && pool().any(is_tried);
             assert!(
-                !is_second || pool().any(|it| it.upgraded),
-                "a batch starts before the pool's first machine is upgraded"
+                !is_second || pool().any(|it| it.upgraded && !is_updating(it)),
+                "a batch starts before the pool's first machine has passed its health gates"
             );
         }
     }
@@ -214,11 +254,12 @@ impl History {
         self.view.machines[at] = Machine { turn: Some((purpose, Step::Draining)), asked: None, urgent: now, ..machine };
         let all = &self.view.machines;
         assert!(!is_in_turn(&machine) && machine.job.is_none(), "two things at once on one machine");
-        if purpose == Purpose::Upgrade {
+        if purpose == Purpose::Update {
             assert!(all.iter().all(|it| !it.needs.control_plane), "a kubelet before an API server");
             assert!(self.view.settings_kept && !machine.needs.fetch);
         }
         if !now {
+            self.check_gate(&machine, purpose);
             assert!(!machine.unsafe_to_drain, "a drain in an unhealthy cluster");
             let turns = all.iter().filter(|it| it.pool == machine.pool && is_in_turn(it)).count() as u32;
             assert!(turns <= budget, "more turns than the budget");
@@ -234,7 +275,7 @@ impl History {
             Move::Enter(stage) => {
                 let is_fetched = self.view.machines.iter().all(|it| !it.needs.fetch);
                 assert!(stage != Stage::Snapshot || is_fetched, "some machines have not fetched their binaries");
-                if stage == Stage::Fetch && self.view.etcd == Etcd::Old {
+                if stage == Stage::Prepare && self.view.etcd == Etcd::Old {
                     self.view.has_etcd_step = true;
                     self.view.machines.iter_mut().for_each(|it| it.needs.etcd = it.needs.control_plane);
                 }
@@ -245,13 +286,15 @@ impl History {
                     self.view.machines.iter().all(|it| it.needs == Needs::default()),
                     "the upgrade ended with outdated machines"
                 );
+                let is_restart_over = !self.awaits_leases && !self.view.machines.iter().any(is_restarting);
+                assert!(is_restart_over && !self.are_addons_rolling, "the upgrade ended before the cluster gate held");
                 self.next_version();
             }
             Move::Open(at, kind) => {
                 self.check_job(at, kind);
                 let machine = &mut self.view.machines[at];
                 machine.job = Some(kind);
-                if matches!(kind, JobKind::UpgradeKubelet | JobKind::Reboot) {
+                if matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot) {
                     machine.turn = machine.turn.map(|(purpose, _)| (purpose, Step::Working));
                 }
             }
@@ -267,7 +310,7 @@ impl History {
     fn finish(&mut self, at: usize) {
         let machine = &mut self.view.machines[at];
         let (purpose, _) = machine.turn.expect("a turn");
-        if purpose == Purpose::Upgrade {
+        if purpose == Purpose::Update {
             (machine.needs.kubelet, machine.upgraded) = (false, true);
         }
         let stays = self.stays & (1 << at) != 0;
@@ -276,12 +319,13 @@ impl History {
 
     fn end_job(&mut self, at: usize, kind: JobKind) {
         let (fails, machine) = (!self.is_calm && self.is_one_in(20), &mut self.view.machines[at]);
+        self.awaits_leases |= is_restarting(machine);
         (machine.job, machine.failed) = (None, fails);
         match kind {
             _ if fails => {}
-            JobKind::FetchBinaries => machine.needs.fetch = false,
-            JobKind::UpgradeControlPlane => machine.needs.control_plane = false,
-            JobKind::UpgradeKubelet => self.finish(at),
+            JobKind::PrepareUpdate => machine.needs.fetch = false,
+            JobKind::UpdateControlPlane => machine.needs.control_plane = false,
+            JobKind::UpdateKubelet => self.finish(at),
             JobKind::UpgradeEtcd => {
                 (machine.needs.etcd, self.view.etcd) = (false, Etcd::Unknown);
                 self.etcd = if self.view.machines.iter().any(|it| it.needs.etcd) { Etcd::Old } else { Etcd::Fit };
@@ -304,6 +348,9 @@ impl History {
         plan.moves[..made].iter().for_each(|next| self.make(*next));
         let has_round = plan.round && self.ends();
         self.view.knows_who_is_down |= has_round;
+        self.awaits_leases &= !has_round || self.are_leases_stuck;
+        self.view.addons_ready |= has_round && !self.are_addons_rolling;
+        let holds_gate = self.view.leases_renewed && self.view.addons_ready;
         self.view.etcd = if plan.survey && self.ends() { self.etcd } else { self.view.etcd };
         self.view.has_snapshot |= plan.waits.contains(&Wait::Snapshot) && self.ends();
         self.view.settings_kept |= plan.waits.contains(&Wait::Settings) && self.ends();
@@ -313,7 +360,9 @@ impl History {
             self.view.machines[at].turn = match turn.filter(|_| has_round && round_due && !slow) {
                 Some((Purpose::Drain, Step::Draining)) => Some((Purpose::Drain, Step::Held)),
                 Some((purpose, Step::Draining)) => Some((purpose, Step::Drained)),
-                Some((_, Step::Uncordoning)) => None,
+                Some((Purpose::Drain, Step::Uncordoning)) => None,
+                Some((purpose, Step::Uncordoning)) => Some((purpose, Step::Verifying)),
+                Some((_, Step::Verifying)) if holds_gate && self.blocked & (1 << at) == 0 => None,
                 _ => turn,
             };
             if let Some(kind) = job.filter(|_| able && self.ends()) {
@@ -333,7 +382,8 @@ impl History {
             self.step();
         }
         (self.is_calm, self.has_other_work, self.view.paused, self.view.in_hours) = (true, false, false, true);
-        (self.unhealthy, self.is_dns_down) = (None, false);
+        (self.unhealthy, self.is_dns_down, self.are_leases_stuck, self.are_addons_rolling) =
+            (None, false, false, false);
         let has_ended = (0..STEPS.1).any(|_| {
             (0..self.view.machines.len()).for_each(|at| self.repair(at));
             !self.step()

@@ -48,7 +48,7 @@ fn failed_drain_or_cluster_inspection_is_retried_with_backoff() {
     fleet.world.done(RecordDrain { result: Err("403".into()), ..fleet.round() });
     assert_eq!(
         (fleet.cluster().maintenance.problem.to_string().as_str(), fleet.due().0),
-        ("draining failed: 403", false)
+        ("the drain will be retried: 403", false)
     );
     fleet.world.done(RecordSurvey { result: Err("timeout".into()), ..fleet.survey() });
     let record = &fleet.cluster().maintenance;
@@ -100,7 +100,7 @@ fn next_control_plane_is_not_rebooted_until_all_etcd_members_are_healthy() {
     fleet.run();
     assert_eq!((fleet.jobs(JobKind::Reboot), fleet.step(&id(1))), (vec![id(1)], Some(Step::Returning)));
     assert!(fleet.world.state.etcd_join_blocker(&"c1".into(), fleet.world.node(&id(3))).is_some());
-    fleet.etcd[0] = "3.6.5";
+    fleet.etcd[0] = "3.7.0";
     fleet.run();
     assert_eq!((fleet.jobs(JobKind::Reboot), fleet.waits()), (vec![id(1), id(2)], vec![]));
 }
@@ -168,7 +168,7 @@ fn dead_etcd_member_that_matches_no_node_blocks_a_control_plane_reboot() {
     fleet.world.done(ask(NodeAction::Reboot, &id(2)));
     fleet.run();
     assert_eq!((fleet.waits(), fleet.done.len()), (vec![Wait::Etcd], 0));
-    fleet.etcd = ["3.6.5", "", "3.6.5"];
+    fleet.etcd = ["3.7.0", "", "3.7.0"];
     let job = fleet.run_to(&id(2), JobKind::Reboot);
     fleet.execute(&job);
     let urgent = fleet.world.state.blocker(fleet.world.node(&id(3)), JobKind::RenewCertificates, true);
@@ -262,7 +262,7 @@ fn node_is_drained_again_if_its_reboot_does_not_start_soon_after_the_drain() {
 fn restore_from_backup_pauses_running_maintenance() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
-    fleet.run_to(&id(1), JobKind::UpgradeKubelet);
+    fleet.run_to(&id(1), JobKind::UpdateKubelet);
     crate::restoring::restore(&mut fleet.world);
     let turns = fleet.world.state.nodes.values().filter_map(|node| node.maintenance.turn.as_ref());
     assert_eq!(turns.map(|turn| turn.step).collect::<Vec<_>>(), [Step::Held; 2]);

@@ -25,7 +25,8 @@ pub(crate) fn next(state: &State) -> Vec<Command> {
     nodes.chain(reports).chain(of_leader).chain(servers::next(state)).chain(sweep).collect()
 }
 
-/// Returns whether a command of [`next`] is the leader's API work, or reports on a task or an order.
+/// Returns whether a command from [`next`] is background work: a result of the leader's API calls,
+/// or a report on a job that the leader planned or a user requested.
 pub(crate) fn is_background(command: &Command) -> bool {
     matches!(command, Command::AdvanceTokens(_) | Command::ObserveEtcd(_))
         || matches!(command, Command::Report(report) if report.attempt == 0)

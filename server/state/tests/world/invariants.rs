@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use muster_state::{
     Applied, Change, Command, CommandEnvelope, Digest, JobId, NodeId, NodeName, Stamp, State, limits,
-    record::{ApprovalStatus, Job, JobKind, JobState, LockKind, Node, Origin, Purpose, Role},
+    record::{ApprovalStatus, Job, JobKind, JobState, LockKind, Node, Origin, Purpose},
 };
 use serde::Serialize;
 
@@ -35,8 +35,8 @@ pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEn
     applied
 }
 
-/// Checks that every string with a space in `output` is copied from `input`. Any other was composed
-/// by the state machine, and could not be reworded without a new state version.
+/// Checks that the state machine stores no sentences of its own, because they could not be reworded
+/// without a new state version. Every string with a space in `output` must be copied from `input`.
 #[track_caller]
 pub(crate) fn assert_no_composed_text(input: &impl Serialize, output: &impl Serialize) {
     // Compact JSON has spaces only inside strings. Splitting at every quote also covers nested JSON.
@@ -85,8 +85,11 @@ pub(crate) fn check(state: &State) {
             cluster.credentials.is_none() || cluster.origin == Origin::Imported,
             "a created cluster has a kubeconfig"
         );
-        let planes = cluster.spec.pools.iter().any(|pool| pool.role == Role::ControlPlane);
-        assert!(cluster.workers_only.is_empty() || !planes, "a pool of control planes where none can be added");
+        let joins = |node: &Node| node.is_control_plane() && node.steps.iter().any(|step| step.kind.is_join_call());
+        assert!(
+            cluster.workers_only.is_empty() || !state.nodes_of(&cluster.id).any(joins),
+            "a control plane joins a cluster that accepts only workers"
+        );
         for kind in [LockKind::Init, LockKind::EtcdJoin] {
             let free = |node: &&Node| {
                 let step = node.current_step().filter(|step| step.kind.lock() == Some(kind));
@@ -114,7 +117,7 @@ fn check_jobs(state: &State) {
             assert!(
                 job.is_order()
                     || job.is_maintenance()
-                    || job.kind == JobKind::ReconcileWorker
+                    || matches!(job.kind, JobKind::ReconcileWorker | JobKind::CheckUpdate)
                     || node.is_control_plane()
             );
         }

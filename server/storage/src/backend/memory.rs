@@ -35,7 +35,8 @@ impl Memory {
         Self { written: disk.clone(), disk: Arc::new(Mutex::new(disk)), ..Self::default() }
     }
 
-    /// Returns a handle that shares the same disk and events.
+    /// Returns a second handle to the same simulated disk and recorded operations, for a test to
+    /// inspect.
     pub fn watcher(&self) -> Self {
         self.clone()
     }

@@ -93,7 +93,7 @@ fn malformed_or_unsupported_marker_is_rejected() {
         (NO_TEXT, "not a marker"),
         (b"muster data 2\nlog log-000001\nengine sled\n", "pre-release build (format 2)"),
         (b"muster data 7\n", "format 7, but this binary supports 6"),
-        (b"muster data 6\n", "the log beside it is missing"),
+        (b"muster data 6\n", "the Raft log directory is missing"),
     ];
     for (text, named) in cases {
         fs::write(temp_dir.path().join(MARKER), text).unwrap();

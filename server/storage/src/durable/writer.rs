@@ -76,8 +76,8 @@ impl<B: Backend> Writer<B> {
         self.backend.close()
     }
 
-    /// Writes `first` and further queued operations as one batch. Stops at the first read, which
-    /// must see all earlier writes.
+    /// Writes `first` and further queued operations as one batch. The batch ends before the first
+    /// queued read, because a read must see all earlier writes.
     fn begin(&mut self, first: Operation, pending: &mut PendingBatch) -> Result<(), Error> {
         let mut batch = Batch::default();
         let mut next = Some(first);

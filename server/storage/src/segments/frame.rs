@@ -26,7 +26,7 @@ pub(super) fn parse_header(bytes: &[u8]) -> Option<u64> {
     bytes.starts_with(&header(first)).then_some(first)
 }
 
-/// The range of a value within its frame, or `None` for a deletion.
+/// The byte range of a value within its frame (encoded write batch), or `None` for a deletion.
 pub(super) type Value = Option<Range<usize>>;
 
 /// A decoded and verified frame.
@@ -34,7 +34,7 @@ pub(super) type Value = Option<Range<usize>>;
 pub(super) struct Frame<'a> {
     /// The frame's length in bytes.
     pub(super) bytes: usize,
-    /// The keys and the ranges of their values.
+    /// The frame's keys, each with the byte range of its value within the frame.
     pub(super) pairs: Vec<(&'a [u8], Value)>,
 }
 

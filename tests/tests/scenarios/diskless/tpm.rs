@@ -38,7 +38,8 @@ impl Worker {
         self.tpm.power_on()
     }
 
-    /// Waits until the node with this machine's first key satisfies `is`.
+    /// Waits until the node that enrolled with this machine's first identity key satisfies the
+    /// predicate `is`.
     fn record(&self, server: &Server, is: impl Fn(&Value) -> bool) -> Result<Value> {
         let key = self.machine.wait_for_fingerprint()?;
         eventually(self.machine.name(), LONG_TIMEOUT, || {

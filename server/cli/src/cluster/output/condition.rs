@@ -7,9 +7,21 @@ use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
 use crate::console::{Table, age, plain};
 use crate::show::Fields;
 
-/// Returns whether the condition is `True` or `NotApplicable`. `Unknown` is never healthy.
+/// Checks whether the condition was observed to be unhealthy: `True` for `Drifted`, and `False` for
+/// all other types.
+pub(crate) fn is_failing(condition: &Condition) -> bool {
+    let is_inverted = condition.r#type == <&str>::from(ClusterCondition::Drifted);
+    condition.status() == if is_inverted { Status::True } else { Status::False }
+}
+
+/// Checks whether the condition is healthy or does not apply. `Unknown` is never healthy.
 pub(crate) fn is_healthy(condition: &Condition) -> bool {
-    matches!(condition.status(), Status::True | Status::NotApplicable)
+    condition.status() != Status::Unknown && !is_failing(condition)
+}
+
+/// Checks whether the condition only says that a rollout is in progress, which is not a problem.
+pub(crate) fn is_rolling_out(condition: &Condition) -> bool {
+    condition.r#type == <&str>::from(ClusterCondition::ConfigurationApplied) && condition.reason == "RollingOut"
 }
 
 /// Finds the condition of the given type.
@@ -32,7 +44,8 @@ pub(crate) fn condition_summary(condition: &Condition) -> String {
 /// Summarizes a cluster's conditions as `Healthy`, or as the first unhealthy condition, such as
 /// `EtcdQuorum=False`. Returns an empty string if there are no conditions yet.
 pub(crate) fn health(cluster: &Cluster) -> String {
-    match cluster.conditions.iter().filter(|it| !is_healthy(it)).min_by_key(|it| it.status() != Status::False) {
+    let unhealthy = cluster.conditions.iter().filter(|it| !is_healthy(it));
+    match unhealthy.min_by_key(|it| (is_rolling_out(it), !is_failing(it))) {
         Some(first) => plain(&format!("{}={}", first.r#type, first.status().as_str_name())),
         None if cluster.conditions.is_empty() => String::new(),
         None => "Healthy".to_owned(),

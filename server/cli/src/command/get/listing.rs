@@ -333,7 +333,8 @@ impl WatchPrinter {
         self.printed.remove(name);
     }
 
-    /// Prints items without tracking them for changes.
+    /// Prints `items` unconditionally, without checking whether they changed since they were last
+    /// printed.
     pub(crate) fn print<T: Item>(&mut self, items: &[T], console: &mut Console) -> Result<(), Failure> {
         match console.format {
             Format::Json | Format::Yaml => {

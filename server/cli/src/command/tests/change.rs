@@ -71,13 +71,31 @@ async fn invalid_arguments_are_rejected_before_calling_server() {
 }
 
 #[tokio::test]
+async fn adopt_all_adopts_only_the_machines_that_run_the_node_they_were_approved_as() {
+    use muster_cluster::facts::{CLUSTER_MEMBER, Finding, MEMBER_MISMATCH, Preflight};
+    let mut world = mk_world();
+    for (id, check) in [("b1", CLUSTER_MEMBER), ("b2", MEMBER_MISMATCH), ("b3", "Swap")] {
+        let findings = vec![Finding { check: check.into(), message: format!("reported {check}"), fatal: true }];
+        let mut node = mk_node(id, id, "Preflight");
+        node.preflight = Some(Preflight { findings, ..Preflight::default() }.into());
+        world.nodes.push(node);
+    }
+    let result = run("node adopt --all", world).await;
+    assert_eq!(result.failure().exit, Exit::Conflict);
+    assert_eq!(result.fake.world().changes, ["adopt b1"]);
+    assert!(result.err.contains("b2 was not adopted: reported MemberMismatch"), "{}", result.err);
+    assert!(result.err.contains("were skipped (1)"), "{}", result.err);
+}
+
+#[tokio::test]
 async fn importing_a_cluster_sends_its_ca_certificate_to_the_server() {
     let directory = tempfile::tempdir().unwrap();
     let certificate = mk_ca();
     std::fs::write(directory.path().join("ca.crt"), format!("# a comment\n{certificate}")).unwrap();
     let line = format!("cluster import old --endpoint a:1 --kubernetes v1.31.0 --pki {}", directory.path().display());
     let result = run(&line, mk_world()).await;
-    assert!(result.out.starts_with("cluster/old imported\n"), "{} {:?}", result.out, result.outcome);
+    assert!(result.out.starts_with("apiVersion: muster/v1\n"), "{} {:?}", result.out, result.outcome);
+    assert!(result.err.contains("cluster/old imported\n"), "{}", result.err);
     assert!(result.err.contains("not in the PKI: "), "{}", result.err);
     let sent = result.fake.world().pki.remove(0);
     assert_eq!((sent.name.as_str(), sent.content.starts_with(b"-----BEGIN CERTIFICATE-----")), ("ca.crt", true));
@@ -100,7 +118,8 @@ fn mk_kubeconfig() -> (tempfile::TempDir, String) {
 async fn importing_a_cluster_sends_only_the_credentials_of_the_current_kubeconfig_user() {
     let (_directory, path) = mk_kubeconfig();
     let result = run(&format!("cluster import old --kubeconfig {path}"), mk_world()).await;
-    assert!(result.out.starts_with("cluster/old imported\n"), "{} {:?}", result.out, result.outcome);
+    assert!(result.out.starts_with("apiVersion: muster/v1\n"), "{} {:?}", result.out, result.outcome);
+    assert!(result.err.contains("cluster/old imported\n"), "{}", result.err);
     let world = result.fake.world();
     let sent = world.kubeconfigs[0].clone();
     assert!(sent.contains("abc") && !sent.contains("canary"), "{sent}");
@@ -338,7 +357,10 @@ async fn interactive_approval_shows_full_fingerprint() {
 
 #[tokio::test]
 async fn only_irreversible_node_actions_require_confirmation() {
-    for (action, done) in [("retry", "retried"), ("lock", "locked"), ("unlock", "unlocked")] {
+    let result = run("node retry n1", mk_world()).await;
+    assert_eq!(result.out, "node/7f3c retried\n");
+    assert_eq!(result.fake.world().changes, ["retry 7f3c"]);
+    for (action, done) in [("lock", "locked"), ("unlock", "unlocked")] {
         let result = run(&format!("node {action} n1 --reason why"), mk_world()).await;
         assert_eq!(result.out, format!("node/7f3c {done}\n"));
         assert_eq!(result.fake.world().changes, [format!("{action} 7f3c why")]);

@@ -53,8 +53,29 @@ fn sections(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
 
 /// Summarizes a cluster's conditions in a paragraph, if it has any.
 pub(super) fn health(cluster: &Cluster) -> Markup {
-    let kind = if cluster.conditions.iter().all(show::is_healthy) { StatusCategory::Good } else { StatusCategory::Bad };
+    let kind = match cluster.conditions.iter().filter(|it| !show::is_healthy(it)).map(show::is_rolling_out).min() {
+        None => StatusCategory::Good,
+        Some(true) => StatusCategory::InProgress,
+        Some(false) => StatusCategory::Bad,
+    };
     html! { @if !cluster.conditions.is_empty() { p { (marked(kind, &show::health(cluster))) } } }
+}
+
+/// Renders the progress bar of a cluster's running rollout, if there is one.
+pub(super) fn rollout_bar(cluster: &Cluster) -> Markup {
+    html! { @if let Some(rollout) = show::running_rollout(cluster) {
+        (fleet::bar(if show::is_upgrade(rollout) { "Upgraded" } else { "Reconfigured" }, rollout.machines_done, rollout.machines))
+    } }
+}
+
+/// Returns the display category, which determines the colour, for a status condition that is `True`
+/// or `False`.
+fn category(condition: &Condition) -> StatusCategory {
+    match (show::is_failing(condition), show::is_rolling_out(condition)) {
+        (false, _) => StatusCategory::Good,
+        (true, true) => StatusCategory::InProgress,
+        (true, false) => StatusCategory::Bad,
+    }
 }
 
 fn marked(kind: StatusCategory, text: &str) -> Markup {
@@ -67,8 +88,8 @@ pub(super) fn conditions(all: &[Condition]) -> Markup {
         tr #{ "condition-" (it.r#type) } {
             th scope="row" { (plain(&it.r#type)) }
             td.tight { @match it.status() {
-                Status::True => (marked(StatusCategory::Good, "True")),
-                Status::False => (marked(StatusCategory::Bad, "False")),
+                Status::True => (marked(category(it), "True")),
+                Status::False => (marked(category(it), "False")),
                 Status::Unknown => (marked(StatusCategory::AwaitingDecision, "Unknown")),
                 Status::NotApplicable => span.quiet { "NotApplicable" },
             } }
@@ -110,12 +131,12 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
     let state = cluster.maintenance.clone().unwrap_or_default();
     let (lines, name) = (show::maintenance_lines(cluster), plain(&show::cluster_name(cluster)));
     let (operation, consequence) = match state.paused {
-        true => ("Resume", "Upgrades, drains, reboots and certificate renewals continue."),
-        false => ("Pause", "No further machine is drained, rebooted, upgraded or renewed. Running jobs finish."),
+        true => ("Resume", "Rollouts, drains, reboots and certificate renewals continue."),
+        false => ("Pause", "No further machine is drained, rebooted, updated or renewed. Running jobs finish."),
     };
     html! {
         div #progress {
-            @if let Some(upgrade) = show::running_upgrade(cluster) { (fleet::bar("Upgraded", upgrade.machines_done, upgrade.machines)) }
+            (rollout_bar(cluster))
             @if state.paused { p.ask { "Paused by a user." } }
             @for pause in &state.safety_pauses { p.bad { "Paused by Muster: " (parts::prose(&pause.message)) } }
             @for line in &lines { p { (parts::prose(line)) } }
@@ -133,12 +154,9 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
 pub(super) fn node_actions(view: &View<'_>, node: &Node) -> Markup {
     let (step, name) = (show::step(node), display_name(node));
     let ask = |operation, consequence: &str| confirm(view, operation, (&node.id, &name), consequence);
-    let has_few_planes =
-        || view.clusters.values().any(|it| show::cluster_name(it) == node.cluster && it.control_planes_ready < 3);
-    let outage = match is_control_plane(node) && has_few_planes() {
-        true => " With fewer than three control planes, the cluster's API is unavailable meanwhile.",
-        false => "",
-    };
+    let cluster = || view.clusters.values().find(|it| show::cluster_name(it) == node.cluster);
+    let outage = is_control_plane(node).then(cluster).flatten().and_then(|cluster| show::api_outage(cluster, node));
+    let outage = outage.map(|warning| format!(" {warning}")).unwrap_or_default();
     html! {
         // Only a machine that has joined has conditions.
         @if view.may(Role::Admin) && !node.conditions.is_empty() {

@@ -68,7 +68,7 @@ fn clusters(records: &View<'_>) -> Markup {
                     @let all = |role, wanted| machines::expected_count(records, cluster, role, wanted);
                     (bar("Control planes", cluster.control_planes_ready, all(muster_cluster::Role::ControlPlane, cluster.control_planes_desired)))
                     (bar("Workers", cluster.workers_ready, all(muster_cluster::Role::Worker, cluster.workers_desired)))
-                    @if let Some(upgrade) = show::running_upgrade(cluster) { (bar("Upgraded", upgrade.machines_done, upgrade.machines)) }
+                    (super::cluster::rollout_bar(cluster))
                     p.quiet { (progress_summary(records, &records.verdict, cluster)) }
                     @for line in show::maintenance_lines(cluster) { p.quiet { (parts::prose(&line)) } }
                     @if let Some(until) = crate::show::certificates_until(cluster) { p.quiet { (until) } }

@@ -32,14 +32,15 @@ const PHONE_VIEWPORT: (usize, usize) = (358, 600);
 /// vertical space includes the group's title.
 const MARGIN: (usize, usize) = (6, 18);
 
-/// The tile sets that were recently sent to pages. Cheap to clone.
+/// The sets of machine tiles recently sent to browsers, kept so that a page refresh sends only new
+/// tiles. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct SentTileSets {
     hasher: RandomState,
     pictures: Arc<Mutex<VecDeque<SentTileSet>>>,
 }
 
-/// The name of a tile set and the hash of each of its tiles.
+/// A set of machine tiles that was sent to a browser: the set's name and a hash of each tile.
 type SentTileSet = (String, Vec<u64>);
 
 impl SentTileSets {
@@ -78,7 +79,8 @@ fn columns(group: &Group) -> Option<usize> {
     [(64, 8), (160, 16)].into_iter().find(|(most, _)| group.tiles.len() <= *most).map(|(_, columns)| columns)
 }
 
-/// Returns the height of the grid on a phone, assuming that groups wrap like words in a paragraph.
+/// Returns the height in pixels of the tile grid in a mobile browser, for tiles of `size` pixels.
+/// A group that does not fit into the current row starts a new one.
 fn height(groups: &[Group], size: usize) -> usize {
     let (mut above, mut line, mut used) = (0, 0, 0);
     for group in groups {

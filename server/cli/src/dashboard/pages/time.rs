@@ -127,8 +127,8 @@ fn title(text: &str) -> Markup {
     html! { (PreEscaped("<title>")) (plain(text)) (PreEscaped("</title>")) }
 }
 
-/// Returns the colour of a phase: yellow or grey for waiting, blue, green or violet for work, and
-/// red for failure. All are distinguishable on white and on black.
+/// Returns the chart colour of a phase: yellow or grey if the machine is waiting; blue, green or
+/// violet if it is working; red if it has failed. All are legible on white and on black.
 fn colour(phase: Phase) -> &'static str {
     match phase {
         Phase::Discovered => "#c9ced4",

@@ -108,7 +108,8 @@ fn clusters(
         line.push(Span::styled(format!("  {progress_summary}"), QUIET));
         line.extend(crate::show::certificates_until(cluster).map(|until| Span::styled(format!("  {until}"), QUIET)));
         lines.push(Line::from(line));
-        let unhealthy: Vec<String> = show::unhealthy(cluster).map(|(_, it)| show::condition_summary(it)).collect();
+        let unhealthy = show::unhealthy(cluster).filter(|(_, it)| !show::is_rolling_out(it));
+        let unhealthy: Vec<String> = unhealthy.map(|(_, it)| show::condition_summary(it)).collect();
         if !unhealthy.is_empty() {
             lines.push(Line::styled(
                 cut(&format!("  ✕ {}", unhealthy.join(", ")), max_width),

@@ -32,7 +32,7 @@ pub(super) fn head(node: &Node, palette: Palette, max_width: usize) -> Lines {
     let time = Span::raw(format!(" for {}", age(since(node))));
     let mut lines = vec![Line::from(vec![name, Span::raw("  "), phase, time])];
     lines.extend(wrap(&status_reason(node), max_width).into_iter().filter(|line| !line.is_empty()).map(Line::raw));
-    for condition in node.conditions.iter().filter(|it| !show::is_healthy(it)) {
+    for condition in node.conditions.iter().filter(|it| !show::is_healthy(it) && !show::is_rolling_out(it)) {
         let words = format!("{}: {}", show::condition_summary(condition), condition.message);
         lines.extend(
             wrap(&words, max_width).into_iter().map(|line| Line::styled(line, palette.kind(StatusCategory::Bad))),

@@ -20,7 +20,7 @@ const TITLED_MAX: usize = 8;
 #[derive(Default)]
 pub(super) struct Tiles {
     groups: Vec<Group>,
-    /// The cells as last drawn.
+    /// The terminal cells of the tile view, as they were last drawn.
     cells: Vec<Cell>,
     /// ID of a machine in the selected cell.
     chosen: String,

@@ -47,7 +47,7 @@ async fn cluster_page_shows_the_observed_cluster_state_with_html_escaped() {
     let fleet = pages.get("/").await.2;
     assert!(fleet.contains(r#"<a href="/cluster/prod">prod</a>"#) && fleet.contains("DNSReady=False"), "{fleet}");
     let (status, _, text) = pages.get("/cluster/prod").await;
-    assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 13, "{text}");
+    assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 14, "{text}");
     for part in ["&lt;b&gt;none", "kube-dns", "v1.36.7", "no answer", "unhealthy", "3.6.5", "etcd/ca.crt", "2.00 KiB"] {
         assert!(text.contains(part), "{part}: {text}");
     }
@@ -91,12 +91,17 @@ async fn page_of_a_large_cluster_lists_machines_under_maintenance_first() {
 async fn maintenance_forms_reject_unsupported_operations_and_cross_origin_requests() {
     let Some(Action::Maintain(drain)) = Action::maintenance("Drain", "7f".into()) else { panic!() };
     assert_eq!(
-        (drain.action(), drain.force, drain.now, drain.nodes),
+        (
+            drain.action(),
+            drain.drain.as_ref().and_then(|options| options.force).unwrap_or_default(),
+            drain.now,
+            drain.nodes
+        ),
         (Maintain::Drain, false, false, vec!["7f".into()])
     );
     assert!(matches!(Action::maintenance("Pause", "c".into()), Some(Action::Pause(it)) if it.cluster == "c"));
     let pages = mk_open().await;
-    for operation in ["Skip", "CancelUpgrade", "Unspecified"] {
+    for operation in ["Skip", "CancelRollout", "Unspecified"] {
         assert_eq!(pages.post("/action", &format!("operation={operation}&node=c"), &pages.origin()).await.0, 400);
     }
     assert_eq!(pages.post("/action", "operation=Reboot&node=7f", "https://evil.example").await.0, 403);

@@ -1,9 +1,7 @@
 //! Tests of how the pages show an upgrade.
 
 use muster_proto::Timestamp;
-use muster_proto::admin::v1::{
-    ClusterMaintenance, ClusterUpgrade, NodeMaintenance, cluster_upgrade::Stage, node_maintenance::Step,
-};
+use muster_proto::admin::v1::{ClusterMaintenance, NodeMaintenance, Rollout, node_maintenance::Step, rollout::Stage};
 
 use super::*;
 use crate::dashboard::cache::now;
@@ -16,11 +14,16 @@ fn ago(seconds: i64) -> Option<Timestamp> {
 #[ignore = "e2e: slow"]
 async fn upgrade_is_shown_with_its_progress_blockers_timeline_and_a_retry_button() {
     let pages = mk_open().await;
-    let stage = |name: &str, seconds| Stage { version: "v1.37.0".into(), name: name.into(), began: ago(seconds) };
+    let stage = |name: &str, seconds| Stage {
+        version: "v1.37.0".into(),
+        name: name.into(),
+        began: ago(seconds),
+        generation: 0,
+    };
     let stages = vec![stage("control-planes", 600), stage("kubelets", 300)];
-    let upgrade = ClusterUpgrade { to: "v1.37.0".into(), stages, machines: 9, machines_done: 4, ..Default::default() };
+    let upgrade = Rollout { to: "v1.37.0".into(), stages, machines: 9, machines_done: 4, ..Default::default() };
     let waits = vec!["w1: <b>budget db</b>".into()];
-    let maintenance = Some(ClusterMaintenance { upgrade: Some(upgrade), waits, ..ClusterMaintenance::default() });
+    let maintenance = Some(ClusterMaintenance { rollout: Some(upgrade), waits, ..ClusterMaintenance::default() });
     let (step, message) = (Step::Failed.into(), "no space left".into());
     let node_maintenance =
         NodeMaintenance { step, message, began: ago(200), drained: ago(100), ..NodeMaintenance::default() };

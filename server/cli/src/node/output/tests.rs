@@ -89,11 +89,11 @@ fn table_marks_disconnected_nodes() {
 #[test]
 fn wide_node_table_includes_the_id_and_the_hardware_identifiers_of_each_node() {
     assert_eq!(
-        node_table(&[mk_node()], true, noon()).render(false),
+        node_table(&[Node { configuration_generation: 3, ..mk_node() }], true, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    ID     CLUSTER   POOL     FINGERPRINT   UUID   MAC                 \
-         ADDRESS     AGENT   MESSAGE\n\
+         ADDRESS     AGENT   GENERATION   MESSAGE\n\
          n1     worker   Ready (simulated)   10m   1         localhost   7f3c   prod      worker   sha256:abab   7a0f   52:54:00:12:34:ac   \
-         192.0.2.7   0.1.0   <none>\n"
+         192.0.2.7   0.1.0   3            <none>\n"
     );
 }
 

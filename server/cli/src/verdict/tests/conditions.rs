@@ -164,7 +164,9 @@ fn root_cause_search_terminates_for_every_pair_of_unhealthy_conditions() {
     let states = reasons.map(|reason| (False, reason)).into_iter().chain([(Unknown, "Stale")]);
     let kinds = ClusterCondition::VARIANTS.iter().filter(|kind| **kind != ClusterCondition::NodesReady);
     let of_kind = |kind: &ClusterCondition| {
-        states.clone().map(|(status, reason)| mk_condition(kind.into(), status, reason, &["w0"])).collect::<Vec<_>>()
+        let unhealthy = |status| if (*kind, status) == (ClusterCondition::Drifted, False) { True } else { status };
+        let condition = |(status, reason)| mk_condition(kind.into(), unhealthy(status), reason, &["w0"]);
+        states.clone().map(condition).collect::<Vec<_>>()
     };
     let all: Vec<Condition> = kinds.flat_map(of_kind).collect();
     for (at, one) in all.iter().enumerate() {
@@ -172,6 +174,28 @@ fn root_cause_search_terminates_for_every_pair_of_unhealthy_conditions() {
             let severity = mk_fleet(1, &[one.clone(), other.clone()]).verdict().severity();
             assert_eq!(severity, Some(Severity::Broken), "{one:?} {other:?}");
         }
+    }
+}
+
+#[test]
+fn drift_is_a_problem_and_a_running_rollout_is_not() {
+    let drift = mk_fleet(1, &[mk_condition("Drifted", True, "LocalChanges", &["w0"])]).only();
+    assert_eq!(
+        (drift.severity, drift.what.as_str()),
+        (Severity::Broken, "prod has drifted from its cluster file on w0")
+    );
+    assert!(drift.next.contains("muster cluster describe prod") && drift.next.contains("--overwrite-drift"));
+    for (status, reason, seconds, expected) in [
+        (False, "RollingOut", 3600, None),
+        (False, "RolloutCancelled", 0, Some(Severity::Broken)),
+        (False, "NodesOutdated", 299, Some(Severity::Notice)),
+        (False, "NodesOutdated", 300, Some(Severity::Broken)),
+        (Unknown, "NotReported", 299, None),
+        (Unknown, "NotReported", 300, Some(Severity::Broken)),
+    ] {
+        let condition = mk_condition("ConfigurationApplied", status, reason, &["w0"]);
+        let condition = Condition { last_transition_time: ago(seconds), ..condition };
+        assert_eq!(mk_fleet(1, &[condition]).verdict().severity(), expected, "{reason} for {seconds} s");
     }
 }
 

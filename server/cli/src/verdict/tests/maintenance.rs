@@ -1,14 +1,14 @@
 //! Tests of problems reported for upgrades and requested reboots.
 
-use muster_proto::admin::v1::{ClusterMaintenance, ClusterUpgrade, NodeMaintenance, cluster_upgrade::Stage};
+use muster_proto::admin::v1::{ClusterMaintenance, NodeMaintenance, Rollout, node_maintenance::Step, rollout::Stage};
 
 use super::*;
 
 #[test]
 fn upgrade_needs_attention_when_it_has_stopped_or_has_stalled_for_30_minutes() {
     let summarize = |stopped: &str, moved_s| {
-        let (upgrade, moved) = (Some(ClusterUpgrade::default()), ago(moved_s));
-        let maintenance = Some(ClusterMaintenance { upgrade, moved, stopped: stopped.into(), ..Default::default() });
+        let (rollout, moved) = (Some(Rollout::default()), ago(moved_s));
+        let maintenance = Some(ClusterMaintenance { rollout, moved, stopped: stopped.into(), ..Default::default() });
         let cluster = Cluster { id: "prod".into(), maintenance, ..Cluster::default() };
         Verdict::evaluate(&FleetView {
             clusters: vec![&cluster],
@@ -26,9 +26,9 @@ fn upgrade_needs_attention_when_it_has_stopped_or_has_stalled_for_30_minutes() {
 #[test]
 fn upgrade_that_was_cancelled_after_being_partly_applied_needs_attention() {
     let needs = |stage: &str, runs: &str| {
-        let stages = vec![Stage { version: "v1.37.0".into(), name: stage.into(), began: None }];
-        let upgrade = Some(ClusterUpgrade { stages, cancelled: true, ended: ago(1), ..Default::default() });
-        let maintenance = Some(ClusterMaintenance { upgrade, ..Default::default() });
+        let stages = vec![Stage { version: "v1.37.0".into(), name: stage.into(), ..Stage::default() }];
+        let rollout = Some(Rollout { stages, cancelled: true, ended: ago(1), ..Default::default() });
+        let maintenance = Some(ClusterMaintenance { rollout, ..Default::default() });
         let mut spec = muster_cluster::ClusterSpec::default();
         spec.kubernetes.version = runs.into();
         let cluster = Cluster { id: "prod".into(), maintenance, spec: Some((&spec).into()), ..Cluster::default() };
@@ -42,7 +42,7 @@ fn upgrade_that_was_cancelled_after_being_partly_applied_needs_attention() {
         .contains("was cancelled before all control planes had v1.37.0")
     };
     assert!(needs("control-planes", "v1.36.2"));
-    assert!(!needs("control-planes", "v1.37.0") && !needs("fetch", "v1.36.2"));
+    assert!(!needs("control-planes", "v1.37.0") && !needs("prepare", "v1.36.2"));
 }
 
 #[test]
@@ -53,5 +53,42 @@ fn rebooting_machine_is_reported_as_disconnected_only_after_its_deadline_to_reco
         pool[..2].iter_mut().for_each(|node| node.maintenance = Some(maintenance.clone()));
         evaluate(&pool, &mk_status()).sentence
     };
-    assert!(summarize(1).starts_with("No problems") && summarize(0).starts_with("1 problem: 2 machines"));
+    assert_eq!(summarize(1), "No action needed yet, but 2 machines have not returned from their reboots yet.");
+    assert!(summarize(0).starts_with("1 problem: 2 machines"));
+}
+
+#[test]
+fn rebooted_machine_without_a_kubelet_is_a_problem_after_a_minute_and_never_counts_as_joining() {
+    let summarize = |seconds| {
+        let mut pool = mk_pool(3, &[]);
+        let node = &mut pool[0];
+        (node.phase, node.health_problem) = (Phase::WaitingForNodeReady.into(), HealthProblem::KubeletDown.into());
+        node.phase_since = ago(seconds);
+        node.maintenance = Some(NodeMaintenance { reconnect_deadline: ago(-600), ..NodeMaintenance::default() });
+        let verdict = evaluate(&pool, &mk_status());
+        assert_eq!((verdict.state(&pool[0]), verdict.problems.len()), (MachineState::NeedsAttention, 1));
+        verdict.sentence
+    };
+    assert_eq!(summarize(59), "No action needed yet, but w0 has not returned from its reboot yet.");
+    assert_eq!(summarize(60), "1 problem: w0 has no running kubelet.");
+}
+
+#[test]
+fn stopped_rollout_names_all_failed_nodes() {
+    let mut pool = mk_pool(6, &[]);
+    let failed = NodeMaintenance { step: Step::Failed.into(), ..NodeMaintenance::default() };
+    pool[..5].iter_mut().for_each(|node| node.maintenance = Some(failed.clone()));
+    let rollout = Some(Rollout { generation: 2, ..Rollout::default() });
+    let maintenance = Some(ClusterMaintenance { rollout, stopped: "w0 failed".into(), ..Default::default() });
+    let cluster = Cluster { id: "prod".into(), maintenance, ..Cluster::default() };
+    let verdict = Verdict::evaluate(&FleetView {
+        nodes: pool.iter().collect(),
+        clusters: vec![&cluster],
+        status: Some(&mk_status()),
+        now: noon(),
+        ..FleetView::default()
+    });
+    assert_eq!(verdict.sentence, "1 problem: the rollout of prod has stopped.");
+    let Problem { reason, next, .. } = &verdict.problems[0];
+    assert!(reason.ends_with("w0, w1, w2, w3, w4") && next.contains("muster node retry --all"), "{reason}; {next}");
 }

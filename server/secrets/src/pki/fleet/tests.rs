@@ -342,8 +342,8 @@ fn clients_that_pin_the_old_root_ca_still_trust_the_servers_after_ca_rotation() 
     assert!(new.anchors().unwrap().server_verifier().check(&server[0], &server[1..], at(NOW_MS)).is_err());
 }
 
-/// A removed learner, or anyone with an intermediate's key, can create a root and present it along
-/// with the old one.
+/// An attacker, such as a removed learner or anyone with an intermediate CA's key, can create a new
+/// root CA and present it together with the fleet's old root CA.
 #[test]
 fn successor_root_is_accepted_only_if_the_old_root_signed_it() {
     let NewFleet { pki: old, root_key: _ } = FleetPki::generate(FLEET, NOW_MS).unwrap();

@@ -138,7 +138,7 @@ pub(super) fn node_request(request_id: &str, node: &str) -> NodeRequest {
     NodeRequest { request_id: request_id.into(), node: node.into(), reason: "a test".into(), force: false }
 }
 
-/// Builds a request that approves the node as it was listed in `seen`.
+/// Builds a request that approves the node `seen`, using the details from an earlier listing.
 pub(super) fn approval(request_id: &str, seen: &Node, name: &str) -> ApproveNodeRequest {
     ApproveNodeRequest {
         request_id: request_id.into(),

@@ -53,7 +53,7 @@ impl Watcher {
         }
     }
 
-    /// Returns the next round that has changes, skipping heartbeats.
+    /// Returns the next non-empty batch of changes from the watch, skipping heartbeats.
     async fn next_changes(&mut self) -> Vec<Change> {
         for _ in 0..HEARTBEATS_MAX {
             let changes = self.round().await;

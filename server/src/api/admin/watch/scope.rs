@@ -17,7 +17,8 @@ use crate::{
     store::Status,
 };
 
-/// The last observed Raft status, and whether it is stale because no quorum confirmed it.
+/// The last observed Raft status, and a flag that is `true` if the status may be stale because no
+/// quorum has confirmed it.
 pub(super) type Group = (Status, bool);
 
 /// Defines what a watch covers: the requested object kinds and filters, and the caller's role.

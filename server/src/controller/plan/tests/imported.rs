@@ -18,3 +18,15 @@ fn nodes_join_an_imported_cluster_once_the_leader_has_connected_to_its_api_serve
     assert!(world.all_ready(), "{:?} {:?}", world.node("w0").phase, world.node("cp0").phase);
     assert_eq!(world.minted, 2);
 }
+
+#[test]
+fn control_plane_stays_in_preflight_if_the_cluster_accepts_only_workers() {
+    let mut world = World::new("v1.36.2", 1, 1);
+    let cluster = world.state.clusters.get_mut(&world.cluster).unwrap();
+    (cluster.origin, cluster.initialised) = (Origin::Imported, true);
+    cluster.workers_only = "it has no controlPlaneEndpoint".into();
+    world.run(5);
+    let message = world.node("cp0").message.to_string();
+    assert!(message.contains("no control plane can join: it has no controlPlaneEndpoint"), "{message}");
+    assert!(!world.node("cp0").preflight_passed && world.node("w0").preflight_passed);
+}

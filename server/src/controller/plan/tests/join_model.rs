@@ -36,8 +36,8 @@ struct Scenario {
     /// The number of control planes before and after the joins.
     size: (usize, usize),
     kubeadm: Kubeadm,
-    /// Whether Muster has the CA keys. Without them, each kubelet submits a CSR, and the leader
-    /// removes no learner.
+    /// Whether Muster has the cluster's CA keys. If `false`, each kubelet submits a CSR, and the
+    /// Muster leader cannot remove etcd learners.
     has_ca_key: bool,
 }
 
@@ -62,7 +62,8 @@ impl Scenario {
         world
     }
 
-    /// Runs one fault schedule and returns the number of injection points passed.
+    /// Runs the model with the scheduled `faults`, and returns the number of fault injection points
+    /// that the run reached.
     fn check(self, initial: &World, faults: &[(usize, Fault)]) -> usize {
         let model = Arc::new(Mutex::new(Model::new(initial.clone(), self, faults)));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
@@ -111,7 +112,7 @@ impl Scenario {
     }
 }
 
-/// Runs one round of the planner and of the leader's work in the cluster.
+/// Runs the planner and the leader's simulated controllers once.
 fn serve(model: &mut Model) {
     model.world.now_ms += u64::try_from(TICK.as_millis()).unwrap();
     model.advance();

@@ -1,5 +1,5 @@
-//! A model of the leader's work in the cluster. It proposes the same commands as
-//! `crate::kubernetes`.
+//! A simulation of the controllers that the Muster leader runs against a cluster's API. It proposes
+//! the same commands as `crate::kubernetes`.
 
 use muster_state::{
     command::{
@@ -46,7 +46,7 @@ impl World {
         cluster.certificates.push(CaCertificate { name: "etcd/ca.crt".into(), ..cluster.certificates[0].clone() });
     }
 
-    /// Runs one round of the link's controllers and of the observation of etcd.
+    /// Runs the leader's simulated Kubernetes controllers and its etcd membership check once.
     pub(super) fn lead(&mut self) {
         if !self.state.clusters[&self.cluster].initialised {
             return;

@@ -60,6 +60,23 @@ fn preflight_requirements_are_derived_from_the_kubeadm_settings_of_each_node() {
     assert!(worker.forwarding_is_optional && worker.ignored.is_empty());
 }
 
+#[test]
+fn preflight_uses_the_kubelet_settings_of_the_pool_and_does_not_require_delivered_files() {
+    let mut world = World::new("v1.34.3", 1, 1);
+    let spec = &mut world.state.clusters.get_mut(&world.cluster).expect("the cluster").spec;
+    let volume = |path: &str, kind: &str| json!({"hostPath": path, "pathType": kind});
+    let volumes = [volume("/etc/kubernetes/audit", "Directory"), volume("/etc/kubernetes/audit.yaml", "File")];
+    spec.kubeadm.cluster = json!({"apiServer": {"extraVolumes": volumes}});
+    spec.kubeadm.join = json!({"patches": {"directory": "/etc/kubernetes/patches"}});
+    let files = json!([{"path": "/etc/kubernetes/audit/policy.yaml", "source": "policy.yaml"}]);
+    spec.files = serde_json::from_value(files).expect("valid files");
+    spec.pools.iter_mut().for_each(|pool| pool.kubelet = json!({"failSwapOn": false}));
+    let first = requirements(&mut world, "cp0");
+    assert_eq!(first.paths, ["/etc/kubernetes/audit.yaml"]);
+    assert!(!first.refuses_swap);
+    assert_eq!(requirements(&mut world, "w0").paths, [""; 0]);
+}
+
 /// Marks the node as not simulated and sets its addresses.
 fn set_addresses(world: &mut World, name: &str, addresses: &[&str]) {
     let id = world.node(name).id.clone();

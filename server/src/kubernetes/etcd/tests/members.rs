@@ -165,6 +165,19 @@ impl Etcd {
         }
     }
 
+    /// Stores `value` under each of `keys`.
+    pub(super) async fn put(&self, keys: impl IntoIterator<Item = String>, value: &[u8]) {
+        let dialer = dialer(self.text(file::ETCD_CA_CRT), self.identity());
+        let channel = client::connect(&dialer, &Destination::at(self.target(1))).await.unwrap();
+        let mut client = tonic::client::Grpc::new(channel);
+        for key in keys {
+            client.ready().await.unwrap();
+            let request = tonic::Request::new(PutRequest { key, value: value.to_vec() });
+            let path = PathAndQuery::from_static("/etcdserverpb.KV/Put");
+            client.unary(request, path, ProstCodec::<PutRequest, ()>::default()).await.unwrap();
+        }
+    }
+
     fn text(&self, name: &str) -> &str {
         self.pki.files.get(name).map(PkiFile::expose).unwrap()
     }
@@ -200,6 +213,14 @@ impl Drop for Etcd {
             let _ = child.kill().and_then(|()| child.wait());
         }
     }
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct PutRequest {
+    #[prost(string, tag = "1")]
+    key: String,
+    #[prost(bytes = "vec", tag = "2")]
+    value: Vec<u8>,
 }
 
 #[derive(Clone, PartialEq, Message)]

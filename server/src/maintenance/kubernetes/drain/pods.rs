@@ -2,18 +2,18 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use muster_cluster::maintenance::drain::{DrainOptions, Obstacle};
 use serde_json::Value;
 
 use super::cordon;
-use crate::kubernetes::http_calls::{JsonResponse, items, text};
+use crate::kubernetes::http_calls::{JsonResponse, full_name, items, text};
+use crate::maintenance::kubernetes::pod;
 
 /// The time after a cordon during which the scheduler may still place a Pod on the Node.
 const SCHEDULED_WITHIN: Duration = Duration::from_secs(5);
 /// How long a drain refrains from evicting a Pod that was created on an already cordoned Node. Its
 /// controller would only recreate such a Pod on the same Node.
 const SUCCESSOR_FOR: Duration = Duration::from_secs(5 * 60);
-/// The time after the end of its grace period at which a terminating Pod counts as stuck.
-const STUCK_AFTER: Duration = Duration::from_secs(30);
 
 /// The action that a drain takes for a Pod.
 #[derive(Debug, PartialEq, Eq)]
@@ -33,15 +33,18 @@ pub(super) enum DrainAction {
 pub(super) enum BlockReason {
     TwoBudgets,
     NoController,
+    EmptyDir,
     /// The Pod is stuck terminating. Contains its deletion timestamp.
     Stuck(String),
     /// A PodDisruptionBudget prevents the eviction. Contains the API server's message, which names
     /// the budget.
     Budget(String),
     Refused(String),
+    /// The Pod is the last Ready DNS replica. Describes the replica that it waits for.
+    LastDnsReplica(String),
     Terminating,
     /// The Pod has not been evicted yet, because the current pass over the draining Nodes reached
-    /// its time limit.
+    /// its time limit or has already evicted a DNS replica.
     Deferred,
 }
 
@@ -63,7 +66,7 @@ impl BlockReason {
     /// Formats the reason as a message. `pod` is `namespace/name`.
     pub(super) fn describe(&self, pod: &str) -> String {
         let namespace = pod.split('/').next().unwrap_or_default();
-        match self {
+        let message = match self {
             Self::TwoBudgets => format!(
                 "Pod {pod} cannot be evicted because it has more than one PodDisruptionBudget: keep only one \
                  (`kubectl -n {namespace} get pdb -o wide`)"
@@ -71,6 +74,10 @@ impl BlockReason {
             Self::NoController => {
                 format!("Pod {pod} has no controller to recreate it: delete or move the Pod")
             }
+            Self::EmptyDir => format!("Pod {pod} would lose its emptyDir data: delete or move the Pod"),
+            Self::LastDnsReplica(awaited) => format!(
+                "Pod {pod} is the last Ready DNS replica, and is kept until {awaited} is Ready; --skip-drain evicts nothing"
+            ),
             Self::Stuck(at) => {
                 format!("Pod {pod} should have terminated at {at}: check its finalizers and the kubelet")
             }
@@ -78,25 +85,39 @@ impl BlockReason {
             Self::Refused(why) => format!("failed to evict Pod {pod}: {why}"),
             Self::Terminating => format!("Pod {pod} is terminating"),
             Self::Deferred => format!("Pod {pod} will be evicted next"),
-        }
+        };
+        let obstacle = match self {
+            Self::TwoBudgets => Obstacle::SeveralBudgets,
+            Self::NoController => Obstacle::NoController,
+            Self::EmptyDir => Obstacle::EmptyDir,
+            Self::Stuck(_) => Obstacle::StuckTerminating,
+            Self::Budget(_) => Obstacle::ExhaustedBudget,
+            Self::Refused(_) | Self::LastDnsReplica(_) | Self::Terminating | Self::Deferred => return message,
+        };
+        format!("{message}; {} gets past it", obstacle.option())
     }
 }
 
-/// Decides what a drain does with `pod` on the cordoned `node`. With `force`, Pods without a
-/// controller are also evicted.
-pub(super) fn drain_action(pod: &Value, node: &Value, force: bool, now_ms: u64) -> DrainAction {
+/// Checks whether drains always ignore this Pod, whatever their options.
+pub(crate) fn is_never_evicted(pod: &Value) -> bool {
+    pod["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string()
+        || matches!(text(&pod["status"]["phase"]), "Succeeded" | "Failed")
+        || pod::controller(pod).is_some_and(|owner| owner["kind"] == "DaemonSet")
+}
+
+/// Decides what a drain with `options` does with `pod` on the cordoned `node`.
+pub(super) fn drain_action(pod: &Value, node: &Value, options: &DrainOptions, now_ms: u64) -> DrainAction {
     let metadata = &pod["metadata"];
-    let controller = items(&metadata["ownerReferences"]).iter().find(|owner| owner["controller"] == true);
-    let is_mirror = metadata["annotations"]["kubernetes.io/config.mirror"].is_string();
-    let is_terminated = matches!(text(&pod["status"]["phase"]), "Succeeded" | "Failed");
-    if is_mirror || is_terminated || controller.is_some_and(|owner| owner["kind"] == "DaemonSet") {
+    let is_selected = options.pod_selector.as_ref().is_none_or(|selector| selector.matches(&metadata["labels"]));
+    let wait_limit = options.skip_wait_for_delete_timeout.filter(|limit| limit.0 > 0);
+    let is_overdue = wait_limit.is_some_and(|limit| pod::is_overdue(pod, Duration::from_secs(limit.0.into()), now_ms));
+    if options.skip == Some(true) || !is_selected || is_overdue || is_never_evicted(pod) {
         return DrainAction::Ignore;
     }
-    let (time, now) = (|text| humantime::parse_rfc3339(text).ok(), UNIX_EPOCH + Duration::from_millis(now_ms));
     if let Some(end) = metadata["deletionTimestamp"].as_str() {
-        let is_stuck = time(end).is_some_and(|end| end + STUCK_AFTER < now);
         let conditions = items(&node["status"]["conditions"]);
-        return match (is_stuck, conditions.iter().any(|it| it["type"] == "Ready" && it["status"] == "Unknown")) {
+        let is_unreachable = conditions.iter().any(|it| it["type"] == "Ready" && it["status"] == "Unknown");
+        return match (pod::is_stuck(pod, now_ms), is_unreachable) {
             (false, _) => DrainAction::Blocked(BlockReason::Terminating),
             (true, false) => DrainAction::Blocked(BlockReason::Stuck(end.to_owned())),
             // Only the kubelet can confirm that a Pod has terminated, and this kubelet is
@@ -106,17 +127,37 @@ pub(super) fn drain_action(pod: &Value, node: &Value, force: bool, now_ms: u64) 
     }
     // A Pod that tolerates the cordon or sets `nodeName` is recreated on this Node after each
     // eviction.
+    let (time, now) = (|text| humantime::parse_rfc3339(text).ok(), UNIX_EPOCH + Duration::from_millis(now_ms));
     let times = time(cordon::since(node)).zip(time(text(&metadata["creationTimestamp"])));
     let is_successor =
         times.is_some_and(|(since, created)| created >= since + SCHEDULED_WITHIN && now < created + SUCCESSOR_FOR);
-    match controller {
+    match pod::controller(pod) {
+        Some(_) if is_successor && options.bypasses(Obstacle::ExhaustedBudget) => DrainAction::Ignore,
         Some(_) if is_successor => DrainAction::DryRunEvict,
-        None if !force => DrainAction::Blocked(BlockReason::NoController),
+        None if !options.bypasses(Obstacle::NoController) => DrainAction::Blocked(BlockReason::NoController),
+        _ if has_empty_dir(pod) && !options.bypasses(Obstacle::EmptyDir) => DrainAction::Blocked(BlockReason::EmptyDir),
         _ => DrainAction::Evict,
     }
 }
 
-pub(super) fn has_empty_dir(pod: &Value) -> bool {
+/// Describes the DNS replica that must become Ready before `replica` is evicted. There is one only
+/// if `replica` is the last Ready Pod in `all`, and another is expected to become Ready.
+pub(super) fn awaited_dns_replica(replica: &Value, all: &[Value], now_ms: u64) -> Option<String> {
+    let (own, others): (Vec<&Value>, Vec<&Value>) =
+        all.iter().partition(|it| it["metadata"]["name"] == replica["metadata"]["name"]);
+    if !own.into_iter().any(pod::is_ready) || others.iter().copied().any(pod::is_ready) {
+        return None;
+    }
+    let (evicted, live): (Vec<&Value>, Vec<&Value>) = others.into_iter().partition(|it| pod::is_terminating(it));
+    if let Some(starting) = live.iter().find(|it| !pod::is_unschedulable(it)) {
+        return Some(format!("Pod {}", full_name(starting)));
+    }
+    // If a replica is unschedulable, the replacement of an evicted one would be too.
+    let replaced = evicted.into_iter().find(|it| live.is_empty() && !pod::is_stuck(it, now_ms))?;
+    Some(format!("the replacement of Pod {}", full_name(replaced)))
+}
+
+pub(crate) fn has_empty_dir(pod: &Value) -> bool {
     items(&pod["spec"]["volumes"]).iter().any(|volume| volume["emptyDir"].is_object())
 }
 
@@ -130,12 +171,17 @@ mod tests {
     const NOW_MS: u64 = 1_200_000;
 
     fn action_for(ready: &str, force: bool, owner: &str, change: impl Fn(&mut Value)) -> DrainAction {
+        action_with(ready, json!({ "force": force }), owner, change)
+    }
+
+    fn action_with(ready: &str, options: Value, owner: &str, change: impl Fn(&mut Value)) -> DrainAction {
+        let options: DrainOptions = serde_json::from_value(options).unwrap();
         let cordon = json!({ "time": "1970-01-01T00:10:00Z", "fieldsV1": { "f:spec": { "f:unschedulable": {} } } });
         let status = json!({ "conditions": [{ "type": "Ready", "status": ready }] });
         let owners = json!([{ "kind": owner, "controller": !owner.is_empty() }]);
         let mut pod = json!({ "metadata": { "creationTimestamp": "1970-01-01T00:10:04Z", "ownerReferences": owners } });
         change(&mut pod);
-        drain_action(&pod, &json!({ "metadata": { "managedFields": [cordon] }, "status": status }), force, NOW_MS)
+        drain_action(&pod, &json!({ "metadata": { "managedFields": [cordon] }, "status": status }), &options, NOW_MS)
     }
 
     #[test]
@@ -147,6 +193,44 @@ mod tests {
         assert_eq!(action_for("True", false, "", |pod| pod["status"]["phase"] = "Failed".into()), DrainAction::Ignore);
         assert_eq!(action_for("True", false, "", |_| {}), DrainAction::Blocked(BlockReason::NoController));
         assert_eq!(action_for("True", true, "", |_| {}), DrainAction::Evict);
+    }
+
+    #[test]
+    fn drain_options_select_pods_as_in_kubectl() {
+        let action = |options: Value| {
+            action_with("True", options, "Job", |pod| {
+                pod["metadata"]["labels"]["app"] = "web".into();
+                pod["spec"]["volumes"] = json!([{ "emptyDir": {} }]);
+            })
+        };
+        assert_eq!(action(json!({ "podSelector": "app=web" })), DrainAction::Evict);
+        assert_eq!(action(json!({ "podSelector": "app=db" })), DrainAction::Ignore);
+        assert_eq!(action(json!({ "skip": true })), DrainAction::Ignore);
+        assert_eq!(action(json!({ "deleteEmptydirData": false })), DrainAction::Blocked(BlockReason::EmptyDir));
+        let terminating = |limit: &str| {
+            let options = json!({ "skipWaitForDeleteTimeout": limit });
+            action_with("True", options, "Job", |pod| {
+                pod["metadata"]["deletionTimestamp"] = "1970-01-01T00:19:50Z".into()
+            })
+        };
+        assert_eq!(terminating("5s"), DrainAction::Ignore);
+        assert_eq!(terminating("0s"), DrainAction::Blocked(BlockReason::Terminating));
+    }
+
+    #[test]
+    fn last_ready_dns_replica_is_kept_while_another_is_expected() {
+        let replica = |name: &str, condition: Value| json!({ "metadata": { "name": name }, "status": { "conditions": [condition] } });
+        let ready = |name| replica(name, json!({ "type": "Ready", "status": "True" }));
+        let evicted = |at: &str| json!({ "metadata": { "name": "c", "deletionTimestamp": at } });
+        let unschedulable = replica("b", json!({ "type": "PodScheduled", "reason": "Unschedulable" }));
+        let is_kept = |others: Vec<Value>| {
+            awaited_dns_replica(&ready("a"), &[vec![ready("a")], others].concat(), NOW_MS).is_some()
+        };
+        assert!(is_kept(vec![replica("b", json!({}))]) && is_kept(vec![evicted("1970-01-01T00:20:00Z")]));
+        assert!(!is_kept(vec![]) && !is_kept(vec![ready("b")]) && !is_kept(vec![evicted("1970-01-01T00:01:00Z")]));
+        assert!(!is_kept(vec![unschedulable, evicted("1970-01-01T00:20:00Z")]));
+        let starting = [replica("a", json!({})), replica("b", json!({}))];
+        assert_eq!(awaited_dns_replica(&starting[0], &starting, NOW_MS), None);
     }
 
     #[test]

@@ -2,10 +2,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{
-    check_bounds,
-    update_cluster::{check_roles, check_spec},
-};
+use super::{check_bounds, update_cluster::check_spec};
 use crate::enrolment::commands::enrol::correct_queue;
 use crate::{
     ClusterId, NodeTokens, Reason, Refusal, State, TokenId, limits,
@@ -75,6 +72,7 @@ impl CreateCluster {
         let message = msg::cluster_created(&self.spec.name, &self.spec.kubernetes.endpoint, &self.origin);
         let cluster = Cluster {
             id: id.clone(),
+            configuration: crate::record::Configuration::new(&self.spec),
             spec: self.spec,
             revision: 1,
             origin: self.origin,
@@ -117,7 +115,6 @@ impl CreateCluster {
             return Err(Refusal::Exists { kind: "cluster".into(), name: self.id.to_string() });
         }
         self.check_credentials()?;
-        check_roles(&self.spec, &self.workers_only)?;
         state.check_node_tokens(&self.spec, &self.tokens)?;
         let token_secret = self.first_token.as_ref().map(|(_, secret)| secret);
         let credentials = self.credentials.as_ref().map(|credentials| &credentials.secret);

@@ -4,9 +4,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::enrolment::commands::enrol::correct_queue;
 use crate::{
-    ClusterId, NodeName, NodeTokens, Reason, Refusal, State, limits,
+    ClusterId, NodeName, NodeTokens, Reason, Refusal, State,
+    command::StartRollout,
+    limits,
     message::msg,
-    record::{ClusterSpec, Role, TokenStatus},
+    record::{Cluster, ClusterSpec, Generation, TokenStatus},
     state::Context,
 };
 
@@ -27,20 +29,36 @@ pub struct UpdateCluster {
     /// Once the cluster has a control-plane node, the endpoint can be changed only if this is
     /// `true`.
     pub endpoint_confirmed: bool,
+    /// The configuration generations (numbered versions of the cluster's settings) to roll out for
+    /// the new spec. They replace any pending generations. Empty if the spec changes no setting
+    /// that Muster rolls out.
+    pub generations: Vec<Generation>,
+    /// The rollout to start, if the running cluster must change.
+    pub rollout: Option<StartRollout>,
 }
 
 impl UpdateCluster {
     /// Creates an update that changes only the spec.
     #[must_use]
     pub fn new(id: ClusterId, revision: u64, spec: ClusterSpec) -> Self {
-        Self { id, revision, spec, tokens: NodeTokens::default(), endpoint_confirmed: false }
+        Self {
+            id,
+            revision,
+            spec,
+            tokens: NodeTokens::default(),
+            endpoint_confirmed: false,
+            generations: Vec::new(),
+            rollout: None,
+        }
     }
 
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
         self.check(state)?;
-        let Self { id, spec, tokens, .. } = self;
+        let configuration = self.preview(state)?.configuration;
+        let Self { id, spec, tokens, rollout, .. } = self;
         let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
-        if cluster.spec != spec {
+        if cluster.spec != spec || cluster.configuration != configuration {
+            cluster.configuration = configuration;
             let gone = removed_node_names(&cluster.spec, &spec);
             cluster.spec = spec;
             cluster.revision += 1;
@@ -53,9 +71,38 @@ impl UpdateCluster {
             correct_queue(state);
             state.touch_cluster(&id);
         }
+        rollout.into_iter().for_each(|rollout| rollout.start(state, context.now_ms));
         state.store_node_tokens(&id, tokens, context);
         state.end_pause(&id, crate::PauseReason::Restored);
         Ok(state.cluster(&id)?.revision)
+    }
+
+    /// Returns the cluster record as it would be after this update, without starting the update's
+    /// rollout or changing the state.
+    pub fn preview(&self, state: &State) -> Result<Cluster, Refusal> {
+        let mut cluster = Cluster { spec: self.spec.clone(), ..state.cluster(&self.id)?.clone() };
+        if let Some(last) = self.generations.last() {
+            cluster.configuration.supersede(self.generations.clone());
+            if state.changes_nothing_running(&cluster) {
+                cluster.configuration.publish(last.number);
+            }
+        }
+        Ok(cluster)
+    }
+
+    fn check_generations(&self, state: &State, cluster: &Cluster) -> Result<(), Refusal> {
+        let configuration = &cluster.configuration;
+        let numbers = self.generations.iter().map(|generation| generation.number);
+        if !numbers.zip(configuration.desired().number + 1..).all(|(number, expected)| number == expected) {
+            return Err(Refusal::invalid("spec", msg::generations_out_of_order()));
+        }
+        // Returning to the published settings must always be possible.
+        let is_new = self.generations.last().is_some_and(|last| last.settings != configuration.published.settings);
+        if is_new && configuration.superseded.len() >= limits::SUPERSEDED_GENERATIONS_MAX {
+            let problem = msg::too_many_unfinished_generations(&limits::SUPERSEDED_GENERATIONS_MAX);
+            return Err(Refusal::invalid("spec", problem));
+        }
+        state.check_sealed(self.generations.iter().flat_map(|generation| &generation.files))
     }
 
     /// Checks whether the command would be accepted now, without changing the state.
@@ -63,13 +110,17 @@ impl UpdateCluster {
         check_spec(&self.spec)?;
         state.check_node_tokens(&self.spec, &self.tokens)?;
         let cluster = state.cluster(&self.id)?;
-        if cluster.spec == self.spec {
+        if let Some(rollout) = &self.rollout {
+            rollout.check(state, &self.preview(state)?)?;
+        }
+        if cluster.spec == self.spec && self.generations.is_empty() {
             return Ok(());
         }
         if cluster.revision != self.revision {
             let name = cluster.spec.name.clone();
             return Err(Refusal::Changed { kind: "cluster".into(), name, now: cluster.revision });
         }
+        self.check_generations(state, cluster)?;
         check_immutable_fields(&cluster.spec, &self.spec, cluster.initialised)?;
         if cluster.initialised
             && cluster.spec.kubernetes.endpoint != self.spec.kubernetes.endpoint
@@ -78,7 +129,6 @@ impl UpdateCluster {
             let problem = msg::endpoint_not_confirmed(&cluster.spec.kubernetes.endpoint);
             return Err(Refusal::invalid("spec.kubernetes.endpoint", problem));
         }
-        check_roles(&self.spec, &cluster.workers_only)?;
         for node in state.nodes_of(&self.id) {
             let Some(place) = node.placement() else { continue };
             match self.spec.pool(&place.pool) {
@@ -146,16 +196,6 @@ fn check_immutable_fields(old: &ClusterSpec, new: &ClusterSpec, initialised: boo
         }
     }
     Ok(())
-}
-
-/// Rejects a control plane pool in a cluster to which only workers can be added.
-pub(super) fn check_roles(spec: &ClusterSpec, workers_only: &str) -> Result<(), Refusal> {
-    match spec.pools.iter().position(|pool| pool.role == Role::ControlPlane) {
-        Some(at) if !workers_only.is_empty() => {
-            Err(Refusal::invalid(&format!("spec.pools[{at}].role"), msg::workers_only(&workers_only)))
-        }
-        Some(_) | None => Ok(()),
-    }
 }
 
 /// Validates the parts of a spec that do not depend on kubeadm.

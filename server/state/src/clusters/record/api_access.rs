@@ -54,7 +54,7 @@ pub struct CsrRecord {
     /// The bootstrap token that authenticated the CSR. `None` if a kubelet used its own
     /// certificate.
     pub token: Option<TokenId>,
-    /// Whether the CSR was approved. Otherwise it was denied, or its approval is still being
+    /// Whether the CSR was approved. `false` if it was denied or its approval is still being
     /// delayed.
     pub approved: bool,
     /// When the CSR was last evaluated, in Unix milliseconds.

@@ -16,6 +16,10 @@ pub struct ClusterHealth {
     /// The version that each API server reports, by node name. The version is empty for an
     /// unreachable server.
     pub api_server_versions: BTreeMap<String, String>,
+    /// The name and kubelet version of the oldest Node that Muster does not manage, if that kubelet
+    /// is older than the API servers.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub outdated_unmanaged_node: Option<(String, String)>,
 }
 
 /// One aspect of the health of a cluster or a node.

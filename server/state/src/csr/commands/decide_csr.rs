@@ -174,8 +174,8 @@ fn emit_rate_limited_event(
     }
 }
 
-/// Checks whether the bootstrap token has CSRs other than `uid`, and all of those are still
-/// awaiting delayed approval.
+/// Checks whether other CSRs besides `uid` were submitted with the bootstrap token, and the
+/// approval of each of them is still being delayed.
 fn is_held_by_another(token: &BootstrapToken, uid: &str) -> bool {
     let mut others = token.requests.iter().filter(|seen| seen.uid != uid);
     others.clone().any(|seen| seen.hold.is_waiting()) && others.all(|seen| seen.hold.is_waiting())

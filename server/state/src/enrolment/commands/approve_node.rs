@@ -31,8 +31,8 @@ pub struct ApproveNode {
     /// Whether the machine replaces existing nodes that have the same hardware or name. A machine
     /// whose own node record was restored from a backup takes over that record instead.
     pub replace: bool,
-    /// Whether to keep existing nodes that have the same hardware identifiers, because they are
-    /// different machines.
+    /// Whether to approve the machine as an additional node, and keep any existing nodes that have
+    /// the same hardware identifiers.
     pub alongside: bool,
     /// Whether to undo the machine's removal. The machine resumes as its former node, with the same
     /// ID and without joining again.
@@ -125,7 +125,7 @@ impl ApproveNode {
         Err(Refusal::NeedsForce(why))
     }
 
-    /// Returns the record of the machine's removed node, if this approval should undo that removal.
+    /// Returns the machine's former node record, if this approval should undo that node's removal.
     ///
     /// The removal is undone if `undo` is set. It is also undone for a cluster's only control-plane
     /// node, because a new join would delete the etcd data. `force` disables this safeguard.

@@ -66,7 +66,8 @@ struct Decision {
     approval_status: ApprovalStatus,
     /// The token that is redeemed.
     redeems: Option<TokenId>,
-    /// The node that this machine was before it lost its keys. The enrolment replaces that node.
+    /// The machine's former node, if the machine is enrolling again after losing its keys. The
+    /// enrolment replaces that node.
     replaces: Option<NodeId>,
 }
 

@@ -29,8 +29,8 @@ messages! {
     device_key_signature_missing() =
         "the request is not signed by this node's device key: see the agent's log. If the TPM was cleared or \
          replaced, remove the node and approve the machine again";
-    device_key_shared(label) = "{label} has it too";
-    device_key_used_concurrently(copy) = "machine {copy} used it while this node is running";
+    device_key_shared(label) = "{label} has the same device key";
+    device_key_used_concurrently(copy) = "machine {copy} used the key while this node was running";
     device_key_copied(evidence) =
         "its device key was copied: {evidence}. The node no longer rejoins automatically; give each machine its own \
          key (docs/provisioning/diskless.md)";

@@ -30,7 +30,7 @@ messages! {
     token_replaced(earlier, node) = "token {earlier} was revoked: {node} has a new token";
     token_secret_missing() = "its Secret is missing from the cluster";
     token_secret_foreign() = "a Secret with its name exists, but Muster did not create it";
-    token_unsigned() = "it is not signed in cluster-info: does the controller manager run bootstrapsigner?";
+    token_unsigned() = "it is not signed in cluster-info: check that kube-controller-manager runs bootstrapsigner";
     token_signature_unreadable() = "its signature cannot be verified, because Muster cannot read cluster-info";
     token_secret_left_over() = "its Secret was still in the cluster and has now been deleted";
 }

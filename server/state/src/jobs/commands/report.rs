@@ -107,6 +107,7 @@ impl Report {
             }
         }
         if !job.kind.is_step() && !job.is_open() {
+            state.note_restart(&job);
             state.refresh_if_exclusive(job.kind, &job.node);
         }
         if let Some(node) = state.nodes.get_mut(&self.node) {

@@ -71,6 +71,9 @@ impl Instruct {
             return Some(msg::steps_do_not_match_role());
         }
         let Some(cluster) = state.clusters.get(&place.cluster) else { return Some(msg::cluster_gone()) };
+        if place.role == Role::ControlPlane && !cluster.workers_only.is_empty() {
+            return Some(msg::workers_only(&cluster.workers_only));
+        }
         if self.steps.contains(&JobKind::Init) {
             let lock = cluster.lock(LockKind::Init);
             let holds = lock.holder.as_ref() == Some(&node.id) && lock.attempt == node.attempt + 1;

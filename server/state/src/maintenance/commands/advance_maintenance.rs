@@ -1,17 +1,20 @@
 use muster_cluster::{
     maintenance::{
         drain::{Drain, DrainedNode},
+        gates::NodeCheck,
         upgrade::Target,
     },
-    release::{ETCD_STEP_TAG, EtcdVerdict, VersionNumbers},
+    release::{EtcdStep, EtcdVerdict, VersionNumbers},
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Change, ClusterId, NodeId, Reason, Refusal, State, limits,
+    Change, ClusterId, NodeId, Reason, Refusal, State,
+    command::{Publication, StartRollout},
+    limits,
     maintenance::{
         Move,
-        record::{Purpose, Stage, StageEntry, Step, Turn},
+        record::{Purpose, RolloutOptions, Stage, StageEntry, Step, Turn},
     },
     message::{Message, ToMessage, msg},
     record::{Cluster, Job, JobInput, JobKind, Node, Origin},
@@ -24,8 +27,8 @@ const MOVES_MAX: usize = 500;
 /// The maximum length of an upgrade's history of stages. It allows every stage to be entered twice
 /// for each Kubernetes version.
 const STAGES_KEPT: usize = 48;
-/// How long an inspection of etcd stays recent enough for an upgrade to start restarting
-/// control-plane nodes, in milliseconds.
+/// The maximum age, in milliseconds, of the last etcd inspection when an upgrade starts to restart
+/// control-plane nodes.
 const ETCD_SURVEY_AGE_MAX_MS: u64 = 60_000;
 
 /// Runs the maintenance planner for a cluster and applies the planned actions, if any.
@@ -40,6 +43,7 @@ impl AdvanceMaintenance {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = &self.cluster;
         transfer_orphaned_turns(state, id);
+        start_missed_rollout(state, id);
         let Some(outlook) = state.plan_maintenance(state.cluster(id)?, context.now_ms) else { return Ok(()) };
         let (nodes, plan): (Vec<NodeId>, _) =
             (outlook.nodes.iter().map(|node| node.id.clone()).collect(), outlook.plan);
@@ -68,6 +72,24 @@ impl AdvanceMaintenance {
     }
 }
 
+/// Starts a rollout of the cluster's current configuration for the nodes that missed the previous
+/// rollout.
+fn start_missed_rollout(state: &mut State, id: &ClusterId) {
+    let Some(cluster) = state.clusters.get(id).filter(|cluster| state.has_missed_generation(cluster)) else { return };
+    let from = cluster.spec.kubernetes.version.clone();
+    let rollout = StartRollout { cluster: id.clone(), from, releases: Vec::new(), options: RolloutOptions::default() };
+    if rollout.check(state, cluster).is_err() {
+        return;
+    }
+    let number = |state: &State| Some(state.clusters.get(id)?.maintenance.rollout.as_ref()?.number);
+    let (last, now_ms) = (number(state), state.now_ms);
+    rollout.start(state, now_ms);
+    // Only a user's request includes the nodes that a user skipped.
+    let new = number(state).unwrap_or_default();
+    let skipped = state.nodes.values_mut().filter(|node| Some(node.maintenance.skipped_in) == last);
+    skipped.for_each(|node| node.maintenance.skipped_in = new);
+}
+
 fn transfer_orphaned_turns(state: &mut State, id: &ClusterId) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
     cluster.maintenance.left_turns.retain(|name, turn| {
@@ -94,13 +116,24 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     };
     let since_ms = upgrade.stages.iter().rfind(|it| it.stage == Stage::Snapshot).map_or(now_ms, |entry| entry.at_ms);
     let snapshot = snapshot.filter(|(_, taken_ms)| *taken_ms >= since_ms);
+    if stage == Stage::Check {
+        (upgrade.run, upgrade.publication) = (next_event, Publication::default());
+        upgrade.old_members.clear();
+    }
+    let generation = upgrade.generation();
     let what = match stage {
-        Stage::Check => {
-            upgrade.run = next_event;
-            upgrade.old_members.clear();
-            msg::stage_check()
+        Stage::Check if generation.is_some() => msg::stage_check_configuration(),
+        Stage::Prepare if generation.is_some() => msg::stage_prepare_configuration(),
+        Stage::Snapshot if generation.is_some() => msg::stage_configuration_checked(),
+        Stage::Etcd if generation.is_some() => {
+            snapshot.map_or_else(msg::no_snapshot_taken, |(number, _)| msg::rollback_point(&number))
         }
-        Stage::Fetch => {
+        Stage::ControlPlanes if generation.is_some() => msg::stage_configure_control_planes(),
+        Stage::Settings if generation.is_some() => msg::stage_control_planes_configured(),
+        Stage::Kubelets if generation.is_some() => msg::stage_configure_kubelets(),
+        Stage::Publish => msg::stage_publish(),
+        Stage::Check => msg::stage_check(),
+        Stage::Prepare => {
             if let Some(EtcdVerdict::Old(members)) = verdict {
                 upgrade.old_members = members;
             }
@@ -116,7 +149,8 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
                 Some((number, _)) => msg::rollback_point(&number),
                 None => msg::no_snapshot_taken(),
             };
-            let step = (!upgrade.old_members.is_empty()).then(|| msg::etcd_upgraded_first(&ETCD_STEP_TAG));
+            let step = EtcdStep::before(upgrade.version()).filter(|_| !upgrade.old_members.is_empty());
+            let step = step.map(|step| msg::etcd_upgraded_first(&step.image_tag()));
             msg::concat(&back, &step)
         }
         Stage::ControlPlanes => msg::stage_control_planes(),
@@ -124,10 +158,13 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
         Stage::Kubelets => msg::stage_kubelets(),
     };
     let version = upgrade.version().to_owned();
-    let text = msg::detail(&version, &what);
-    upgrade.stages.push(StageEntry { version, stage, at_ms: now_ms });
+    let text = msg::detail(&generation.map_or_else(|| version.to_message(), |number| msg::generation(&number)), &what);
+    upgrade.stages.push(StageEntry { version, generation: generation.unwrap_or_default(), stage, at_ms: now_ms });
     upgrade.stages.drain(..upgrade.stages.len().saturating_sub(STAGES_KEPT));
-    state.event(false, Reason::ClusterUpgradeAdvanced, text, Some(id.clone()), None);
+    if let Some((cluster, number)) = state.clusters.get_mut(id).zip(generation).filter(|_| stage > Stage::Prepare) {
+        cluster.configuration.generation_mut(number).into_iter().for_each(|generation| generation.started = true);
+    }
+    state.event(false, Reason::RolloutAdvanced, text, Some(id.clone()), None);
     state.refresh_cluster(id);
 }
 
@@ -136,16 +173,26 @@ fn end_version(state: &mut State, id: &ClusterId) {
     let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
         return;
     };
-    if upgrade.at + 1 < upgrade.releases.len() {
+    if upgrade.generation().is_some() {
+        upgrade.generations.remove(0);
+        if !(upgrade.generations.is_empty() && upgrade.releases.is_empty()) {
+            upgrade.survey_from_ms = now_ms;
+            return enter_stage(state, id, Stage::Check);
+        }
+    } else if upgrade.at + 1 < upgrade.releases.len() {
         (upgrade.at, upgrade.survey_from_ms) = (upgrade.at + 1, now_ms);
         return enter_stage(state, id, Stage::Check);
     }
     upgrade.ended_ms = now_ms;
     let (number, seconds) = (upgrade.number, (now_ms - upgrade.began_ms) / 1000);
-    let done = msg::upgrade_completed(&upgrade.from, &upgrade.to(), &seconds);
+    let done = if upgrade.releases.is_empty() {
+        msg::configuration_rollout_completed(&upgrade.last_generation, &seconds)
+    } else {
+        msg::upgrade_completed(&upgrade.from, &upgrade.to(), &seconds)
+    };
     let skipped = state.nodes_of(id).filter(|node| node.maintenance.skipped_in == number).count();
     let text = if skipped == 0 { done } else { msg::upgrade_completed_with_skips(&done, &skipped) };
-    state.event(skipped > 0, Reason::ClusterUpgradeEnded, text, Some(id.clone()), None);
+    state.event(skipped > 0, Reason::RolloutEnded, text, Some(id.clone()), None);
 }
 
 fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) {
@@ -154,7 +201,7 @@ fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) 
     let mut argument =
         target(state, cluster, node, kind).map(|it| serde_json::json!(it).to_string()).unwrap_or_default();
     let Some(node) = state.nodes.get_mut(id) else { return };
-    let is_of_turn = matches!(kind, JobKind::UpgradeKubelet | JobKind::Reboot);
+    let is_of_turn = matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot);
     if let Some(turn) = node.maintenance.turn.as_mut().filter(|_| is_of_turn) {
         turn.enter(Step::Working, now_ms);
         // A reopened job keeps the same boot ID, so the machine reboots only once.
@@ -170,21 +217,27 @@ fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) 
 /// Builds the input for a node's upgrade job. The version to install comes from the cluster's
 /// latest upgrade, even if that upgrade was cancelled.
 fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Target> {
-    let upgrade = cluster.maintenance.upgrade.as_ref()?;
-    let (release, spec, control_plane) = (upgrade.releases.get(upgrade.at)?, &cluster.spec, node.is_control_plane());
-    let ran_init = node.steps.iter().any(|step| step.kind == JobKind::Init);
+    let upgrade = cluster.maintenance.rollout.as_ref()?;
+    let (spec, control_plane) = (&cluster.spec, node.is_control_plane());
+    let files = upgrade.release().into_iter().flat_map(|release| &release.files);
+    let ran_init = node.ran_init();
     let registration = &(if ran_init { &spec.kubeadm.init } else { &spec.kubeadm.join })["nodeRegistration"];
     let ignored = registration["ignorePreflightErrors"].as_array().into_iter().flatten();
-    let is_first = matches!(kind, JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane)
+    let is_first = matches!(kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane)
         && !state.control_planes(&cluster.id).any(|other| other.has_done(upgrade, kind));
+    let etcd_step = EtcdStep::before(upgrade.version()).filter(|_| !upgrade.old_members.is_empty());
     Some(Target {
-        version: release.version.clone(),
-        files: release.files.iter().filter(|file| control_plane || !file.control_planes_only).cloned().collect(),
-        etcd_tag: if upgrade.old_members.is_empty() { String::new() } else { ETCD_STEP_TAG.to_owned() },
+        version: upgrade.version().to_owned(),
+        generation: upgrade.generation().unwrap_or_default(),
+        overwrite_drift: upgrade.options.overwrite_drift,
+        files: files.filter(|file| control_plane || !file.control_planes_only).cloned().collect(),
+        package_repository: spec.kubernetes.package_repository.clone(),
+        etcd_tag: etcd_step.map(EtcdStep::image_tag).unwrap_or_default(),
         control_plane,
         first: is_first,
-        patches: spec.patches(ran_init).to_owned(),
+        patches: cluster.patches_of(node),
         excluded: if cluster.origin == Origin::Created { spec.excluded() } else { Vec::new() },
+        imported: cluster.origin != Origin::Created,
         ignored_checks: ignored.filter_map(|check| check.as_str()).map(str::to_owned).collect(),
     })
 }
@@ -193,8 +246,8 @@ fn begin_turn(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purp
     let (Some(cluster), Some(node)) = (state.clusters.get(cluster), state.nodes.get_mut(id)) else { return };
     let own = &mut node.maintenance;
     let (asked, stays) = (own.asked.take(), purpose == Purpose::Drain || own.turn.is_some());
-    let (force, now) = asked.map_or((false, false), |asked| (asked.force, asked.now));
-    own.turn = Some(Turn { force, now, stays, ..Turn::new(purpose, Step::Draining, state.now_ms) });
+    let (drain, now) = asked.as_ref().map(|asked| (asked.drain.clone(), asked.now)).unwrap_or_default();
+    own.turn = Some(Turn { drain, now, stays, ..Turn::new(purpose, Step::Draining, state.now_ms) });
     let required = (purpose == Purpose::Reboot && asked.is_none()).then(msg::reboot_required);
     let text = msg::drain_started(&describe_purpose(cluster, purpose), &required);
     state.node_event(false, Reason::MaintenanceStarted, text, id);
@@ -203,24 +256,38 @@ fn begin_turn(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purp
 
 /// Formats the maintenance purpose for the Node's annotation.
 fn describe_purpose(cluster: &Cluster, purpose: Purpose) -> Message {
-    let upgrade = cluster.maintenance.running().filter(|_| purpose == Purpose::Upgrade);
-    upgrade.map_or_else(|| purpose.to_message(), |upgrade| msg::upgrade_to(&upgrade.version()))
+    let upgrade = cluster.maintenance.running().filter(|_| purpose == Purpose::Update);
+    upgrade.map_or_else(
+        || purpose.to_message(),
+        |upgrade| upgrade.generation().map_or_else(|| msg::upgrade_to(&upgrade.version()), |it| msg::generation(&it)),
+    )
 }
 
 impl State {
-    /// Returns the Nodes to drain and uncordon in a cluster's next drain round, longest waiting
-    /// first.
+    /// Returns the Nodes to drain, uncordon and verify in a cluster's next drain round, longest
+    /// waiting first.
     pub fn drain_round(&self, cluster: &Cluster, now_ms: u64) -> Drain {
         let turns = self.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.turn.as_ref()?)));
-        let mut due: Vec<(&Node, &Turn)> = turns.filter(|(_, turn)| turn.is_round_due(now_ms)).collect();
+        let mut due: Vec<(&Node, &Turn)> = turns.filter(|(node, _)| self.is_in_round(cluster, node, now_ms)).collect();
         due.sort_by_key(|(_, turn)| turn.round_ms.max(turn.step_ms));
         let at = |step| due.iter().filter(move |(_, turn)| turn.step == step).take(limits::ROUND_NODES_MAX);
         let drained = |(node, turn): &(&Node, &Turn)| DrainedNode {
             name: node.label(),
             why: describe_purpose(cluster, turn.purpose).to_string(),
-            force: turn.force,
+            options: cluster.drain_options(node, turn),
+            is_first_round: turn.daemons.is_none(),
         };
-        let uncordon = at(Step::Uncordoning).map(|(node, _)| node.label()).collect();
-        Drain { drain: at(Step::Draining).map(drained).collect(), uncordon }
+        let check = |(node, turn): &(&Node, &Turn)| NodeCheck {
+            name: node.label(),
+            daemons: turn.daemons.clone().unwrap_or_default(),
+            has_rebooted: turn.boot_id.is_some(),
+            pods: cluster.pool_of(node).map(|pool| pool.health_gate.pods.clone()).unwrap_or_default(),
+        };
+        Drain {
+            drain: at(Step::Draining).map(drained).collect(),
+            uncordon: at(Step::Uncordoning).map(|(node, _)| node.label()).collect(),
+            verify: at(Step::Verifying).map(check).collect(),
+            reads_leases: !cluster.maintenance.gate.leases.is_empty(),
+        }
     }
 }

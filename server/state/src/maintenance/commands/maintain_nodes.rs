@@ -1,6 +1,8 @@
 use std::collections::BTreeSet;
 
+use muster_cluster::maintenance::drain::DrainOptions;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
@@ -17,8 +19,8 @@ use crate::{
 /// counted.
 const NAMES_MAX: usize = 20;
 
-/// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The command applies to all
-/// given nodes or to none.
+/// Drains, reboots or uncordons nodes, retries their failed maintenance, or excludes them from a
+/// rollout. The command applies to all given nodes or to none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MaintainNodes {
@@ -26,8 +28,8 @@ pub struct MaintainNodes {
     pub nodes: BTreeSet<NodeId>,
     /// The action to perform on each node.
     pub action: NodeAction,
-    /// Whether to also evict Pods that have no controller.
-    pub force: bool,
+    /// The drain options. They override those of a drain that is already running.
+    pub drain: DrainOptions,
     /// Whether to start immediately, even if the cluster is paused, another node has failed, or the
     /// pool's limit of unavailable nodes is reached.
     pub now: bool,
@@ -41,11 +43,15 @@ pub enum NodeAction {
     Drain,
     /// Drains and reboots the node, then uncordons it unless it was already drained.
     Reboot,
-    /// Cancels a drain or a reboot, and removes Muster's cordon.
+    /// Cancels a drain or a reboot, and removes Muster's cordon without waiting for the health
+    /// checks that normally follow.
     Uncordon,
     /// Excludes a worker from the running upgrade. Until the upgrade ends, the worker does not
-    /// count towards its pool's limit of unavailable nodes.
+    /// count towards its pool's limit of unavailable nodes. On any node, also stops waiting for the
+    /// health checks that follow maintenance.
     Skip,
+    /// Runs the node's failed job or drain again.
+    Retry,
 }
 
 impl MaintainNodes {
@@ -60,8 +66,12 @@ impl MaintainNodes {
         for id in &self.nodes {
             let Some(node) = state.nodes.get_mut(id) else { continue };
             let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { continue };
+            let retries = self.action == NodeAction::Retry || self.repeats_failed_drain(node);
             self.apply_to_node(node, cluster.maintenance.running().map_or(0, |upgrade| upgrade.number), context.now_ms);
             clusters.insert(cluster.id.clone());
+            if retries {
+                state.retry_maintenance(id);
+            }
             state.refresh_node(id);
         }
         let only = self.nodes.first().filter(|_| self.nodes.len() == 1);
@@ -79,9 +89,13 @@ impl MaintainNodes {
         };
         let (own, is_upgraded) = (&node.maintenance, cluster.maintenance.running().is_some());
         let is_at_job = node.attached.is_some() && node.maintenance_job().is_some_and(|job| job.kind.lock().is_some());
-        let is_upgrades = |turn: &Turn| turn.purpose == Purpose::Upgrade && turn.step != Step::Uncordoning;
+        let is_upgrades = |turn: &Turn| turn.purpose == Purpose::Update && !turn.is_ending();
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
         let problem = match self.action {
+            NodeAction::Retry if node.locked.is_some() => msg::locked_node_not_retried(),
+            NodeAction::Retry if own.failure.is_none() => msg::no_failed_maintenance(),
+            NodeAction::Retry => return None,
+            NodeAction::Skip if own.turn.as_ref().is_some_and(|turn| turn.step == Step::Verifying) => return None,
             NodeAction::Skip if !is_upgraded => msg::cluster_not_upgrading(),
             NodeAction::Skip if node.is_control_plane() => msg::cannot_skip_control_plane(),
             NodeAction::Skip | NodeAction::Uncordon if is_at_job => msg::maintenance_job_running(),
@@ -94,48 +108,69 @@ impl MaintainNodes {
             NodeAction::Reboot if node.facts.ephemeral_state && node.is_control_plane() => {
                 msg::diskless_control_plane()
             }
-            NodeAction::Reboot | NodeAction::Drain if own.failure.is_some() => msg::last_job_failed(),
+            NodeAction::Reboot | NodeAction::Drain if own.failure.is_some() && !self.repeats_failed_drain(node) => {
+                msg::last_job_failed()
+            }
             NodeAction::Drain | NodeAction::Reboot | NodeAction::Uncordon => return None,
         };
         Some(problem)
     }
 
+    /// Checks whether this command repeats an earlier drain or reboot request for `node`, which
+    /// failed because the drain timed out.
+    fn repeats_failed_drain(&self, node: &Node) -> bool {
+        let own = &node.maintenance;
+        let failed = own.turn.as_ref().filter(|turn| turn.step == Step::Draining && own.failure.is_some());
+        failed.is_some_and(|turn| {
+            matches!((self.action, turn.purpose), (NodeAction::Drain, _) | (NodeAction::Reboot, Purpose::Reboot))
+        })
+    }
+
     fn apply_to_node(&self, node: &mut Node, upgrade: u64, now_ms: u64) {
-        let is_disconnected = node.attached.is_none();
-        let (own, force, now) = (&mut node.maintenance, self.force, self.now);
-        let is_rebooting = |turn: &Turn| turn.purpose == Purpose::Reboot && turn.step != Step::Uncordoning;
+        let (is_disconnected, is_control_plane) = (node.attached.is_none(), node.is_control_plane());
+        let (own, now) = (&mut node.maintenance, self.now);
+        let is_rebooting = |turn: &Turn| turn.purpose == Purpose::Reboot && !turn.is_ending();
+        if now || matches!(self.action, NodeAction::Uncordon | NodeAction::Skip) {
+            own.turn.iter_mut().filter(|turn| turn.is_ending()).for_each(|turn| turn.skip_verification(now_ms));
+        }
+        let request = |purpose| Some(MaintenanceRequest { purpose, drain: self.drain.clone(), now });
         match (self.action, &mut own.turn) {
-            (NodeAction::Drain, Some(turn)) if turn.step != Step::Uncordoning => {
-                (turn.stays, turn.force) = (true, turn.force || force);
-                // Drain again: new Pods may have arrived, or an earlier drain without `force` may
-                // have left some.
+            (NodeAction::Drain, Some(turn)) if !turn.is_ending() => {
+                (turn.stays, turn.drain) = (true, self.drain.or(&turn.drain));
+                turn.now |= now && turn.purpose == Purpose::Drain;
+                // Drain again: new Pods may have arrived, or other options may have left some.
                 if turn.step == Step::Held {
                     turn.enter(Step::Draining, now_ms);
                 }
             }
-            (NodeAction::Drain, _) => own.asked = Some(MaintenanceRequest { purpose: Purpose::Drain, force, now }),
+            (NodeAction::Drain, _) => own.asked = request(Purpose::Drain),
             (NodeAction::Reboot, Some(turn)) if is_rebooting(turn) => {
-                (turn.force, turn.now) = (turn.force || force, turn.now || now);
+                (turn.drain, turn.now) = (self.drain.or(&turn.drain), turn.now || now);
             }
-            (NodeAction::Reboot, _) => own.asked = Some(MaintenanceRequest { purpose: Purpose::Reboot, force, now }),
+            (NodeAction::Reboot, _) => own.asked = request(Purpose::Reboot),
+            (NodeAction::Retry, turn) => turn.iter_mut().for_each(|turn| turn.drain = self.drain.or(&turn.drain)),
             (NodeAction::Uncordon, turn) => {
                 let turn = turn.get_or_insert_with(|| Turn::new(Purpose::Drain, Step::Held, now_ms));
-                let was_at_work = turn.is_at_work();
+                let (was_at_work, was_draining) = (turn.is_at_work(), turn.step == Step::Draining);
                 // Prevent a reboot that the machine reports as required from starting again
                 // immediately.
                 own.rebooted_ms = if is_rebooting(turn) { now_ms } else { own.rebooted_ms };
                 turn.purpose = if turn.step == Step::Uncordoning { turn.purpose } else { Purpose::Drain };
                 turn.enter(Step::Uncordoning, now_ms);
-                own.asked = None;
-                if was_at_work {
+                (turn.verifies, own.asked) = (false, None);
+                if was_at_work || was_draining {
                     own.failure = None;
+                }
+                if was_at_work {
                     node.withdraw_jobs(crate::record::Job::is_maintenance, msg::uncordoned(), now_ms);
                 }
             }
+            // Such a node is only in this command to skip its health gates.
+            (NodeAction::Skip, _) if upgrade == 0 || is_control_plane => {}
             (NodeAction::Skip, turn) => {
                 let is_stuck = turn
                     .as_ref()
-                    .is_some_and(|it| it.purpose != Purpose::Upgrade && (is_disconnected || it.is_at_work()));
+                    .is_some_and(|it| it.purpose != Purpose::Update && (is_disconnected || it.is_at_work()));
                 own.skipped_in = upgrade;
                 if is_stuck {
                     node.hold(msg::skipped(), now_ms);
@@ -150,7 +185,12 @@ impl MaintainNodes {
         let name = |id: &NodeId| state.nodes.get(id).map_or_else(|| id.to_string(), Node::label);
         let names = Message::list(self.nodes.iter().take(NAMES_MAX).map(name));
         let more = (self.nodes.len() > NAMES_MAX).then(|| msg::and_more(&(self.nodes.len() - NAMES_MAX)));
-        let (force, now) = (self.force.then(msg::forced), self.now.then(msg::immediately));
-        msg::node_action(&self.action, &names, &more, &force, &now)
+        let option = |(name, value): (&String, &Value)| {
+            msg::drain_option(name, &value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+        };
+        let fields = json!(self.drain);
+        let fields = fields.as_object().filter(|fields| !fields.is_empty());
+        let options = fields.map(|fields| msg::with_drain_options(&Message::list(fields.iter().map(option))));
+        msg::node_action(&self.action, &names, &more, &options, &self.now.then(msg::immediately))
     }
 }

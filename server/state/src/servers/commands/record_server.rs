@@ -93,8 +93,8 @@ impl RecordServer {
         Ok(())
     }
 
-    /// Registers the fleet's first server. It is the only server that has a data key before it is
-    /// registered.
+    /// Registers the fleet's first server. That server is recognised by already holding a data key,
+    /// which other servers receive only after they have registered.
     fn register_founder(&self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.server;
         let epochs = state.fleet.as_ref().map(|fleet| &fleet.epochs);

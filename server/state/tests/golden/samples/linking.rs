@@ -1,4 +1,4 @@
-//! Samples for the data that the leader records through its link to a cluster's API.
+//! Samples for the data that the leader reads from a cluster's Kubernetes API.
 
 use std::collections::BTreeMap;
 
@@ -97,7 +97,8 @@ fn etcd_commands() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Returns samples of the commands that a cluster link proposes.
+/// Returns samples of the commands that the leader proposes while it watches a cluster's Kubernetes
+/// API.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let seen = ApiNode { uid: "uid-1".into(), ready: true, message: String::new(), kubelet_version: "v1.36.2".into() };
     let nodes = BTreeMap::from([(name("w1"), Some(seen)), (name("w2"), None)]);

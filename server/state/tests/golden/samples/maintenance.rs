@@ -1,12 +1,18 @@
 //! Samples for Kubernetes upgrades, drains and reboots.
 
 use muster_cluster::maintenance::{
-    drain::{Drain, Drained, DrainedNode, PodsLeft},
+    drain::{Drain, DrainOptions, Drained, DrainedNode, PodsLeft},
+    gates::NodeCheck,
+    seconds::Seconds,
     upgrade::{EtcdStatus, NamedFile, Survey},
+};
+use muster_cluster::release::{
+    Release,
+    repository::{PackageRepository, SigningKey},
 };
 use muster_state::{
     CommandEnvelope, Reply,
-    command::{AdvanceMaintenance, MaintenanceAction, NodeAction, RecordDrain, RecordSurvey},
+    command::{AdvanceMaintenance, CheckUpdate, MaintenanceAction, NodeAction, RecordDrain, RecordSurvey},
     maintenance::record::{MaintenanceRequest, Purpose, Step, Turn},
 };
 
@@ -21,8 +27,10 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let mut with_files = upgrade(&["v1.37.0"]);
     let (name, url) = ("kubeadm".into(), "https://files.example/kubeadm".into());
     with_files.releases[0].files.push(NamedFile { name, url, sha256: "a".repeat(64), ..NamedFile::default() });
-    let node = DrainedNode { name: "cp1".into(), why: "reboot".into(), force: true };
-    let round = Drain { drain: vec![node], uncordon: vec!["cp2".into()] };
+    let options = DrainOptions { force: Some(true), timeout: Some(Seconds(600)), ..DrainOptions::default() };
+    let node = DrainedNode { name: "cp1".into(), why: "reboot".into(), options, is_first_round: true };
+    let check = NodeCheck { name: "cp3".into(), daemons: vec![Default::default()], ..NodeCheck::default() };
+    let round = Drain { drain: vec![node], uncordon: vec!["cp2".into()], verify: vec![check], reads_leases: true };
     let drain =
         |result| plain(RecordDrain { cluster: "c1".into(), round: round.clone(), started_ms: START_MS, result });
     let drained = Drained { nodes: vec![PodsLeft { node: "cp1".into(), ..PodsLeft::default() }], ..Drained::default() };
@@ -33,8 +41,15 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         kubelets: vec![Default::default()],
         ..Survey::default()
     };
+    let signing_key = Some(SigningKey { url: "https://packages.example/key".into(), sha256: "a".repeat(64) });
+    let check = CheckUpdate {
+        cluster: "c1".into(),
+        releases: vec![Release { version: "v1.37.0".into(), files: Vec::new() }],
+        package_repository: Some(PackageRepository { url: "https://packages.example/v{minor}/".into(), signing_key }),
+    };
     vec![
-        ("UpgradeCluster", plain(with_files)),
+        ("CheckUpdate", plain(check)),
+        ("StartRollout", plain(with_files)),
         ("ControlMaintenance", plain(steer(MaintenanceAction::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
         ("AdvanceMaintenance", plain(AdvanceMaintenance { cluster: "c1".into() })),
@@ -46,10 +61,11 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
 
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
-        ("UpgradeCluster", Reply::UpgradeCluster(())),
+        ("StartRollout", Reply::StartRollout(())),
         ("ControlMaintenance", Reply::ControlMaintenance(())),
         ("MaintainNodes", Reply::MaintainNodes(())),
         ("AdvanceMaintenance", Reply::AdvanceMaintenance(())),
+        ("CheckUpdate", Reply::CheckUpdate((1, 5))),
         ("RecordDrain", Reply::RecordDrain(())),
         ("RecordSurvey", Reply::RecordSurvey(())),
         ("RecordClock", Reply::RecordClock(())),
@@ -64,5 +80,5 @@ pub(super) fn add_to(world: &mut World) {
     let last = Turn::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
     let own = &mut world.state.nodes.values_mut().next().expect("a node").maintenance;
     (own.asked, own.last) =
-        (Some(MaintenanceRequest { purpose: Purpose::Drain, force: false, now: false }), Some(last));
+        (Some(MaintenanceRequest { purpose: Purpose::Drain, drain: DrainOptions::default(), now: false }), Some(last));
 }

@@ -19,7 +19,8 @@ const STALE_WARNING_LINES: usize = 3;
 const TALL: u16 = 20;
 /// Minimum terminal width at which the machine page has two columns.
 const WIDE: u16 = 140;
-/// Minimum height at which the overview includes a small tile view.
+/// Minimum terminal height, in lines, at which the overview page includes a small grid with one
+/// tile per machine.
 const STRIP_FROM: u16 = 16;
 /// Number of log lines shown on a machine's page.
 const LOG_TAIL: usize = 12;

@@ -1,4 +1,5 @@
-//! Runs the real decider and executor on a modelled machine, in place of the agent's session.
+//! Runs the agent's real logic for choosing and executing join steps on a simulated machine,
+//! without a network session.
 
 use std::fmt;
 use std::sync::Arc;
@@ -28,7 +29,7 @@ const CONFIG: &str = "/run/muster/join.yaml";
 
 pub(super) struct Agent {
     machine: Machine,
-    /// The journal as it was last saved.
+    /// The agent's journal of join steps, as last saved to the simulated disk.
     saved: Journal,
     process: Option<Process>,
 }
@@ -39,7 +40,8 @@ struct Process {
     executor: Kubeadm,
     job_events: (mpsc::Sender<JobEvent>, mpsc::Receiver<JobEvent>),
     tasks: JoinSet<()>,
-    /// The node's revision when it was last instructed on this stream; `None` while disconnected.
+    /// The revision of the node's record when the server last sent the agent an instruction, or
+    /// `None` while the agent is disconnected.
     revision: Option<u64>,
     payload: Payload,
 }
@@ -135,8 +137,8 @@ impl Agent {
         });
     }
 
-    /// Builds a payload whose configuration contains the bootstrap token for the same steps as the
-    /// real payload.
+    /// Builds a simulated payload (configuration files) for the join step `key`. As in production,
+    /// it contains the bootstrap token only if the step begins the join.
     fn open(&mut self, key: &Key) -> Input {
         let kind = self.process().decider.instruction().unwrap().step(key).unwrap().kind;
         let token = {
@@ -183,7 +185,8 @@ impl Agent {
         });
     }
 
-    /// Applies a report. The server acknowledges it even if the state machine rejects it.
+    /// Applies an agent's report to the state. The server acknowledges the report even if the state
+    /// machine rejects it.
     fn send(&self, report: Report) -> Input {
         let acknowledged = Input::Acknowledged(report.sequence);
         let command = report::parse(self.machine.node(), muster_agent::wire::report(report)).unwrap();

@@ -46,7 +46,8 @@ pub(super) enum Fault {
     ServerOutage,
     /// The running kubeadm invocation fails, or the next one if none is running.
     KubeadmFailure,
-    /// The machine cannot reach the other control planes for longer than the reset guard retries.
+    /// The machine cannot reach the other control planes. The outage outlasts the retries of the
+    /// agent's safety check before `kubeadm reset`.
     EtcdUnreachable,
 }
 
@@ -60,7 +61,8 @@ pub(super) struct Member {
     pub(super) machine: usize,
     pub(super) learner: bool,
     pub(super) started: bool,
-    /// Whether a promotion was requested. It commits even if kubeadm has exited.
+    /// Whether this etcd learner's promotion to voter was requested. The promotion takes effect
+    /// even if kubeadm has exited.
     pub(super) promoting: bool,
 }
 
@@ -145,7 +147,8 @@ impl Model {
         self.trace.push(format!("{:5} cp{at} {text}", self.world.now_ms / 1000));
     }
 
-    /// Passes an injection point on machine `at` and injects the faults scheduled for it.
+    /// Marks a fault injection point on machine `at`, and injects the faults scheduled for that
+    /// point.
     pub(super) fn point(&mut self, at: usize, name: &str) {
         let (number, now_ms) = (self.points, self.world.now_ms);
         self.points += 1;

@@ -32,7 +32,8 @@ pub(super) struct Machine {
 type Phase = Result<(), (&'static str, &'static str)>;
 
 impl Machine {
-    /// Passes an injection point inside the agent. Never returns if the agent is killed there.
+    /// Marks a fault injection point in the agent. Never returns if the injected fault kills the
+    /// agent.
     pub(super) async fn agent_point(&self, name: &str) {
         self.model.lock().point(self.at, name);
         if !self.model.lock().agent_is_up(self.at) {
@@ -40,7 +41,7 @@ impl Machine {
         }
     }
 
-    /// Passes an injection point inside kubeadm.
+    /// Marks a fault injection point in the simulated kubeadm.
     async fn kubeadm_point(&self, phase: &'static str, name: &str) -> Phase {
         self.model.lock().point(self.at, name);
         // Time passes, and a power loss ends this task here.

@@ -94,8 +94,8 @@ fn is_already_reported_for_pool(state: &State, id: &NodeId) -> bool {
     state.nodes.values().any(|node| node.id != *id && told(node).as_ref() == Some(&own))
 }
 
-/// Returns a warning if a node's join failed although the only CSR from its bootstrap token was
-/// approved. That CSR may have come from an attacker.
+/// Returns a warning if a node's join failed after Muster approved the only CSR submitted with its
+/// bootstrap token. An attacker may have submitted that CSR.
 fn suspicious_csr_warning(node: &Node) -> Option<Message> {
     let token = node.bootstrap_token.as_ref()?;
     let is_it = |seen: &&CsrRecord| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;
@@ -106,7 +106,9 @@ fn suspicious_csr_warning(node: &Node) -> Option<Message> {
 fn failure_record(at: &ReportedJob<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
     // A step after the join is retried without a reset, which must never happen to a cluster
     // member. Waiting for a Ready Node has no limit on attempts.
-    let rule = if count >= limits::ATTEMPTS_MAX && at.kind != JobKind::WaitReady {
+    let is_exhausted = count >= limits::ATTEMPTS_MAX && at.kind != JobKind::WaitReady;
+    // An automatic retry would start a join instead of another adoption.
+    let rule = if is_exhausted || at.kind == JobKind::Adopt {
         Rule::StopAndAsk
     } else if at.kind.follows_join() {
         Rule::RetryAsIs

@@ -2,7 +2,7 @@ use super::{JobOutcome, emit_job_finished};
 use crate::{
     ClusterId, State,
     message::msg,
-    record::{Job, JobState, Node, Task},
+    record::{Job, JobInput, JobState, Node, Task},
     state::Change,
 };
 
@@ -12,6 +12,12 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutc
         return;
     };
     match (task, outcome) {
+        // The plan shows the result, so it needs no event.
+        (Task::CheckUpdate(_), _) => {
+            if let Some(job) = state.nodes.get_mut(&job.node).and_then(|node| node.job_mut(&job.id)) {
+                job.input = JobInput::Task(Box::new(Task::CheckUpdate(String::new())));
+            }
+        }
         (Task::TakeSnapshot(id), _) => end_snapshot(state, &cluster, job, id),
         (Task::ReconcileMachine(_), JobOutcome::Succeeded { summary, .. }) => {
             state.record_machine_check(&cluster, job, summary)

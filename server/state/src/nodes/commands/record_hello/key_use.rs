@@ -9,7 +9,8 @@ use crate::{
     state::Change,
 };
 
-/// The number of keys from earlier generations that are kept to detect a copied key.
+/// The number of a node's previous identity keys that are kept, so that a clone using one of them
+/// is detected.
 pub(crate) const PREVIOUS_KEYS_KEPT: usize = 8;
 
 /// Records that the node used `key`. A renewed key becomes the current key. A key that was already

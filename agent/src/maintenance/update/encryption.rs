@@ -1,0 +1,114 @@
+//! Prevents changes to the API server's encryption configuration that make stored data unreadable.
+//! `--overwrite-drift` does not bypass these checks.
+
+use muster_cluster::configuration::encryption::{Encryption, FLAG, Key};
+
+use super::transaction::{Change, Content, read_content};
+use super::{checkpoint, failed};
+use crate::configuration::baseline::Baseline;
+use crate::configuration::manifest::{self, parse};
+use crate::host::Host;
+use crate::kubeadm::Cause;
+use crate::kubeadm::control_plane::API;
+use crate::report::JobResult;
+
+/// The maximum number of keys that one error message names.
+const KEYS_MAX: usize = 5;
+
+/// The `EncryptionConfiguration` file of an API server.
+#[derive(PartialEq, Eq)]
+struct Source {
+    /// The path on the host.
+    path: String,
+    /// The content, or `None` if the file cannot be read.
+    content: Option<Content>,
+}
+
+/// Finds the API server's encryption configuration in the files that `read` returns.
+fn find(read: impl Fn(&str) -> Option<Content>) -> Option<Source> {
+    let pod = parse(&String::from_utf8_lossy(&read(&API.manifest())?));
+    let path = manifest::flag(&pod, FLAG)?;
+    let path = manifest::path_on_host(&pod, path).unwrap_or_else(|| path.to_owned());
+    Some(Source { content: read(&path), path })
+}
+
+fn load(source: Option<&Source>) -> Result<Encryption, String> {
+    let Some(Source { path, content }) = source else { return Ok(Encryption::default()) };
+    let content = content.as_ref().ok_or_else(|| format!("the encryption configuration {path} cannot be read"))?;
+    Encryption::parse(&parse(&String::from_utf8_lossy(content)))
+        .map_err(|why| format!("the encryption configuration {path} is invalid: {why}"))
+}
+
+fn describe(keys: &[Key]) -> String {
+    keys.iter().take(KEYS_MAX).map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns the value of `--encryption-provider-config` in an API server manifest.
+fn flag(manifest: &str) -> Option<String> {
+    manifest::flag(&parse(manifest), FLAG).map(str::to_owned)
+}
+
+/// Fails if `change` could leave the API server unable to decrypt stored data, either now or after
+/// `change` is rolled back.
+///
+/// Pass the node's baseline as `checked` if the Muster server has verified that no stored data
+/// needs the keys that `change` removes. Removing keys is then allowed, provided that the current
+/// encryption configuration and its API server flag match that baseline.
+pub(super) fn check(host: &dyn Host, change: &Change, checked: Option<&Baseline>) -> Result<(), JobResult> {
+    let (live, next) = (find(|path| read_content(host, path)), find(|path| change.read(host, path)));
+    if live == next {
+        return Ok(());
+    }
+    let refuse = |why: String| failed(Cause::InvalidConfiguration, why);
+    let (old, new) = (load(live.as_ref()).map_err(refuse)?, load(next.as_ref()).map_err(refuse)?);
+    let is_checked = checked.zip(live.as_ref()).is_some_and(|(baseline, live)| {
+        let expected = baseline.rendered.get(&API.manifest()).and_then(|manifest| flag(manifest));
+        baseline.is_unchanged(host, &live.path) && expected == flag(&checkpoint::read(host, &API.manifest()))
+    });
+    let (removed, unreadable) = (old.removed_in(&new), new.unreadable_writers(&old));
+    if !removed.is_empty() && !is_checked {
+        return Err(refuse(format!(
+            "the API server could no longer read data that is stored with {}: keep --{FLAG} and these providers in \
+             the cluster file",
+            describe(&removed)
+        )));
+    } else if !unreadable.is_empty() {
+        return Err(refuse(format!(
+            "the API server would store data with {}, which its current configuration lacks, so a rollback could not \
+             read that data: first apply a file that lists it after the current provider",
+            describe(&unreadable)
+        )));
+    }
+    Ok(())
+}
+
+/// Fails if `kubeadm upgrade` may drop the API server's `--encryption-provider-config` flag. Used
+/// when the new manifest cannot be rendered in advance. `configured` is the flag's value in
+/// `kubeadm-config`.
+pub(super) fn check_flag_kept(host: &dyn Host, baseline: &Baseline, configured: Option<&str>) -> Result<(), JobResult> {
+    let Some(live) = flag(&checkpoint::read(host, &API.manifest())) else { return Ok(()) };
+    let expected = baseline.rendered.get(&API.manifest()).and_then(|manifest| flag(manifest));
+    if configured == Some(live.as_str()) || expected.as_ref() == Some(&live) {
+        return Ok(());
+    }
+    let message = format!("kubeadm would drop --{FLAG}={live} from the API server: add it to the cluster file");
+    Err(failed(Cause::InvalidConfiguration, message))
+}
+
+/// Fails if rolling back an update could leave the API server unable to decrypt data that it stored
+/// with the current encryption configuration. `read_restored` returns a file's content after the
+/// rollback.
+pub(super) fn check_rollback(host: &dyn Host, read_restored: impl Fn(&str) -> Option<Content>) -> Result<(), String> {
+    let (live, restored) = (find(|path| read_content(host, path)), find(read_restored));
+    if live == restored {
+        return Ok(());
+    }
+    let unreadable = load(live.as_ref())?.unreadable_writers(&load(restored.as_ref())?);
+    if unreadable.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "the API server may have stored data with {}, which the previous encryption configuration lacks",
+        describe(&unreadable)
+    ))
+}

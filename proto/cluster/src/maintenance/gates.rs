@@ -1,0 +1,93 @@
+//! Health gates: what must be healthy after a node's maintenance before the next node starts.
+
+use serde::{Deserialize, Serialize};
+
+use super::{label_selector::LabelSelector, seconds::Seconds};
+use crate::{check::Faults, is_default, names::check_label};
+
+/// The maximum number of Pod selectors in a pool's health gate. Each selector costs one API request
+/// every time the gate is checked.
+const SELECTORS_MAX: usize = 16;
+
+/// A pool's additional health checks, which must pass after a node's maintenance before the next
+/// node starts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct HealthGate {
+    /// The time to wait after all other gates have passed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub delay: Seconds,
+    /// The Pods that must be Ready, on whichever Node they run.
+    #[serde(skip_serializing_if = "is_default")]
+    pub pods: Vec<PodSelector>,
+}
+
+impl HealthGate {
+    pub(super) fn check(&self, field: &str, faults: &mut Faults) {
+        if self.pods.len() > SELECTORS_MAX {
+            faults.add(&format!("{field}.pods"), format!("has more than {SELECTORS_MAX} entries"));
+        }
+        for (at, pods) in self.pods.iter().enumerate() {
+            faults.check(&format!("{field}.pods[{at}].namespace"), check_label(&pods.namespace));
+        }
+    }
+}
+
+/// A set of Pods. It passes a health gate if it has at least one Pod, and all its Pods are Ready.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PodSelector {
+    /// The namespace of the Pods.
+    pub namespace: String,
+    /// The selector of the Pods' labels.
+    pub selector: LabelSelector,
+}
+
+/// The Pod of one DaemonSet on a Node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct DaemonPod {
+    /// The DaemonSet, as `namespace/name`.
+    pub daemon_set: String,
+    /// The ID of the Pod's first container, which changes with a reboot.
+    pub container: String,
+    /// Whether the Pod is Ready.
+    pub is_ready: bool,
+}
+
+/// A request to check that the required Pods are Ready after a Node's maintenance.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct NodeCheck {
+    /// The Node's name.
+    pub name: String,
+    /// The DaemonSet Pods that were Ready when the drain began.
+    pub daemons: Vec<DaemonPod>,
+    /// Whether the machine has rebooted. If so, a Pod status that still has the container ID from
+    /// before the reboot is stale.
+    pub has_rebooted: bool,
+    /// The Pods of the pool's health gate.
+    pub pods: Vec<PodSelector>,
+}
+
+/// The state of a component's leader election Lease.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Lease {
+    /// The component runs without leader election.
+    NotUsed,
+    /// The Lease does not exist or has no holder.
+    Free,
+    /// The Lease has a holder. Contains its `renewTime`, which is only compared with earlier
+    /// readings of the same field, so clock skew does not matter.
+    Held(String),
+}
+
+/// The reason why the rollout of an add-on (kube-proxy or CoreDNS) could not be confirmed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct AddonProblem {
+    /// A message that names the Pod, DaemonSet or Deployment.
+    pub message: String,
+    /// The Node of the failing Pod, if that Pod is the add-on's only problem. Otherwise empty.
+    pub node: String,
+}

@@ -1,0 +1,127 @@
+//! Kubernetes label selectors in the syntax of `kubectl --selector`.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::names::check_subdomain;
+
+/// The maximum length of a selector, which is stored with each node that it applies to.
+const BYTES_MAX: usize = 512;
+/// The maximum length of a label's name or value in Kubernetes.
+const WORD_MAX: usize = 63;
+
+/// A valid label selector, such as `app=web,tier in (a,b),!canary`. The empty selector matches every
+/// object.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String")]
+pub struct LabelSelector(String);
+
+/// One comma-separated part of a selector.
+struct Requirement<'a> {
+    key: &'a str,
+    /// The values to compare the label with, or `None` if only its existence is tested.
+    values: Option<Vec<&'a str>>,
+    is_negated: bool,
+}
+
+impl<'a> Requirement<'a> {
+    fn parse(text: &'a str) -> Option<Self> {
+        let (key, values, is_negated) = if let Some((head, list)) = text.split_once('(') {
+            let (key, operator) = head.trim_end().rsplit_once(' ').filter(|it| matches!(it.1, "in" | "notin"))?;
+            (key, Some(list.strip_suffix(')')?.split(',').map(str::trim).collect::<Vec<_>>()), operator == "notin")
+        } else if let Some((key, value)) = text.split_once("!=") {
+            (key, Some(vec![value.trim()]), true)
+        } else if let Some((key, value)) = text.split_once("==").or_else(|| text.split_once('=')) {
+            (key, Some(vec![value.trim()]), false)
+        } else {
+            (text.strip_prefix('!').unwrap_or(text), None, text.starts_with('!'))
+        };
+        let key = key.trim();
+        let is_key = match key.split_once('/') {
+            Some((prefix, name)) => check_subdomain(prefix).is_ok() && is_word(name),
+            None => is_word(key),
+        };
+        let has_valid_values = values.iter().flatten().all(|value| value.is_empty() || is_word(value));
+        (is_key && has_valid_values).then_some(Self { key, values, is_negated })
+    }
+}
+
+fn is_word(text: &str) -> bool {
+    let is_alphanumeric = |ch: char| ch.is_ascii_alphanumeric();
+    text.len() <= WORD_MAX
+        && text.starts_with(is_alphanumeric)
+        && text.ends_with(is_alphanumeric)
+        && text.chars().all(|ch| is_alphanumeric(ch) || "-_.".contains(ch))
+}
+
+fn requirements(text: &str) -> Option<Vec<Requirement<'_>>> {
+    if text.is_empty() {
+        return Some(Vec::new());
+    }
+    let (mut all, mut start, mut is_in_list) = (Vec::new(), 0, false);
+    for (at, ch) in text.char_indices() {
+        is_in_list = (is_in_list || ch == '(') && ch != ')';
+        if ch == ',' && !is_in_list {
+            all.push(Requirement::parse(text[start..at].trim())?);
+            start = at + 1;
+        }
+    }
+    all.push(Requirement::parse(text[start..].trim())?);
+    Some(all)
+}
+
+impl TryFrom<String> for LabelSelector {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        if text.len() > BYTES_MAX || requirements(&text).is_none() {
+            return Err(format!(
+                "must be a label selector of at most {BYTES_MAX} bytes, such as app=web,tier in (a,b)"
+            ));
+        }
+        Ok(Self(text))
+    }
+}
+
+impl LabelSelector {
+    /// Returns the selector's text.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Returns whether the selector matches an object's `metadata.labels`.
+    #[must_use]
+    pub fn matches(&self, labels: &Value) -> bool {
+        requirements(&self.0).iter().flatten().all(|requirement| {
+            let is_listed = |value: &str| requirement.values.as_ref().is_none_or(|all| all.contains(&value));
+            labels[requirement.key].as_str().is_some_and(is_listed) != requirement.is_negated
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn selectors_match_labels_as_in_kubernetes() {
+        let labels = json!({ "app": "web", "example.com/tier": "a" });
+        let matches = |text: &str| LabelSelector::try_from(text.to_owned()).unwrap().matches(&labels);
+        for text in ["", "app", "app = web", "app==web,!canary", "example.com/tier in (a, b),x!=y", "x notin (y)"] {
+            assert!(matches(text), "{text}");
+        }
+        for text in ["!app", "app=db", "app!=web", "app,x", "app notin (db,web)", "x in (y)", "x="] {
+            assert!(!matches(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn malformed_selectors_are_rejected() {
+        for bad in [",", "a,", "=b", "a b", "a=b=c", "a in (b", "a of (b)", "a=b&watch=true", "a/b/c", "!!a", "é"] {
+            assert!(LabelSelector::try_from(bad.to_owned()).is_err(), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Durations in the cluster file, such as `90s` or `1h30m`.
+
+use std::fmt;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use serde_json::Value;
+
+/// The units and their lengths in seconds, longest first.
+const UNITS: [(char, u32); 3] = [('h', 3600), ('m', 60), ('s', 1)];
+
+/// A duration in whole seconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Seconds(pub u32);
+
+impl Seconds {
+    /// Returns the duration in milliseconds.
+    #[must_use]
+    pub fn as_millis(self) -> u64 {
+        u64::from(self.0) * 1000
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let (mut rest, mut total) = (text, 0_u32);
+        for (unit, length) in UNITS {
+            if let Some((count, after)) = rest.split_once(unit) {
+                total = total.checked_add(count.parse::<u32>().ok()?.checked_mul(length)?)?;
+                rest = after;
+            }
+        }
+        (text == "0" || (rest.is_empty() && !text.is_empty())).then_some(Self(total))
+    }
+}
+
+impl fmt::Display for Seconds {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut rest = self.0;
+        for (unit, length) in UNITS {
+            if rest >= length || (length == 1 && self.0 == 0) {
+                write!(f, "{}{unit}", rest / length)?;
+                rest %= length;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Serialize for Seconds {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Seconds {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let value = Value::deserialize(deserializer)?;
+        let parsed = if value == 0 { Some(Self(0)) } else { value.as_str().and_then(Self::parse) };
+        parsed.ok_or_else(|| D::Error::custom("must be a duration with a unit, such as 90s, 10m or 1h30m"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_need_units_and_are_formatted_with_the_largest_ones() {
+        for (text, formatted) in [("0", "0s"), ("90s", "1m30s"), ("10m", "10m"), ("1h0m5s", "1h5s")] {
+            assert_eq!(Seconds::parse(text).unwrap().to_string(), formatted);
+        }
+        for bad in ["", "10", "m", "-1s", "1.5h", "5ms", "1s1m", "1d", "9999999h", "é"] {
+            assert_eq!(Seconds::parse(bad), None, "{bad}");
+        }
+    }
+}

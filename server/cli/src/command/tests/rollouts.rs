@@ -1,0 +1,182 @@
+//! Tests of the commands that start, retry and wait for rollouts and reboots.
+
+use muster_proto::admin::v1::condition::Status::{False, True};
+use muster_proto::admin::v1::{
+    ApplyClusterResponse, ClusterConfiguration, ClusterMaintenance, NodeMaintenance, Rollout, RolloutPlan,
+    node_maintenance::Step, rollout::Stage,
+};
+
+use super::*;
+use crate::verdict::tests::{mk_condition, mk_conditions};
+
+const FILE: &str = "
+apiVersion: muster/v1
+kind: Cluster
+metadata: { name: prod }
+spec:
+  kubernetes: { version: v1.36.2, endpoint: 'k8s.prod:6443' }
+  files: [{ path: /etc/kubernetes/files/key, source: key.txt }]
+";
+const SECRET: &str = "correct horse battery staple";
+const CHANGE: &str = "spec.files: /etc/kubernetes/files/key added (control-plane restart)";
+const KEEP: &str = "kubeadm:\n  kubelet:\n    maxPods: 200";
+
+/// Writes the cluster file and the source of its managed file. Returns the `apply` command line.
+fn mk_apply(source: &[u8]) -> (tempfile::TempDir, String) {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("cluster.yaml"), FILE).unwrap();
+    std::fs::write(directory.path().join("key.txt"), source).unwrap();
+    let line = format!("cluster apply -f {}", directory.path().join("cluster.yaml").display());
+    (directory, line)
+}
+
+/// Creates a world with a running cluster, in which applying a file returns `plan`.
+fn mk_running(plan: RolloutPlan) -> World {
+    let mut world = mk_world();
+    let cluster = &mut world.clusters[0];
+    (cluster.initialised, cluster.running_version, cluster.conditions) = (true, "v1.36.2".into(), mk_conditions(&[]));
+    world.nodes.iter_mut().for_each(|node| node.cluster = "prod".into());
+    world.applied = ApplyClusterResponse {
+        outcome: "configured".into(),
+        changes: vec![CHANGE.into()],
+        notes: vec!["a note".into()],
+        plan: Some(plan),
+        ..ApplyClusterResponse::default()
+    };
+    world
+}
+
+fn disruptive() -> RolloutPlan {
+    RolloutPlan { disruptive: true, warnings: vec!["a warning".into()], ..RolloutPlan::default() }
+}
+
+#[tokio::test]
+async fn disruptive_apply_needs_confirmation_and_prints_its_plan_once() {
+    let (_directory, line) = mk_apply(SECRET.as_bytes());
+    let refused = run(&line, mk_running(disruptive())).await;
+    assert_eq!(refused.failure().exit, Exit::Usage);
+    assert_eq!(refused.fake.world().changes, ["apply dry_run=true"]);
+    for (option, answer) in [("", Some("y\n")), ("--yes", None)] {
+        let result = run_with(&format!("{line} {option}"), mk_running(disruptive()), answer).await;
+        let printed = format!("{}{}", result.out, result.err);
+        for text in [CHANGE, "a note", "a warning", "prod configured", "Next: muster wait cluster/prod --for ready\n"] {
+            assert_eq!(printed.matches(text).count(), 1, "{text}: {printed}");
+        }
+        assert!(!printed.contains(SECRET), "{printed}");
+        let world = result.fake.world();
+        assert_eq!(world.changes, ["apply dry_run=true", "apply dry_run=false"]);
+        let (request, file) = (&world.apply_requests[1], &world.apply_requests[1].files[0]);
+        assert!(request.force && request.releases.is_empty());
+        assert_eq!((file.name.as_str(), file.content.as_str()), ("/etc/kubernetes/files/key", SECRET));
+    }
+}
+
+#[tokio::test]
+async fn repeated_apply_needs_no_confirmation_while_its_rollout_runs() {
+    let (_directory, line) = mk_apply(b"");
+    let result = run(&line, mk_running(RolloutPlan { unchanged: true, ..disruptive() })).await;
+    assert_eq!(result.outcome, Ok(Exit::Done));
+}
+
+#[tokio::test]
+async fn blocked_apply_changes_nothing_and_prints_the_lines_that_keep_local_changes() {
+    let (_directory, line) = mk_apply(b"");
+    for option in ["--yes", "--dry-run"] {
+        let plan = RolloutPlan { blockers: vec!["w1 has drifted".into()], keep: KEEP.into(), ..disruptive() };
+        let result = run(&format!("{line} {option}"), mk_running(plan)).await;
+        let Failure { exit, message, .. } = result.failure();
+        assert!(*exit == Exit::Invalid && message.contains("w1 has drifted") && message.ends_with(KEEP), "{message}");
+        assert_eq!(result.fake.world().changes, ["apply dry_run=true"]);
+    }
+}
+
+#[tokio::test]
+async fn apply_sends_releases_if_the_file_has_a_newer_kubernetes_version() {
+    let (_directory, line) = mk_apply(b"");
+    let mut world = mk_running(disruptive());
+    world.clusters[0].running_version = "v1.34.3".into();
+    let result = run(&format!("{line} --yes --via 1.35.1"), world).await;
+    let world = result.fake.world();
+    let versions: Vec<&str> = world.apply_requests[1].releases.iter().map(|it| it.version.as_str()).collect();
+    assert_eq!(versions, ["v1.35.1", "v1.36.2"]);
+}
+
+#[tokio::test]
+async fn managed_file_must_be_text_within_the_size_limit() {
+    for (source, why) in [(vec![0xff], "is not UTF-8"), (vec![b'a'; 300_000], "is longer than")] {
+        let (_directory, line) = mk_apply(&source);
+        let result = run(&line, mk_world()).await;
+        let Failure { exit, message, .. } = result.failure();
+        assert!(*exit == Exit::Invalid && message.starts_with("spec.files[0]") && message.contains(why), "{message}");
+    }
+}
+
+#[tokio::test]
+async fn retry_of_all_failed_nodes_sends_their_maintenance_in_one_request() {
+    let mut world = mk_running(disruptive());
+    let failed = Some(NodeMaintenance { step: Step::Failed.into(), ..NodeMaintenance::default() });
+    let nodes = [("a1", "Ready", &failed), ("a2", "Ready", &None), ("a3", "Failed", &None), ("a4", "Ready", &failed)];
+    let node = |(id, phase, maintenance): (&str, &str, &Option<NodeMaintenance>)| Node {
+        cluster: "prod".into(),
+        maintenance: maintenance.clone(),
+        ..mk_node(id, id, phase)
+    };
+    world.nodes = nodes.map(node).to_vec();
+    assert_eq!(run("node retry --all", world).await.fake.world().changes, ["Retry a1 a4", "retry a3"]);
+    assert_eq!(run("node retry --all", mk_world()).await.outcome, Ok(Exit::Done));
+}
+
+#[tokio::test]
+async fn reboot_prompt_warns_if_the_endpoint_is_the_address_or_name_of_the_control_plane() {
+    for (host, warns) in [("192.0.2.11", true), ("n1.example.org", true), ("192.0.2.100", false), ("k8s", false)] {
+        let (mut world, mut spec) = (mk_running(disruptive()), mk_spec("prod"));
+        spec.kubernetes.endpoint = format!("{host}:6443");
+        (world.clusters[0].spec, world.clusters[0].control_planes_ready) = (Some((&spec).into()), 3);
+        let facts = Facts { addresses: vec!["192.0.2.11".into(), "192.0.2.100".into()], ..Facts::default() };
+        (world.nodes[0].role, world.nodes[0].facts) = ("control-plane".into(), Some(facts.into()));
+        let result = run("node reboot n1", world).await;
+        assert_eq!(result.failure().message.contains("API is unavailable while n1 is down"), warns, "{host}");
+    }
+}
+
+#[tokio::test]
+async fn waiting_until_ready_follows_a_rollout_and_fails_when_it_stops_or_is_cancelled() {
+    let world = |stopped: &str| {
+        let mut world = mk_running(disruptive());
+        let stages = vec![Stage { name: "kubelets".into(), generation: 2, ..Stage::default() }];
+        let rollout = Some(Rollout { generation: 2, stages, machines: 3, machines_done: 1, ..Rollout::default() });
+        let (stopped, next) = (stopped.to_owned(), "muster node retry w1".to_owned());
+        world.clusters[0].maintenance = Some(ClusterMaintenance { rollout, stopped, next, ..Default::default() });
+        world
+    };
+    let progress = "configuration generation 2: kubelets, 1 of 3 machines";
+    run_until("wait cluster/prod --for ready", world(""), |written| written.err().contains(progress)).await;
+    assert_eq!(run("wait cluster/prod --for workers=0", world("")).await.outcome, Ok(Exit::Done));
+
+    let stopped = run("wait cluster/prod --for ready", world("w1 failed")).await;
+    let expected = Failure::new(Exit::Failed, "the rollout has stopped: w1 failed").with_next("muster node retry w1");
+    assert_eq!(stopped.failure(), &expected);
+
+    let mut cancelled = mk_running(disruptive());
+    let condition = mk_condition("ConfigurationApplied", False, "RolloutCancelled", &[]);
+    cancelled.clusters[0].conditions = mk_conditions(&[condition]);
+    assert_eq!(run("wait cluster/prod --for ready", cancelled).await.failure().exit, Exit::Failed);
+}
+
+#[tokio::test]
+async fn drifted_cluster_is_not_ready_and_its_description_shows_how_to_keep_the_changes() {
+    let world = || {
+        let mut world = mk_running(disruptive());
+        world.clusters[0].conditions = mk_conditions(&[mk_condition("Drifted", True, "LocalChanges", &["n1"])]);
+        let (drift, keep) = (vec!["n1: maxPods is 200".to_owned()], KEEP.to_owned());
+        world.clusters[0].configuration = Some(ClusterConfiguration { drift, keep, ..Default::default() });
+        world
+    };
+    for goal in ["ready", "condition=Drifted"] {
+        let line = format!("wait cluster/prod --for {goal}");
+        run_until(&line, world(), |written| written.err().contains("waiting: Drifted is True")).await;
+        assert_eq!(run(&line, mk_running(disruptive())).await.outcome, Ok(Exit::Done));
+    }
+    let described = run("cluster describe prod", world()).await.out;
+    assert!(described.contains("n1: maxPods is 200") && described.contains("\n      maxPods: 200\n"), "{described}");
+}

@@ -1,0 +1,293 @@
+//! `muster cluster upgrade`, `cancel`, `pause` and `resume`, and waiting for an upgrade. A rollout
+//! runs on the servers, so it continues after these commands exit.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use muster_cluster::{maintenance::upgrade::NamedFile, release::VersionNumbers};
+use muster_proto::admin::v1::{
+    Cluster, Kind, MaintenanceRequest, RolloutPlan, UpgradeClusterRequest, UpgradeRelease, WatchRequest, put::Item,
+};
+
+use crate::args::{RolloutArgs, UpgradeArgs};
+use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
+use crate::cluster::{self, file};
+use crate::command::pin::read_file;
+use crate::console::{Console, plain, plain_lines, span};
+use crate::exit::{Exit, Failure};
+use crate::show;
+
+type Files = BTreeMap<String, Vec<NamedFile>>;
+
+pub(crate) async fn upgrade(
+    args: &UpgradeArgs,
+    chosen: Option<&str>,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let cluster = session.chosen_cluster(args.name.as_deref().or(chosen)).await?;
+    let name = plain(&show::cluster_name(&cluster));
+    let request = UpgradeClusterRequest {
+        request_id: request_id(),
+        releases: read_releases(&args.rollout, &show::spec(&cluster).kubernetes.version, &args.to, console)?,
+        cluster: cluster.id,
+        options: Some(args.rollout.options()),
+    };
+    let (plan, resource) = (plan(&request, session, console).await?, format!("cluster/{name}"));
+    if args.dry_run || !plan.blockers.is_empty() {
+        console.print_result("RolloutPlan", &plan, &resource, &show::rollout_plan(&name, &plan))?;
+        return check_blockers(&plan);
+    }
+    if !plan.unchanged {
+        console.warn(&show::rollout_plan(&name, &plan));
+        console.confirm("Begin?", args.yes)?;
+    }
+    // Send an unchanged request too, because it updates the options of a running rollout.
+    let cluster = session.call_slow(async |mut client| client.upgrade_cluster(request.clone()).await).await?;
+    let to = plain(&with_v_prefix(&args.to));
+    let is_upgrading = !plan.unchanged || show::running_rollout(&cluster).is_some_and(show::is_upgrade);
+    let outcome = match (is_upgrading, plan.unchanged) {
+        (true, false) => "is being upgraded to",
+        (true, true) => "is already being upgraded to",
+        (false, _) => "already runs",
+    };
+    console.print_result("Cluster", &cluster, &resource, &format!("{resource} {outcome} {to}"))?;
+    if is_upgrading {
+        console.next(&format!("muster wait {resource} --for version={to} --timeout {}h", wait_hours(&plan)));
+    }
+    Ok(())
+}
+
+/// Returns a `muster wait` timeout in hours that leaves ample time for `plan`.
+pub(crate) fn wait_hours(plan: &RolloutPlan) -> u32 {
+    plan.seconds.saturating_mul(3).div_ceil(3600).max(1)
+}
+
+/// Checks that nothing blocks `plan`.
+///
+/// # Errors
+/// Fails if `plan` has blockers. The error lists them, and any lines that the user can add to the
+/// cluster file to keep changes that were made directly on the nodes.
+pub(crate) fn check_blockers(plan: &RolloutPlan) -> Result<(), Failure> {
+    if plan.blockers.is_empty() {
+        return Ok(());
+    }
+    let reasons: String = plan.blockers.iter().map(|why| format!("\n  {}", plain(why))).collect();
+    let keep = match plan.keep.as_str() {
+        "" => String::new(),
+        keep => format!("\nTo keep the local changes, add these lines to the cluster file:\n{}", plain_lines(keep)),
+    };
+    Err(Failure::new(Exit::Invalid, format!("the rollout cannot begin:{reasons}{keep}")))
+}
+
+/// Returns the Kubernetes releases to install for an upgrade from version `from` to version `to`,
+/// based on the `--via` and `--files` options.
+///
+/// # Errors
+/// Fails if `--files` is unreadable, invalid or lacks one of the versions.
+pub(crate) fn read_releases(
+    args: &RolloutArgs,
+    from: &str,
+    to: &str,
+    console: &mut Console,
+) -> Result<Vec<UpgradeRelease>, Failure> {
+    let files = args.files.as_deref().map(|path| read_files(path, console)).transpose()?;
+    releases(from, &args.via, to, files.as_ref())
+}
+
+fn with_v_prefix(version: &str) -> String {
+    format!("v{}", version.trim_start_matches('v'))
+}
+
+fn read_files(path: &Path, console: &mut Console) -> Result<Files, Failure> {
+    let content = read_file(path, file::BYTES_MAX, console)?;
+    let files: Files = serde_saphyr::from_str(&String::from_utf8_lossy(&content)).map_err(|error| {
+        Failure::new(Exit::Invalid, format!("{}: {error}", path.display()))
+            .with_next("use this format for each version: v1.34.3: [{ name: kubeadm, url: https://…, sha256: … }, …]")
+    })?;
+    Ok(files.into_iter().map(|(version, files)| (with_v_prefix(&version), files)).collect())
+}
+
+/// Returns the Kubernetes releases that an upgrade from `from` to `to` installs, in order.
+///
+/// `via` lists the intermediate versions. If it is empty, the latest patch release of each
+/// intermediate minor version is taken from `files` (the `--files` option).
+fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Result<Vec<UpgradeRelease>, Failure> {
+    let minor = |version: &str| VersionNumbers::of(version).map(|numbers| numbers.minor);
+    let mut versions: Vec<String> = via.iter().map(|version| with_v_prefix(version)).collect();
+    if let (Some(files), Some(from), Some(to), true) = (files, minor(from), minor(to), via.is_empty()) {
+        let newest = |of: u32| files.keys().filter(|it| minor(it) == Some(of)).max_by_key(|it| VersionNumbers::of(it));
+        let between: BTreeSet<u32> =
+            files.keys().filter_map(|it| minor(it)).filter(|it| from < *it && *it < to).collect();
+        versions.extend(between.into_iter().filter_map(newest).cloned());
+    }
+    versions.sort_by_key(|version| VersionNumbers::of(version));
+    let release = |version: String| match files.map(|files| files.get(&version).filter(|files| !files.is_empty())) {
+        Some(None) => Err(Failure::new(Exit::Invalid, format!("--files has no entry for {}", plain(&version)))),
+        named => {
+            let files_json = named.flatten().map(|files| serde_json::json!(files).to_string()).unwrap_or_default();
+            Ok(UpgradeRelease { version, files_json })
+        }
+    };
+    versions.into_iter().chain([with_v_prefix(to)]).map(release).collect()
+}
+
+async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Console) -> Result<RolloutPlan, Failure> {
+    let (spinner, mut plan) = (console.spinner("inspecting the cluster"), None);
+    let responses = session.call_slow(async |mut client| client.plan_upgrade(request.clone()).await).await?;
+    let mut each = |answer: RolloutPlan| {
+        plan = Some(answer);
+        Ok(ControlFlow::Break(()))
+    };
+    let _over = session.read(responses, &mut each).await?;
+    spinner.finish_and_clear();
+    plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server ended the call without sending an upgrade plan"))
+}
+
+pub(crate) async fn cancel(
+    name: Option<&str>,
+    yes: bool,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let cluster = session.chosen_cluster(name).await?;
+    let name = plain(&show::cluster_name(&cluster));
+    let question = format!("Cancel the rollout of {name}? Each node keeps its current version and configuration.");
+    console.confirm(&question, yes)?;
+    send_maintenance_action(Some(&cluster.id), Action::CancelRollout, session, console).await
+}
+
+/// An action that applies to all maintenance in a cluster, rather than to one node.
+#[derive(Clone, Copy)]
+pub(crate) enum Action {
+    Pause,
+    Resume,
+    CancelRollout,
+}
+
+pub(crate) async fn send_maintenance_action(
+    name: Option<&str>,
+    action: Action,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let cluster = session.chosen_cluster(name).await?.id;
+    let request = MaintenanceRequest { request_id: request_id(), cluster };
+    let cluster = session
+        .call(async |mut client| match action {
+            Action::Pause => client.pause_maintenance(request.clone()).await,
+            Action::Resume => client.resume_maintenance(request.clone()).await,
+            Action::CancelRollout => client.cancel_rollout(request.clone()).await,
+        })
+        .await?;
+    let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
+    let done = match action {
+        Action::Pause => "is paused; operations in progress run to completion",
+        Action::Resume => "is resumed",
+        Action::CancelRollout => "has no rollout any more; running jobs run to completion",
+    };
+    console.print_result("Cluster", &cluster, &name, &format!("{name} {done}"))
+}
+
+/// Waits until the cluster runs `version` and no upgrade is in progress, printing each change.
+pub(crate) async fn wait(
+    name: &str,
+    version: &str,
+    session: &Session,
+    seen: &RefCell<String>,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let mut cluster: Cluster = session.cluster(name).await?;
+    let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
+    let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
+    let (mut watch, mut printed) = (Watch::new(&[Kind::Cluster], request), Vec::new());
+    loop {
+        match watch.next(session, RetryPolicy::Endless).await? {
+            Update::Put(_, item) => {
+                if let Item::Cluster(now) = *item {
+                    cluster = now;
+                }
+            }
+            Update::Removed(..) => return Err(Failure::new(Exit::Conflict, format!("{name} was deleted"))),
+            Update::Synced => {
+                if let Some(end) = wait_outcome(&cluster, version) {
+                    cluster::warn(&cluster, console);
+                    return console.print_result(
+                        "Cluster",
+                        &cluster,
+                        &name,
+                        &format!("{name} runs {}{}", plain(version), end?),
+                    );
+                }
+                let lines: Vec<String> = show::maintenance_lines(&cluster).iter().map(|line| plain(line)).collect();
+                lines.iter().filter(|line| !printed.contains(*line)).for_each(|line| console.info(line));
+                let idle = || format!("version {}, and no upgrade is running", plain(show::running_version(&cluster)));
+                seen.replace(if lines.is_empty() { idle() } else { lines.join("; ") });
+                printed = lines;
+            }
+        }
+    }
+}
+
+/// Checks whether the cluster's upgrade to `version` has finished or failed. Returns `None` to keep
+/// waiting, `Some(Ok(suffix))` with text to append to the success message, or `Some(Err(failure))`.
+fn wait_outcome(cluster: &Cluster, version: &str) -> Option<Result<String, Failure>> {
+    let maintenance = cluster.maintenance.clone().unwrap_or_default();
+    let has_it = cluster.running_version == version;
+    let Some(upgrade) = maintenance.rollout.filter(show::is_upgrade) else {
+        return has_it.then(|| Ok(String::new()));
+    };
+    let Some(ended) = &upgrade.ended else {
+        let stopped = format!("the upgrade has stopped: {}", plain(&maintenance.stopped));
+        let failure = || Err(Failure::new(Exit::Failed, stopped).with_next(plain(&maintenance.next)));
+        return (!maintenance.stopped.is_empty()).then(failure);
+    };
+    let seconds = ended.seconds - upgrade.began.as_ref().map_or(ended.seconds, |began| began.seconds);
+    match (upgrade.to == version, upgrade.cancelled) {
+        (true, true) => Some(Err(Failure::new(Exit::Failed, "the upgrade was cancelled"))),
+        (true, false) => has_it.then(|| Ok(format!(", after {}", span(seconds.unsigned_abs())))),
+        (false, _) => has_it.then(|| Ok(String::new())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_cluster::ClusterSpec;
+    use muster_proto::admin::v1::{ClusterMaintenance, Rollout};
+
+    use super::*;
+
+    #[test]
+    fn waiting_for_an_upgrade_ends_only_when_the_cluster_runs_the_target_version() {
+        let mut spec = ClusterSpec::default();
+        spec.kubernetes.version = "v1.34.4".into();
+        let ended = Rollout { to: "v1.34.4".into(), ended: Some(Default::default()), ..Default::default() };
+        let (from, to) = ("v1.34.4".to_owned(), "v1.34.4".to_owned());
+        let configuring = Rollout { from, to, generation: 2, ..Default::default() };
+        let cancelled = Rollout { cancelled: true, ended: Some(Default::default()), ..configuring.clone() };
+        for rollout in [None, Some(ended), Some(configuring), Some(cancelled)] {
+            let maintenance = Some(ClusterMaintenance { rollout, ..Default::default() });
+            let cluster = Cluster { spec: Some((&spec).into()), maintenance, ..Cluster::default() };
+            for (running, ends) in [("", false), ("v1.34.3", false), ("v1.34.4", true)] {
+                let cluster = Cluster { running_version: running.into(), ..cluster.clone() };
+                let outcome = wait_outcome(&cluster, "v1.34.4").map(|outcome| outcome.is_ok());
+                assert_eq!(outcome, ends.then_some(true), "{running}");
+            }
+        }
+    }
+
+    #[test]
+    fn upgrade_goes_through_the_newest_available_patch_release_of_each_intermediate_minor_version() {
+        let files = ["v1.32.9", "v1.33.4", "v1.33.10", "v1.34.3", "v1.35.0"];
+        let files: Files = files.into_iter().map(|it| (it.to_owned(), vec![NamedFile::default()])).collect();
+        let versions = |via: &[String], to: &str| {
+            releases("v1.32.1", via, to, Some(&files))
+                .map(|all| all.into_iter().map(|it| it.version).collect::<Vec<_>>())
+        };
+        assert_eq!(versions(&[], "1.34.3").unwrap(), ["v1.33.10", "v1.34.3"]);
+        assert_eq!(versions(&["v1.33.4".into()], "v1.34.3").unwrap(), ["v1.33.4", "v1.34.3"]);
+        assert!(versions(&[], "v1.34.4").unwrap_err().message.contains("no entry for v1.34.4"));
+    }
+}

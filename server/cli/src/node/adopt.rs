@@ -1,0 +1,99 @@
+//! `muster node adopt`: puts machines that already run Nodes under Muster's management.
+
+use muster_cluster::facts::{CLUSTER_MEMBER, MEMBER_MISMATCH};
+use muster_cluster::requirements::NOT_CHECKED;
+use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest};
+use muster_proto::enrolment::v1::Phase;
+
+use super::args::AdoptArgs;
+use super::changed;
+use crate::client::{Session, request_id};
+use crate::console::{Console, plain};
+use crate::exit::{Exit, Failure};
+use crate::show;
+
+/// Returns the message that the preflight check named `check` reported for `node`, if any. Returns
+/// `None` if the node has started to join or to be adopted.
+fn finding(node: &Node, check: &str) -> Option<String> {
+    let report = node.preflight.as_deref().filter(|_| node.steps.is_empty())?;
+    report.finding(check).map(|finding| finding.message.clone())
+}
+
+/// Checks whether the machine can be adopted: it reports that it is already running as the
+/// Kubernetes Node for which it was approved.
+pub(crate) fn is_adoptable(node: &Node) -> bool {
+    finding(node, CLUSTER_MEMBER).is_some()
+}
+
+pub(super) async fn run(
+    args: &AdoptArgs,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let nodes = select(args, session, cluster, console).await?;
+    let mut refused = 0;
+    for node in &nodes {
+        match adopt(node, session).await {
+            Ok(after) => changed(&after, "is being adopted", console)?,
+            Err(failure) if nodes.len() == 1 => return Err(failure),
+            Err(failure) => {
+                refused += 1;
+                console.warn(&format!("{} was not adopted: {}", plain(show::label(node)), failure.message));
+            }
+        }
+    }
+    if refused > 0 {
+        let message = format!("{refused} of {} nodes were not adopted", nodes.len());
+        return Err(Failure::new(Exit::Conflict, message).with_next("muster get nodes"));
+    }
+    match nodes.as_slice() {
+        [] => console.info("no machine is waiting for adoption"),
+        [node] => console.next(&plain(&format!("muster wait node/{} --for phase=Ready", node.id))),
+        _ => console.next("muster get nodes"),
+    }
+    Ok(Exit::Done)
+}
+
+async fn adopt(node: &Node, session: &Session) -> Result<Node, Failure> {
+    if let Some(problem) = finding(node, MEMBER_MISMATCH) {
+        return Err(Failure::new(Exit::Conflict, plain(&problem)));
+    }
+    let request = NodeRequest { request_id: request_id(), node: node.id.clone(), ..NodeRequest::default() };
+    session.call(async |mut client| client.adopt_node(request.clone()).await).await
+}
+
+/// Looks up the nodes that the arguments select, without duplicates.
+async fn select(
+    args: &AdoptArgs,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<Vec<Node>, Failure> {
+    let mut nodes: Vec<Node> = Vec::new();
+    for text in &args.nodes {
+        let node = session.node_to_change(text, cluster).await?;
+        if nodes.iter().all(|other| other.id != node.id) {
+            nodes.push(node);
+        }
+    }
+    if args.all {
+        let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
+        nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
+        let unknown = nodes.iter().filter(|node| is_unchecked(node)).count();
+        if unknown > 0 {
+            console.warn(&format!(
+                "warning: machines that are not approved or not checked yet were skipped ({unknown}); see `muster get \
+                 nodes`, and repeat this command"
+            ));
+        }
+        nodes.retain(|node| is_adoptable(node) || finding(node, MEMBER_MISMATCH).is_some());
+    }
+    Ok(nodes)
+}
+
+/// Checks whether Muster is still waiting for the machine to report if it is already a Kubernetes
+/// Node in its cluster.
+fn is_unchecked(node: &Node) -> bool {
+    matches!(node.phase(), Phase::PendingApproval | Phase::Approved) || finding(node, NOT_CHECKED).is_some()
+}

@@ -1,0 +1,278 @@
+//! Applies a cluster spec declaratively: creates the cluster's record if it is missing, and updates
+//! it otherwise.
+
+mod impact;
+mod rollout;
+mod running_cluster_check;
+
+use muster_cluster::release::Release;
+use muster_kubeadm::{import_compatibility, subnets};
+use muster_proto::admin::v1::RolloutPlan as WirePlan;
+use muster_state::{
+    ClusterId, NodeTokens, Refusal, Request, State,
+    command::{CreateCluster, StartRollout, UpdateCluster},
+    maintenance::record::RolloutOptions,
+    record::{Cluster, ClusterSpec, Origin, Pool},
+};
+
+use crate::clusters::{
+    create::{self, PkiSource},
+    manifests::ValidatedManifests,
+    spec,
+};
+use crate::store::ProposeError;
+use crate::{
+    context::{OperationError, Server},
+    maintenance::{cluster_version, encryption::Contents, generations},
+};
+
+/// The effect of applying a spec, or the predicted effect in a dry run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum Outcome {
+    /// The cluster did not exist and was created.
+    Created,
+    /// The existing cluster was updated.
+    Configured,
+    /// The cluster already matched the spec.
+    Unchanged,
+}
+
+/// The result of applying a cluster spec, or of a dry run.
+#[derive(Debug)]
+pub(crate) struct Applied {
+    /// The cluster's ID, or `None` for a dry run that would create it.
+    pub(crate) cluster: Option<ClusterId>,
+    /// Whether the cluster was created, updated or unchanged.
+    pub(crate) outcome: Outcome,
+    /// The differences from the stored spec, one line each.
+    pub(crate) changes: Vec<String>,
+    /// Notes and warnings to show to the user.
+    pub(crate) notes: Vec<String>,
+    /// The plan for rolling out the spec's changes to the nodes, if a rollout is needed.
+    pub(crate) plan: Option<WirePlan>,
+}
+
+/// A request to apply a cluster spec.
+#[derive(Default)]
+pub(crate) struct ApplyClusterParams {
+    /// The desired cluster spec.
+    pub(crate) spec: ClusterSpec,
+    /// Enrolment tokens for the nodes that the spec lists by name.
+    pub(crate) tokens: NodeTokens,
+    /// Whether to run all checks without changing anything.
+    pub(crate) dry_run: bool,
+    /// Whether to apply the spec even if doing so would restart components, evict Pods or
+    /// invalidate usable enrolment tokens.
+    pub(crate) force: bool,
+    /// Whether Muster has verified that the running cluster already uses the spec's new
+    /// control-plane endpoint.
+    pub(crate) endpoint_confirmed: bool,
+    /// Whether the user has already made the changes to the running cluster by hand. If so, Muster
+    /// accepts changes that it cannot roll out itself.
+    pub(crate) already_applied: bool,
+    /// The content of the spec's managed files, by path on the nodes.
+    pub(crate) files: Contents,
+    /// The Kubernetes releases to upgrade through, ending with the spec's version, if that version
+    /// is newer than the cluster's.
+    pub(crate) releases: Vec<Release>,
+    /// The options for rolling out the spec's changes to the nodes.
+    pub(crate) options: RolloutOptions,
+}
+
+/// Creates or updates the cluster described by the spec in `params`.
+pub(crate) async fn run(
+    server: &Server,
+    request: Request,
+    mut params: ApplyClusterParams,
+) -> Result<Applied, OperationError> {
+    let spec = &mut params.spec;
+    let known = server.store.read(|state| state.cluster_named(&spec.name).cloned().map(Box::new));
+    let lags = known.as_ref().and_then(|cluster| cluster_version::keep_upgraded_version(cluster, spec));
+    match &known {
+        Some(cluster) => inherit(spec, cluster),
+        None if spec.pools.is_empty() => spec.pools = Pool::one_per_role(),
+        None => {}
+    }
+    spec::check(spec)?;
+    let Some(cluster) = known else { return Box::pin(create(server, request, params)).await };
+    spec::check_cross_field(spec, cluster.initialised.then_some(&cluster.spec))?;
+    let mut applied = Box::pin(update(server, request, &cluster, params)).await?;
+    applied.notes.extend(lags);
+    Ok(applied)
+}
+
+async fn update(
+    server: &Server,
+    request: Request,
+    cluster: &Cluster,
+    params: ApplyClusterParams,
+) -> Result<Applied, OperationError> {
+    let ApplyClusterParams {
+        mut spec,
+        tokens,
+        dry_run,
+        force,
+        endpoint_confirmed,
+        already_applied,
+        files,
+        releases,
+        options,
+    } = params;
+    let mut notes = server.store.read(|state| impact::nodes(state, cluster, &spec));
+    notes.extend(warnings(server, &spec, Some(&cluster.id)));
+    let releases = rollout::take_upgrade(cluster, &mut spec, releases)?;
+    let next = generations::next(server, cluster, &spec, files)?;
+    let has_generation = !next.generations.is_empty();
+    notes.extend(
+        server
+            .store
+            .read(|state| running_cluster_check::check(state, cluster, &spec, has_generation, already_applied))?,
+    );
+    notes.extend(next.notes);
+    if cluster.spec.kubernetes.endpoint != spec.kubernetes.endpoint {
+        notes.extend(server.store.read(|state| stale_join_commands_note(state, &cluster.id)));
+    }
+    let (id, revision, generations) = (cluster.id.clone(), cluster.revision, next.generations);
+    let mut command =
+        Box::new(UpdateCluster { id, revision, spec, tokens, endpoint_confirmed, generations, rollout: None });
+    server.store.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
+    let start = StartRollout { cluster: cluster.id.clone(), from: String::new(), releases, options };
+    let plan = Box::pin(rollout::plan(server, &mut command, start, &next.removed_keys, dry_run)).await?;
+    let starts = plan.as_ref().filter(|plan| !plan.unchanged);
+    let changes =
+        server.store.read(|state| rollout::changes(state, cluster, &command.spec, &next.changed_files, starts));
+    let outcome = if changes.is_empty() && starts.is_none() { Outcome::Unchanged } else { Outcome::Configured };
+    if outcome == Outcome::Unchanged {
+        notes.extend(cluster_version::spec_lag_warning(cluster));
+    }
+    let now_ms = server.store.now_ms();
+    let lost = server.store.read(|state| impact::disruptions(state, cluster, &command.spec, now_ms));
+    let restarts = starts.filter(|plan| plan.disruptive).map(|_| "the change restarts cluster components".to_owned());
+    let disruptions: Vec<String> = lost.iter().cloned().chain(restarts).collect();
+    if !(dry_run || force || disruptions.is_empty()) {
+        return Err(ProposeError::Refused(Refusal::NeedsForce(disruptions.join("; ").into())).into());
+    }
+    notes.extend(lost);
+    // After a restore, applying an unchanged file confirms the spec and ends the pause.
+    let has_effect = outcome == Outcome::Configured
+        || command.rollout.is_some()
+        || !command.tokens.tokens.is_empty()
+        || cluster.is_paused_for(muster_state::PauseReason::Restored);
+    if has_effect && !dry_run {
+        server.store.propose_for(request, *command).await?;
+    }
+    Ok(Applied { cluster: Some(cluster.id.clone()), outcome, changes, notes, plan })
+}
+
+/// Stores the manifests, except in a dry run, and adds a summary of the change to `applied`. Call
+/// this after applying the cluster spec.
+pub(super) async fn manifests(
+    server: &Server,
+    request: Request,
+    manifests: ValidatedManifests,
+    applied: &mut Applied,
+    dry_run: bool,
+) -> Result<(), OperationError> {
+    let Some(id) = &applied.cluster else { return Ok(()) };
+    let is_empty = manifests.is_empty();
+    let change = if dry_run {
+        let cluster = server.store.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
+        manifests.change(server, &cluster)?
+    } else {
+        manifests.store(server, request, id).await?
+    };
+    if let Some(change) = change.filter(|_| applied.outcome != Outcome::Created) {
+        applied.outcome = Outcome::Configured;
+        applied.changes.push(format!("{change} ({})", muster_kubeadm::rollout::Effect::Immediate));
+        let note = "objects from the removed manifests stay in the cluster; `kubectl delete -f FILE` removes them";
+        applied.notes.extend(is_empty.then(|| note.to_owned()));
+    }
+    Ok(())
+}
+
+/// Returns the warnings about the spec's values, formatted as notes.
+fn warnings(server: &Server, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
+    let warnings = server.store.read(|state| spec::value_warnings(state, spec, id));
+    warnings.iter().map(|warning| format!("warning: {warning}")).collect()
+}
+
+/// Returns a warning if unexpired `kubeadm join` commands still point to the cluster's old
+/// control-plane endpoint.
+fn stale_join_commands_note(state: &State, cluster: &ClusterId) -> Option<String> {
+    let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state.is_wanted());
+    let lines = tokens.filter(|token| token.purpose.join_command_name().is_some());
+    let names: Vec<&str> = lines.filter_map(|token| Some(token.purpose.join_command_name()?.as_str())).collect();
+    (!names.is_empty())
+        .then(|| format!("existing join commands use the old endpoint; print them again for {}", names.join(", ")))
+}
+
+/// Returns a warning if an existing cluster already uses `endpoint`. This usually means that the
+/// user renamed the cluster in its spec file.
+fn duplicate_endpoint_note(state: &State, endpoint: &str) -> Option<String> {
+    let mut same_endpoint = state.clusters.values().filter(|cluster| cluster.spec.kubernetes.endpoint == endpoint);
+    let other = &same_endpoint.next()?.spec.name;
+    Some(format!(
+        "cluster {other} has the same endpoint: if you meant to update it, delete this new cluster and set \
+         metadata.name: {other}"
+    ))
+}
+
+/// Fills in fields that the spec omits: the existing pools, the Pod subnet and, for an imported
+/// cluster, the immutable settings found at import.
+fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
+    // A file without pools leaves the pools unchanged.
+    if spec.pools.is_empty() {
+        spec.pools.clone_from(&cluster.spec.pools);
+    }
+    // A cluster that was created without a Pod subnet stays without one.
+    let known_pods = &cluster.spec.kubernetes.pod_subnet;
+    if cluster.origin == Origin::Created && !known_pods.is_empty() {
+        if cluster.initialised && spec.kubernetes.pod_subnet.is_empty() {
+            spec.kubernetes.pod_subnet.clone_from(known_pods);
+        }
+        subnets::apply_default_pod_subnet(spec);
+    }
+    if cluster.origin != Origin::Imported {
+        return;
+    }
+    let (own, known) = (&mut spec.kubernetes, &cluster.spec.kubernetes);
+    for (own, known) in [
+        (&mut own.pod_subnet, &known.pod_subnet),
+        (&mut own.service_subnet, &known.service_subnet),
+        (&mut own.dns_domain, &known.dns_domain),
+    ] {
+        if own.is_empty() {
+            own.clone_from(known);
+        }
+    }
+    import_compatibility::merge_imported_fields(&mut spec.kubeadm, &cluster.spec.kubeadm, &own.version);
+    own.csr_approval = own.csr_approval.or(known.csr_approval);
+    spec.key_algorithm = spec.key_algorithm.or(cluster.spec.key_algorithm);
+}
+
+async fn create(server: &Server, request: Request, params: ApplyClusterParams) -> Result<Applied, OperationError> {
+    let ApplyClusterParams { mut spec, tokens, dry_run, files, .. } = params;
+    generations::check_new(&spec, &files)?;
+    let mut notes =
+        Vec::from_iter(server.store.read(|state| duplicate_endpoint_note(state, &spec.kubernetes.endpoint)));
+    let changes = Vec::new();
+    // Check first, because generating the keys takes seconds.
+    server.store.read(|state| CreateCluster::check(&spec, state)).map_err(ProposeError::Refused)?;
+    if dry_run {
+        subnets::apply_default_pod_subnet(&mut spec);
+        spec::check_cross_field(&spec, None)?;
+        // Only for a dry run: a created cluster reports these warnings in its status.
+        notes.extend(warnings(server, &spec, None));
+        return Ok(Applied { cluster: None, outcome: Outcome::Created, changes, notes, plan: None });
+    }
+    let id = create::run(server, request.clone(), spec, tokens, PkiSource::Generated).await?;
+    // The files are sealed with the cluster's ID. No machine can join until they are stored.
+    let cluster = server.store.read(|state| state.cluster(&id).cloned()).map_err(ProposeError::Refused)?;
+    let generations = generations::next(server, &cluster, &cluster.spec, files)?.generations;
+    if !generations.is_empty() {
+        let command = UpdateCluster { generations, ..UpdateCluster::new(cluster.id, cluster.revision, cluster.spec) };
+        server.store.propose_for(Request { id: format!("{}/files", request.id), ..request }, command).await?;
+    }
+    Ok(Applied { cluster: Some(id), outcome: Outcome::Created, changes, notes, plan: None })
+}

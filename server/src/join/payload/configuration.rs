@@ -1,0 +1,68 @@
+//! Builds the files that give a node one generation (version) of its cluster's configuration.
+
+use anyhow::Context as _;
+use muster_cluster::{
+    configuration::{APPLIED_PATH, CHANGE_PATH, ConfigurationChange},
+    maintenance::upgrade::Target,
+};
+use muster_state::record::{Cluster, Generation, JobInput, Pool};
+use zeroize::Zeroizing;
+
+use super::{File, Payload, Records};
+use crate::{context::Server, maintenance::generations};
+
+fn file(path: &str, mode: u32, content: &str) -> File {
+    File { path: path.to_owned(), mode, content: Zeroizing::new(content.as_bytes().to_vec()), transient: false }
+}
+
+/// Parses the parameters of a job that applies a version of the cluster's configuration to a node.
+/// Returns `None` for any other job.
+pub(super) fn target(input: &JobInput) -> Option<Target> {
+    let JobInput::Maintenance(argument) = input else { return None };
+    serde_json::from_str(argument).ok().filter(|target: &Target| target.generation != 0)
+}
+
+/// Returns the files for a node in `pool`: those from `spec.files`, and the kubeadm patch with the
+/// pool's kubelet settings. `generation` is the version of the cluster's configuration to use.
+pub(super) fn pool_files(
+    server: &Server,
+    cluster: &Cluster,
+    generation: &Generation,
+    (pool, ran_init): (&Pool, bool),
+) -> anyhow::Result<Vec<File>> {
+    let (settings, contents) = (&generation.settings, generations::open(server, cluster, generation)?);
+    let managed = settings.files.iter().filter(|version| version.is_for(pool)).map(|version| {
+        let missing = || format!("the content of {} is not stored: apply the cluster file again", version.path);
+        Ok(file(&version.path, version.mode, contents.get(&version.path).with_context(missing)?))
+    });
+    let patch = settings.pool_patch(pool, ran_init).map(|(path, content)| Ok(file(&path, 0o600, &content)));
+    managed.chain(patch).collect()
+}
+
+/// Returns the configuration files for a joining or adopted node, from the last cluster
+/// configuration that was completely rolled out.
+pub(super) fn initial_files(server: &Server, records: &Records) -> anyhow::Result<Vec<File>> {
+    let Records { cluster, node, .. } = records;
+    let published = &cluster.configuration.published;
+    let mut files = pool_files(server, cluster, published, (records.pool()?, node.ran_init()))?;
+    files.push(file(APPLIED_PATH, 0o600, &serde_json::to_string(&cluster.configuration_of(node, published))?));
+    Ok(files)
+}
+
+/// Builds the files for a job that updates a node to the configuration version named in `target`.
+pub(super) fn render(server: &Server, records: &Records, target: &Target) -> anyhow::Result<Payload> {
+    let Records { cluster, node, .. } = records;
+    let configuration = &cluster.configuration;
+    let generation = configuration.generation(target.generation).context(
+        "the configuration version that the job \
+        applies no longer exists",
+    )?;
+    let mut files = pool_files(server, cluster, generation, (records.pool()?, node.ran_init()))?;
+    let change = ConfigurationChange {
+        node: cluster.configuration_of(node, generation).context("the node has no pool")?,
+        cluster: configuration.change(generation, |settings| &settings.cluster, target.overwrite_drift),
+        kubelet: configuration.change(generation, |settings| &settings.kubelet, target.overwrite_drift),
+    };
+    files.push(File { transient: true, ..file(CHANGE_PATH, 0o600, &serde_json::to_string(&change)?) });
+    Ok(Payload { files, ..Payload::default() })
+}

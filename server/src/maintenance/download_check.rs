@@ -1,0 +1,144 @@
+//! Asks the machines of a cluster whether they can download and install the releases of an upgrade.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use muster_cluster::{
+    ClusterSpec, claim,
+    release::{
+        Release,
+        problem::{Problem, ProblemKind},
+    },
+};
+use muster_kubeadm::cluster_spec::kubelet_fields;
+use muster_state::{
+    Change, ClusterId, JobId, State,
+    command::CheckUpdate,
+    record::{Job, JobState, Node},
+};
+use tokio::time::timeout;
+
+use super::rollout_plan::format_names;
+use crate::context::Server;
+
+/// How long to wait for the machines to report whether they can download an upgrade.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+/// The maximum number of blockers that a download check reports. Warnings have the same limit. A
+/// limit is needed because each machine may report different problems.
+const MESSAGES_MAX: usize = 20;
+
+/// The result of asking machines whether they can download and install an upgrade.
+#[derive(Debug, Default)]
+pub(crate) struct DownloadCheck {
+    /// The problems that would stop the upgrade, each with the machines that have it.
+    pub(crate) blockers: Vec<String>,
+    /// The problems that may stop the upgrade, and the machines that did not answer.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// Runs `check-update` on the machines that need `releases`, and waits for the results. `spec` is
+/// the cluster file with which the upgrade would run, which may not be stored yet.
+pub(crate) async fn run(
+    server: &Server,
+    cluster: &ClusterId,
+    spec: &ClusterSpec,
+    releases: &[Release],
+) -> DownloadCheck {
+    // The plan reports invalid releases itself.
+    if releases.is_empty() || releases.iter().any(|release| !release.faults().is_empty()) {
+        return DownloadCheck::default();
+    }
+    let package_repository = spec.kubernetes.package_repository.clone();
+    let command = CheckUpdate { cluster: cluster.clone(), releases: releases.to_vec(), package_repository };
+    let started: BTreeSet<JobId> = match server.store.propose(command).await {
+        Ok((first, last)) => (first..=last).map(JobId::numbered).collect(),
+        Err(error) => {
+            let warnings = vec![format!("downloads were not checked: {error}")];
+            return DownloadCheck { blockers: Vec::new(), warnings };
+        }
+    };
+    let all_ended = |state: &State| {
+        state.nodes_of(cluster).flat_map(Node::open_jobs).all(|job| !started.contains(&job.id)).then_some(())
+    };
+    let is_of_node = |change: &Change| matches!(change, Change::Node(_));
+    // After a timeout or a shutdown, the missing results are reported as such.
+    let _ = timeout(ANSWER_TIMEOUT, server.store.until(is_of_node, all_ended)).await;
+    let mut results = Results::default();
+    server.store.read(|state| state.nodes_of(cluster).for_each(|node| results.add(node, spec, releases, &started)));
+    results.summarize()
+}
+
+/// The download check results of all machines.
+#[derive(Default)]
+struct Results {
+    /// The names of the nodes that reported each problem.
+    problems: BTreeMap<Problem, BTreeSet<String>>,
+    /// The names of the nodes that did not report a result for every Kubernetes version that they
+    /// must download.
+    unanswered: Vec<String>,
+}
+
+impl Results {
+    fn add(&mut self, node: &Node, spec: &ClusterSpec, releases: &[Release], started: &BTreeSet<JobId>) {
+        let ended: Vec<&Job> = node.jobs.iter().filter(|job| started.contains(&job.id) && !job.is_open()).collect();
+        if ended.len() < releases.iter().filter(|release| node.needs_download(release)).count() {
+            self.unanswered.push(node.label());
+        }
+        let pool = node.placement().and_then(|placement| spec.pool(&placement.pool));
+        let allows_cgroup_v1 = pool.is_some_and(|pool| kubelet_fields(spec, pool)["failCgroupV1"] == false);
+        for job in ended {
+            let text = job.evidence.message.quoted_text().filter(|text| !text.is_empty());
+            let fallback = if job.state == JobState::Done { "" } else { "the check failed" };
+            self.add_report(&node.label(), text.unwrap_or(fallback), allows_cgroup_v1);
+        }
+    }
+
+    fn add_report(&mut self, node: &str, report: &str, allows_cgroup_v1: bool) {
+        let applies = |problem: &Problem| !(allows_cgroup_v1 && problem.kind == ProblemKind::CgroupV1);
+        for problem in report.lines().map(Problem::parse).filter(applies) {
+            self.problems.entry(problem).or_default().insert(node.to_owned());
+        }
+    }
+
+    fn summarize(self) -> DownloadCheck {
+        let mut check = DownloadCheck::default();
+        for (Problem { kind, text }, nodes) in self.problems {
+            let (list, verb) = match kind {
+                ProblemKind::Error | ProblemKind::CgroupV1 => (&mut check.blockers, "would"),
+                ProblemKind::Warning => (&mut check.warnings, "may"),
+            };
+            let names = format_names(nodes.into_iter()).unwrap_or_default();
+            list.push(claim::quote(&format!("the upgrade {verb} fail on {names}"), &text));
+        }
+        for list in [&mut check.blockers, &mut check.warnings] {
+            let more = list.split_off(list.len().min(MESSAGES_MAX)).len();
+            list.extend((more > 0).then(|| format!("the machines reported {more} more problems")));
+        }
+        check.warnings.extend(
+            format_names(self.unanswered.into_iter()).map(|names| {
+                format!("downloads were not checked on {names}: disconnected, busy or too slow to answer")
+            }),
+        );
+        check
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_problems_become_one_blocker_that_names_the_nodes() {
+        let mut results = Results { unanswered: vec!["w3".to_owned()], ..Results::default() };
+        results.add_report("w1", "error: no kubeadm\ncgroup-v1: refused\nwarning: slow", false);
+        results.add_report("w2", "error: no kubeadm\ncgroup-v1: refused", true);
+        let DownloadCheck { blockers, warnings } = results.summarize();
+        let expected = [
+            "the upgrade would fail on w1, w2. Agent reported: no kubeadm",
+            "the upgrade would fail on w1. Agent reported: refused",
+        ];
+        assert_eq!(blockers, expected);
+        assert_eq!(warnings[0], "the upgrade may fail on w1. Agent reported: slow");
+        assert!(warnings[1].starts_with("downloads were not checked on w3"), "{warnings:?}");
+    }
+}

@@ -1,0 +1,141 @@
+//! Tests how changes to the encryption configuration are ordered, and which ones are rejected.
+
+use serde_json::json;
+
+use super::*;
+
+const PATH: &str = "/etc/kubernetes/encryption/config.yaml";
+
+type Generation = (Settings, Contents);
+
+fn disabled() -> Generation {
+    Generation::default()
+}
+
+fn unmanaged() -> Generation {
+    let cluster = json!({ "apiServer": {
+        "extraArgs": [{ "name": FLAG, "value": "/enc/config.yaml" }],
+        "extraVolumes": [{ "name": "enc", "hostPath": "/etc/kubernetes/encryption", "mountPath": "/enc" }],
+    } });
+    (Settings { cluster, ..Settings::default() }, Contents::new())
+}
+
+fn with_content(content: &str) -> Generation {
+    (unmanaged().0, Contents::from([(PATH.to_owned(), Zeroizing::new(content.to_owned()))]))
+}
+
+/// Returns a generation with one key for Secrets per letter of `keys`. `-` is `identity`. An
+/// upper-case letter is the key of the same name with another secret.
+fn managed(keys: &str) -> Generation {
+    let provider = |letter: char| match letter {
+        '-' => json!({ "identity": {} }),
+        _ => {
+            let key = json!({ "name": letter.to_ascii_lowercase(), "secret": letter.to_string().repeat(32) });
+            json!({ "aescbc": { "keys": [key] } })
+        }
+    };
+    let providers: Vec<Value> = keys.chars().map(provider).collect();
+    let config = json!({
+        "apiVersion": "apiserver.config.k8s.io/v1",
+        "kind": "EncryptionConfiguration",
+        "resources": [{ "resources": ["secrets"], "providers": providers }],
+    });
+    with_content(&config.to_string())
+}
+
+fn planned(running: &[Generation], desired: &Generation, have_flag: bool) -> Result<EncryptionPlan, String> {
+    let running: Vec<_> = running.iter().map(|(settings, contents)| (settings, contents)).collect();
+    plan(&running, (&desired.0, &desired.1), have_flag, have_flag)
+}
+
+fn refusal(running: &[Generation], desired: &Generation, have_flag: bool) -> String {
+    planned(running, desired, have_flag).err().expect("the change must be refused")
+}
+
+fn assert_intermediate(plan: &EncryptionPlan, keys: &str) {
+    let (path, content) = plan.intermediate.as_ref().expect("an intermediate configuration is needed");
+    assert_eq!(path, PATH);
+    assert_eq!(parse(content), parse(&managed(keys).1[PATH]));
+}
+
+#[test]
+fn enabling_encryption_distributes_the_key_before_writing_with_it() {
+    let plan = planned(&[disabled()], &managed("a-"), false).unwrap();
+    assert_intermediate(&plan, "-a");
+    assert!(plan.removed.is_empty());
+    assert!(plan.notes[0].ends_with("kubectl get secrets --all-namespaces -o json | kubectl replace -f -"));
+}
+
+#[test]
+fn enabling_encryption_requires_identity_as_a_reader() {
+    assert!(refusal(&[disabled()], &managed("a"), false).contains("add `identity: {}`"));
+}
+
+#[test]
+fn new_first_key_needs_an_intermediate_only_until_all_api_servers_can_read_it() {
+    assert_intermediate(&planned(&[managed("a")], &managed("ba"), true).unwrap(), "ab");
+    assert_intermediate(&planned(&[managed("a"), managed("ab")], &managed("ba"), true).unwrap(), "ab");
+    assert_intermediate(&planned(&[disabled(), managed("-a")], &managed("a-"), true).unwrap(), "-a");
+    assert!(planned(&[managed("ab")], &managed("ba"), true).unwrap().intermediate.is_none());
+    let reader_only = planned(&[managed("a")], &managed("ab"), true).unwrap();
+    assert!(reader_only.intermediate.is_none() && reader_only.notes.is_empty());
+}
+
+#[test]
+fn key_cannot_be_removed_while_any_running_generation_writes_with_it() {
+    for (running, desired) in [
+        (vec![managed("a-")], disabled()),
+        (vec![managed("ab")], managed("b")),
+        (vec![managed("ab"), managed("ba")], managed("b")),
+    ] {
+        let problem = refusal(&running, &desired, true);
+        assert!(problem.starts_with("the aescbc key \"a\" for secrets cannot be removed"), "{problem}");
+    }
+}
+
+#[test]
+fn removed_readers_are_returned_for_the_etcd_check() {
+    let removed = |running, desired| {
+        let plan = planned(&[managed(running)], &desired, true).unwrap();
+        plan.removed.iter().map(Key::stored_prefix).collect::<Vec<_>>()
+    };
+    let prefix = Some("k8s:enc:aescbc:v1:a:".to_owned());
+    assert_eq!(removed("ba-", managed("b")), [prefix.clone(), None]);
+    assert_eq!(removed("-a", disabled()), [prefix]);
+}
+
+#[test]
+fn secret_of_a_key_cannot_change_under_the_same_name() {
+    for (running, desired) in [("a", "A"), ("ba", "bA")] {
+        let problem = refusal(&[managed(running)], &managed(desired), true);
+        assert!(problem.contains("under another name") && !problem.contains("AAAA"), "{problem}");
+    }
+}
+
+#[test]
+fn flag_with_an_unmanaged_file_can_be_kept_but_not_added_or_removed() {
+    assert!(planned(&[unmanaged()], &unmanaged(), false).is_ok());
+    assert!(planned(&[disabled()], &unmanaged(), true).is_ok(), "the flag was added by hand");
+    assert!(refusal(&[disabled()], &unmanaged(), false).contains("add the file to spec.files"));
+    for have_flag in [true, false] {
+        assert!(refusal(&[unmanaged()], &disabled(), have_flag).contains(PATH));
+    }
+}
+
+#[test]
+fn taking_over_a_manual_configuration_needs_no_intermediate() {
+    for running in [disabled(), unmanaged()] {
+        let plan = planned(&[running], &managed("a"), true).unwrap();
+        assert!(plan.intermediate.is_none() && plan.removed.is_empty());
+    }
+    assert!(refusal(&[unmanaged()], &managed("a-"), false).contains("every control plane reports the flag"));
+    assert_eq!(planned(&[disabled()], &disabled(), true).unwrap().notes.len(), 1);
+}
+
+#[test]
+fn invalid_file_is_refused_without_quoting_its_content() {
+    for content in ["secret: [canary", "canary", "kind: canary"] {
+        let problem = refusal(&[disabled()], &with_content(content), false);
+        assert!(problem.starts_with(PATH) && !problem.contains("canary"), "{problem}");
+    }
+}

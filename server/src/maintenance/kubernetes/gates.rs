@@ -1,0 +1,309 @@
+//! Runs the health checks (gates) that must pass before maintenance continues: the add-ons have
+//! rolled out, and the Pods that an updated Node requires are Ready. If a request fails, that check
+//! does not pass, but the others still run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kube::Client;
+use muster_cluster::{
+    claim::word,
+    maintenance::gates::{AddonProblem, DaemonPod, NodeCheck, PodSelector},
+};
+use muster_state::limits::clip;
+use serde_json::{Value, json};
+
+use super::pod::{self, CACHED};
+use crate::kubernetes::{
+    error::LinkError,
+    http_calls::{find, for_each, full_name, items, list, text},
+};
+
+const KUBE_PROXY: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy";
+const CORE_DNS: &str = "/apis/apps/v1/namespaces/kube-system/deployments/coredns";
+
+/// A summary of the readiness of an add-on's Pods, used to decide whether it has rolled out.
+#[derive(Default)]
+struct AddonPods {
+    /// The number of Ready Pods on Ready Nodes.
+    ready: u64,
+    /// The NotReady Nodes that have a Pod of the add-on.
+    unready_nodes: BTreeSet<String>,
+    /// The first Pod that is not Ready although its Node is Ready.
+    problem: Option<AddonProblem>,
+}
+
+impl AddonPods {
+    fn add(&mut self, object: &Value, not_ready: &BTreeSet<String>) {
+        let node = pod::node_name(object);
+        if not_ready.contains(node) {
+            self.unready_nodes.insert(node.to_owned());
+        } else if pod::is_ready(object) {
+            self.ready += 1;
+        } else if !node.is_empty() && !pod::is_terminating(object) {
+            let is_only_failure = self.problem.is_none() && pod::failure(object).is_some();
+            let problem = self.problem.get_or_insert_with(|| problem(&describe_unready(object)));
+            problem.node = if is_only_failure { node.to_owned() } else { String::new() };
+        }
+    }
+
+    /// Describes the add-on's first unready Pod, if any. The Pod's Node is given as the cause only
+    /// if `is_updated` is true, because otherwise the add-on's running update is the likely cause.
+    fn into_problem(self, is_updated: bool) -> Option<AddonProblem> {
+        self.problem.map(|found| if is_updated { found } else { problem(&found.message) })
+    }
+}
+
+fn problem(message: &str) -> AddonProblem {
+    AddonProblem { message: clip(message), node: String::new() }
+}
+
+fn describe_unready(object: &Value) -> String {
+    let place = match pod::node_name(object) {
+        "" => "is not scheduled".to_owned(),
+        node => format!("on {} is not Ready", word(node)),
+    };
+    let why = pod::failure(object).map(|reason| format!(" ({})", word(reason)));
+    format!("Pod {} {place}{}", full_name(object), why.unwrap_or_default())
+}
+
+fn status(object: &Value, field: &str) -> u64 {
+    object["status"][field].as_u64().unwrap_or_default()
+}
+
+fn is_observed(object: &Value) -> bool {
+    status(object, "observedGeneration") >= object["metadata"]["generation"].as_u64().unwrap_or_default()
+}
+
+/// Checks that kube-proxy and CoreDNS have rolled out, and returns the problem if that cannot be
+/// confirmed. An add-on that is not installed passes. `not_ready` holds the names of the Nodes that
+/// are not Ready.
+pub(super) async fn addons(api: &Client, not_ready: &BTreeSet<String>) -> Option<AddonProblem> {
+    match tokio::try_join!(Box::pin(kube_proxy(api, not_ready)), Box::pin(core_dns(api, not_ready))) {
+        Ok((of_proxy, of_dns)) => of_proxy.or(of_dns),
+        Err(error) => Some(problem(&format!("the status of kube-proxy and CoreDNS cannot be read: {error}"))),
+    }
+}
+
+async fn kube_proxy(api: &Client, not_ready: &BTreeSet<String>) -> Result<Option<AddonProblem>, LinkError> {
+    let Some(set) = find(api, KUBE_PROXY).await? else { return Ok(None) };
+    let done = status(&set, "updatedNumberScheduled").min(status(&set, "numberAvailable"));
+    // There is one Pod for each Node, so list them only if the status does not suffice.
+    if is_observed(&set) && done >= status(&set, "desiredNumberScheduled") {
+        return Ok(None);
+    }
+    let selector = pod::parse_selector(&set["spec"]["selector"]).unwrap_or_default().to_string();
+    let mut pods = AddonPods::default();
+    for_each(api, &pod::with_labels("kube-system", &selector), |object| pods.add(object, not_ready)).await?;
+    Ok(kube_proxy_problem(&set, pods))
+}
+
+fn kube_proxy_problem(set: &Value, pods: AddonPods) -> Option<AddonProblem> {
+    let (desired, updated) = (status(set, "desiredNumberScheduled"), status(set, "updatedNumberScheduled"));
+    let (ready, down) = (pods.ready, pods.unready_nodes.len() as u64);
+    let strategy = &set["spec"]["updateStrategy"];
+    let limit = &strategy["rollingUpdate"]["maxUnavailable"];
+    let percent = || text(limit).strip_suffix('%')?.parse::<u64>().ok();
+    let limit = limit.as_u64().or_else(|| Some(desired.saturating_mul(percent()?).div_ceil(100))).unwrap_or(1);
+    // The controller updates no further Pod while Nodes that are not Ready use up `maxUnavailable`.
+    let cannot_progress = strategy["type"] == "OnDelete" || down >= limit.max(1);
+    let is_updated = is_observed(set) && (updated + down >= desired || cannot_progress);
+    pods.into_problem(is_updated).or_else(|| {
+        let counts = format!("{updated} of {desired} Pods are updated, and {ready} are Ready");
+        (!is_updated || ready + down < desired)
+            .then(|| problem(&format!("DaemonSet kube-system/kube-proxy is rolling out: {counts}")))
+    })
+}
+
+async fn core_dns(api: &Client, not_ready: &BTreeSet<String>) -> Result<Option<AddonProblem>, LinkError> {
+    let Some(deployment) = find(api, CORE_DNS).await? else { return Ok(None) };
+    let mut pods = AddonPods::default();
+    let replicas = list(api, &format!("{}&{CACHED}", pod::dns_replicas())).await?;
+    replicas.iter().for_each(|object| pods.add(object, not_ready));
+    Ok(core_dns_problem(&deployment, pods))
+}
+
+fn core_dns_problem(deployment: &Value, pods: AddonPods) -> Option<AddonProblem> {
+    let old = status(deployment, "replicas").saturating_sub(status(deployment, "updatedReplicas"));
+    let is_updated = is_observed(deployment) && old == 0;
+    let is_available = status(deployment, "availableReplicas") > 0 || deployment["spec"]["replicas"] == 0;
+    pods.into_problem(is_updated).or_else(|| {
+        let why = if is_updated { "has no available replica" } else { "still has replicas of its previous revision" };
+        (!is_updated || !is_available).then(|| problem(&format!("Deployment kube-system/coredns {why}")))
+    })
+}
+
+/// Checks that the Pods that each Node requires after maintenance are Ready. Maps each Node's name
+/// to a message about its first unready Pod, or to `None` if all are Ready.
+pub(super) async fn verify(api: &Client, checks: &[NodeCheck]) -> BTreeMap<String, Option<String>> {
+    let or_error = |result: Result<Option<String>, LinkError>| {
+        result.unwrap_or_else(|error| Some(format!("the Pods cannot be read: {error}"))).map(|message| clip(&message))
+    };
+    // The nodes of a pool share their selectors, so each one is evaluated once.
+    let mut selected: BTreeMap<&PodSelector, Option<String>> = BTreeMap::new();
+    let selectors: BTreeSet<&PodSelector> = checks.iter().flat_map(|check| &check.pods).collect();
+    for selector in selectors {
+        selected.insert(selector, or_error(unready_selected_pod(api, selector).await));
+    }
+    let mut verified = BTreeMap::new();
+    for check in checks {
+        let own = or_error(unready_daemon_pod(api, check).await);
+        let of_pool = check.pods.iter().find_map(|selector| selected.get(selector)?.clone());
+        verified.insert(check.name.clone(), own.or(of_pool));
+    }
+    verified
+}
+
+async fn unready_selected_pod(api: &Client, pods: &PodSelector) -> Result<Option<String>, LinkError> {
+    let (namespace, selector) = (&pods.namespace, pods.selector.as_str());
+    let (mut has_match, mut unready) = (false, None);
+    for_each(api, &pod::with_labels(namespace, selector), |object| {
+        has_match = true;
+        if unready.is_none() && !pod::is_ready(object) {
+            unready = Some(describe_unready(object));
+        }
+    })
+    .await?;
+    Ok(if has_match { unready } else { Some(format!("no Pod in namespace {namespace} matches {selector}")) })
+}
+
+async fn unready_daemon_pod(api: &Client, check: &NodeCheck) -> Result<Option<String>, LinkError> {
+    if check.daemons.is_empty() {
+        return Ok(None);
+    }
+    let pods = list(api, &format!("{}&{CACHED}", pod::on_node(&check.name))).await?;
+    for before in &check.daemons {
+        let Some(why) = daemon_wait(before, check.has_rebooted, &pods) else { continue };
+        let (namespace, name) = before.daemon_set.split_once('/').unwrap_or_default();
+        let set = find(api, &format!("/apis/apps/v1/namespaces/{namespace}/daemonsets/{name}")).await?;
+        let node = find(api, &format!("/api/v1/nodes/{}", check.name)).await?;
+        if set.zip(node).is_some_and(|(set, node)| wants_pod_on(&set, &node)) {
+            return Ok(Some(why));
+        }
+    }
+    Ok(None)
+}
+
+/// Checks that a DaemonSet has a Ready Pod among a Node's `pods` again, and returns the reason if
+/// not. `before` is the DaemonSet's Pod from before the maintenance.
+fn daemon_wait(before: &DaemonPod, has_rebooted: bool, pods: &[Value]) -> Option<String> {
+    let mut why = format!("DaemonSet {} has no Pod on the Node yet", before.daemon_set);
+    for object in pods {
+        let Some(now) = pod::of_daemon_set(object).filter(|now| now.daemon_set == before.daemon_set) else { continue };
+        why = match (now.is_ready, has_rebooted && now.container == before.container) {
+            (true, false) => return None,
+            (true, true) => format!("Pod {} has not started since the reboot", full_name(object)),
+            (false, _) => describe_unready(object),
+        };
+    }
+    Some(why)
+}
+
+/// Checks whether a DaemonSet should have a Pod on a Node. A rule that cannot be evaluated counts as
+/// a match. Kubernetes' own taints are ignored, because they are temporary.
+fn wants_pod_on(set: &Value, node: &Value) -> bool {
+    let spec = &set["spec"]["template"]["spec"];
+    let matches = |selector: Value| pod::parse_selector(&selector).is_none_or(|it| pod::is_selected(node, &it));
+    let required = &spec["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    let terms = items(&required["nodeSelectorTerms"]);
+    let is_tolerated = |taint: &Value| {
+        items(&spec["tolerations"]).iter().any(|it| {
+            ["key", "effect"].into_iter().all(|field| text(&it[field]).is_empty() || it[field] == taint[field])
+                && (it["operator"] == "Exists" || text(&it["value"]) == text(&taint["value"]))
+        })
+    };
+    let repels = |taint: &Value| {
+        taint["effect"] != "PreferNoSchedule"
+            && !text(&taint["key"]).starts_with("node.kubernetes.io/")
+            && !is_tolerated(taint)
+    };
+    !set["metadata"]["deletionTimestamp"].is_string()
+        && matches(json!({ "matchLabels": spec["nodeSelector"] }))
+        && (terms.is_empty() || terms.iter().any(|it| matches(json!({ "matchExpressions": it["matchExpressions"] }))))
+        && !items(&node["spec"]["taints"]).iter().any(repels)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mk_pod(node: &str, is_ready: bool) -> Value {
+        let owner = json!({ "apiVersion": "apps/v1", "kind": "DaemonSet", "name": "disk", "controller": true });
+        json!({
+            "metadata": { "namespace": "ns", "name": "a", "ownerReferences": [owner] },
+            "spec": { "nodeName": node },
+            "status": {
+                "conditions": [{ "type": "Ready", "status": if is_ready { "True" } else { "False" } }],
+                "containerStatuses": [{ "containerID": "first" }],
+            },
+        })
+    }
+
+    /// Summarises `pods` in a cluster whose only NotReady Node is `down`.
+    fn summary(pods: &[Value]) -> AddonPods {
+        let mut summary = AddonPods::default();
+        pods.iter().for_each(|pod| summary.add(pod, &["down".to_owned()].into()));
+        summary
+    }
+
+    #[test]
+    fn kube_proxy_gate_tolerates_only_nodes_that_are_not_ready() {
+        let check = |generation: u64, updated: u64, pods: &[Value]| {
+            let status =
+                json!({ "observedGeneration": 2, "desiredNumberScheduled": 2, "updatedNumberScheduled": updated });
+            let set = json!({ "metadata": { "generation": generation }, "status": status });
+            kube_proxy_problem(&set, summary(pods)).map(|problem| problem.message)
+        };
+        let (ready, down) = ([mk_pod("a", true), mk_pod("b", true)], [mk_pod("a", true), mk_pod("down", false)]);
+        assert_eq!([check(2, 2, &ready), check(2, 1, &down), check(2, 0, &down)], [None, None, None]);
+        assert!(check(3, 2, &ready).is_some() && check(2, 1, &ready).is_some() && check(2, 2, &ready[..1]).is_some());
+        let unready = check(2, 2, &[mk_pod("a", false), mk_pod("down", false)]);
+        assert_eq!(unready.unwrap(), "Pod ns/a on a is not Ready");
+    }
+
+    #[test]
+    fn core_dns_gate_ignores_unscheduled_replicas_and_blames_a_node_only_for_a_single_failing_pod() {
+        let check = |updated: u64, available: u64, pods: &[Value]| {
+            let status = json!({ "replicas": 2, "updatedReplicas": updated, "availableReplicas": available });
+            core_dns_problem(&json!({ "status": status }), summary(pods)).map(|problem| problem.node)
+        };
+        let mut failing = mk_pod("b", false);
+        failing["status"]["containerStatuses"][0]["state"] = json!({ "waiting": { "reason": "ErrImagePull" } });
+        assert_eq!(check(2, 1, &[mk_pod("a", true), mk_pod("", false), mk_pod("down", false)]), None);
+        assert_eq!(check(2, 1, &[mk_pod("a", true), failing.clone()]).as_deref(), Some("b"));
+        for (updated, available, pods) in
+            [(1, 2, vec![]), (2, 0, vec![]), (2, 1, vec![mk_pod("b", false)]), (1, 1, vec![failing])]
+        {
+            assert_eq!(check(updated, available, &pods).as_deref(), Some(""));
+        }
+    }
+
+    #[test]
+    fn daemon_pod_status_from_before_a_reboot_does_not_count() {
+        let pods = [mk_pod("a", true)];
+        let before = pod::of_daemon_set(&pods[0]).unwrap();
+        assert_eq!(daemon_wait(&before, false, &pods), None);
+        assert!(daemon_wait(&before, true, &pods).unwrap().contains("has not started since the reboot"));
+        let earlier = DaemonPod { container: "earlier".into(), ..before };
+        assert_eq!(daemon_wait(&earlier, true, &pods), None);
+        assert!(daemon_wait(&earlier, true, &[mk_pod("a", false)]).is_some());
+        assert!(daemon_wait(&earlier, true, &[]).unwrap().contains("DaemonSet ns/disk has no Pod"));
+    }
+
+    #[test]
+    fn daemon_set_wants_a_pod_only_on_nodes_that_it_selects_and_tolerates() {
+        let wants = |spec: Value, taint: &str| {
+            let taints = json!([{ "key": taint, "effect": "NoSchedule" }]);
+            let node = json!({ "metadata": { "labels": { "disk": "ssd" } }, "spec": { "taints": taints } });
+            wants_pod_on(&json!({ "spec": { "template": { "spec": spec } } }), &node)
+        };
+        let affinity = |operator: &str| {
+            let terms = json!([{ "matchExpressions": [{ "key": "disk", "operator": operator }] }]);
+            let required = json!({ "requiredDuringSchedulingIgnoredDuringExecution": { "nodeSelectorTerms": terms } });
+            json!({ "affinity": { "nodeAffinity": required } })
+        };
+        let own = "node.kubernetes.io/not-ready";
+        assert!(wants(json!({ "nodeSelector": { "disk": "ssd" } }), own) && wants(affinity("Exists"), own));
+        assert!(!wants(json!({ "nodeSelector": { "disk": "hdd" } }), own) && !wants(affinity("DoesNotExist"), own));
+        assert!(wants(json!({ "tolerations": [{ "operator": "Exists" }] }), "gpu") && !wants(json!({}), "gpu"));
+    }
+}

@@ -1,0 +1,406 @@
+//! Publishes a new cluster configuration: writes it to kubeadm's ConfigMaps and restarts
+//! kube-proxy. Also detects manual edits of those ConfigMaps.
+//!
+//! The progress of a kube-proxy restart is stored in the cluster, so that another leader can
+//! continue it or roll it back.
+
+use std::{convert::Infallible, time::Duration};
+
+use http::Method;
+use kube::Client;
+use muster_cluster::{
+    claim,
+    configuration::{
+        Settings,
+        config_map::{self, ConfigMapChange},
+        difference::Component,
+    },
+    facts::LIST_MAX,
+};
+use muster_state::{
+    ClusterId, State,
+    command::{Publication, RecordConfigMapDrift, RecordPublication},
+    maintenance::{Wait, record::Stage},
+    record::Cluster,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::context::Server;
+use crate::kubernetes::{
+    access::{self, Identity},
+    cluster_change_filter,
+    error::LinkError,
+    http_calls::{find, items, list, node_rows, raw, send, text},
+};
+
+/// The interval between checks of the ConfigMaps for manual edits.
+const DRIFT_INTERVAL: Duration = Duration::from_secs(20);
+/// The interval between progress checks while kubeadm's ConfigMaps and kube-proxy are updated.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long the first restarted kube-proxy Pod must stay up before the next one restarts.
+/// kube-proxy has no readiness probe, so a Pod that is about to crash counts as Ready.
+const CANARY_SECONDS: u64 = 5;
+/// The ConfigMap annotation that holds a [`ProxyRestart`], and the Pod label that identifies the
+/// Pods of that restart.
+const MARKER: &str = "muster/rollout";
+const DAEMON_SET: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy";
+const PODS: &str = "/api/v1/namespaces/kube-system/pods";
+
+/// One of the ConfigMaps in which kubeadm stores a cluster's configuration.
+struct ConfigMap {
+    name: &'static str,
+    key: &'static str,
+    component: Component,
+    fields: fn(&Settings) -> &Value,
+}
+
+const KUBEADM: ConfigMap = ConfigMap {
+    name: "kubeadm-config",
+    key: "ClusterConfiguration",
+    component: Component::KubeadmConfig,
+    fields: |settings| &settings.cluster,
+};
+const KUBELET: ConfigMap = ConfigMap {
+    name: "kubelet-config",
+    key: "kubelet",
+    component: Component::KubeletConfig,
+    fields: |settings| &settings.kubelet,
+};
+const PROXY: ConfigMap = ConfigMap {
+    name: "kube-proxy",
+    key: "config.conf",
+    component: Component::ProxyConfig,
+    fields: |settings| &settings.proxy,
+};
+
+/// A restart of kube-proxy, with everything needed to roll it back.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ProxyRestart {
+    /// The ID of the rollout step that started this kube-proxy restart.
+    run: String,
+    previous_config: String,
+    /// The previous value of the Pods' [`MARKER`] label, or null.
+    previous_label: Value,
+    previous_min_ready_seconds: u64,
+    /// The error with which kube-proxy crashed, if any. If it is set, the previous ConfigMap has
+    /// been restored.
+    failure: String,
+}
+
+impl ProxyRestart {
+    /// Reads the restart of the rollout pass `run` from kube-proxy's ConfigMap.
+    fn from_config_map(object: &Value, run: &str) -> Option<Self> {
+        let stored = serde_json::from_str::<Self>(text(&object["metadata"]["annotations"][MARKER]));
+        stored.ok().filter(|restart| restart.run == run)
+    }
+}
+
+/// The reason why an update of kubeadm's ConfigMaps or of kube-proxy did not complete.
+enum Interruption {
+    /// The step will be repeated. Contains what it waits for.
+    Waiting(String),
+    /// The new configuration cannot be applied. Contains the error.
+    Failed(String),
+}
+
+impl From<LinkError> for Interruption {
+    fn from(error: LinkError) -> Self {
+        Self::Waiting(error.to_string())
+    }
+}
+
+impl ConfigMap {
+    fn path(&self) -> String {
+        format!("/api/v1/namespaces/kube-system/configmaps/{}", self.name)
+    }
+
+    fn document(&self, object: &Value) -> Option<Value> {
+        serde_saphyr::from_str(text(&object["data"][self.key])).ok().filter(Value::is_object)
+    }
+
+    /// Returns the ConfigMap's document with `change` applied, or `None` if it is already up to
+    /// date.
+    fn changed(&self, object: &Value, change: &ConfigMapChange) -> Result<Option<String>, Interruption> {
+        let unreadable = || Interruption::Failed(format!("ConfigMap {} has no valid {}", self.name, self.key));
+        let mut document = self.document(object).ok_or_else(unreadable)?;
+        let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
+        let changed = change.apply(&mut document).then(|| serde_saphyr::to_string_with_options(&document, options));
+        changed.transpose().map_err(|_| unreadable())
+    }
+
+    /// Replaces the document, unless the ConfigMap has changed since `object` was read.
+    async fn write(
+        &self,
+        client: &Client,
+        object: &Value,
+        document: &str,
+        restart: Option<&ProxyRestart>,
+    ) -> Result<(), Interruption> {
+        let mut metadata = json!({ "resourceVersion": object["metadata"]["resourceVersion"] });
+        if let Some(restart) = restart {
+            metadata["annotations"] = json!({ MARKER: json!(restart).to_string() });
+        }
+        patch(client, &self.path(), &json!({ "metadata": metadata, "data": { self.key: document } })).await
+    }
+}
+
+/// Updates kubeadm's ConfigMaps when a rollout requires it, and otherwise checks them for drift.
+/// Returns only if a result cannot be committed to the Raft log.
+pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
+    let store = &server.store;
+    let (mut watch, mut next_check) = (store.watch(cluster_change_filter(id)), Instant::now());
+    loop {
+        let now_ms = store.now_ms();
+        let due = store.read(|state| state.clusters.get(id).filter(|it| is_due(state, it, now_ms)).cloned());
+        if let Some(cluster) = due.map(Box::new) {
+            Box::pin(publish(server, &cluster)).await?;
+            next_check = Instant::now();
+        } else if Instant::now() >= next_check {
+            if let Err(Interruption::Waiting(why) | Interruption::Failed(why)) =
+                Box::pin(roll_back_cancelled(client, server, id)).await
+            {
+                tracing::warn!(cluster = %id, err = %why, "failed to roll back kube-proxy's configuration");
+            }
+            Box::pin(check_drift(client, server, id)).await?;
+            next_check = Instant::now() + DRIFT_INTERVAL;
+        } else if let Ok(changed) = timeout_at(next_check, watch.changed()).await {
+            changed.map_err(|stopped| LinkError::Undecided(stopped.to_string()))?;
+            sleep(super::BUSY_INTERVAL).await;
+        }
+    }
+}
+
+fn is_due(state: &State, cluster: &Cluster, now_ms: u64) -> bool {
+    cluster.maintenance.stage() == Some(Stage::Publish)
+        && state.plan_maintenance(cluster, now_ms).is_some_and(|it| it.plan.waits.contains(&Wait::Publication))
+}
+
+/// Writes the running rollout's configuration to kubeadm's ConfigMaps, and records the progress.
+/// This continues during a pause and outside maintenance windows, because kube-proxy may need a
+/// rollback.
+async fn publish(server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
+    let Some(rollout) = cluster.maintenance.running() else { return Ok(()) };
+    let (store, run) = (&server.store, rollout.run);
+    let recorded = |state: &State| {
+        let running = state.clusters.get(&cluster.id)?.maintenance.running()?;
+        (running.run == run).then(|| running.publication.clone())
+    };
+    let client = access::connect(server, cluster, Identity::Administrator("publishing the configuration")).await?;
+    // An administrator's certificate is short-lived, so the caller must start again with a new one.
+    let until = Instant::now() + Duration::from_secs(120);
+    while let Some(before @ Publication::Waiting(_)) = store.read(recorded).filter(|_| Instant::now() < until) {
+        let is_simulated = store.read(|state| access::is_simulated(state, cluster));
+        let result = match if is_simulated { Ok(()) } else { Box::pin(step(&client, cluster)).await } {
+            Ok(()) => Publication::Done,
+            Err(Interruption::Waiting(what)) => Publication::Waiting(muster_state::limits::clip(&what)),
+            Err(Interruption::Failed(why)) => Publication::Failed(why),
+        };
+        if result == before {
+            sleep(POLL_INTERVAL).await;
+        } else {
+            store.propose(RecordPublication { cluster: cluster.id.clone(), run, result }).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Runs the next step of updating kubeadm's ConfigMaps. kube-proxy's is updated first, because it
+/// is the only update that may have to be rolled back.
+async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
+    let (rollout, configuration) = (cluster.maintenance.running(), &cluster.configuration);
+    let generation = rollout.and_then(|rollout| configuration.generation(rollout.generation()?));
+    let Some((rollout, generation)) = rollout.zip(generation) else { return Ok(()) };
+    for map in [PROXY, KUBEADM, KUBELET] {
+        let change = configuration.change(generation, map.fields, rollout.options.overwrite_drift);
+        if change.previous.is_empty() && !change.overwrite {
+            continue;
+        }
+        match (find(client, &map.path()).await?, map.component) {
+            // The cluster's network plugin replaces kube-proxy.
+            (None, Component::ProxyConfig) => {}
+            (None, _) => return Err(Interruption::Failed(format!("ConfigMap {} does not exist", map.name))),
+            (Some(object), Component::ProxyConfig) => {
+                Box::pin(restart_proxy(client, &object, &change, rollout.run.to_string())).await?;
+            }
+            (Some(object), _) => {
+                if let Some(document) = map.changed(&object, &change)? {
+                    map.write(client, &object, &document, None).await?;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Runs the next step of updating kube-proxy's ConfigMap `object` and restarting its Pods.
+async fn restart_proxy(
+    client: &Client,
+    object: &Value,
+    change: &ConfigMapChange,
+    run: String,
+) -> Result<(), Interruption> {
+    let set = find(client, DAEMON_SET).await?.unwrap_or_default();
+    let label = &set["spec"]["template"]["metadata"]["labels"][MARKER];
+    let update = async |label: &Value, min_ready: u64| update_daemon_set(client, label, min_ready).await;
+    let (min_ready, waiting) =
+        (number(&set["spec"]["minReadySeconds"]), |what: &str| Interruption::Waiting(what.into()));
+    let Some(mut restart) = ProxyRestart::from_config_map(object, &run) else {
+        let (previous_config, changed) = (text(&object["data"][PROXY.key]).to_owned(), PROXY.changed(object, change)?);
+        if changed.is_none() && change.previous.is_empty() {
+            return Ok(());
+        }
+        let document = changed.unwrap_or_else(|| previous_config.clone());
+        let (previous_label, failure) = (label.clone(), String::new());
+        let restart =
+            ProxyRestart { run, previous_config, previous_label, previous_min_ready_seconds: min_ready, failure };
+        PROXY.write(client, object, &document, Some(&restart)).await?;
+        return Err(waiting("kube-proxy's ConfigMap is updated"));
+    };
+    if set.is_null() {
+        return Ok(());
+    } else if !restart.failure.is_empty() {
+        update(&restart.previous_label, restart.previous_min_ready_seconds).await?;
+        return Err(Interruption::Failed(format!("kube-proxy's configuration was rolled back: {}", restart.failure)));
+    } else if *label != run {
+        update(&json!(run), min_ready.max(CANARY_SECONDS)).await?;
+        return Err(waiting("kube-proxy is restarting"));
+    }
+    if let Some(failure) = crash(client, &run).await? {
+        restart.failure = failure;
+        PROXY.write(client, object, &restart.previous_config, Some(&restart)).await?;
+        return Err(waiting("kube-proxy is being rolled back"));
+    }
+    let [desired, updated, available] = ["desiredNumberScheduled", "updatedNumberScheduled", "numberAvailable"]
+        .map(|field| number(&set["status"][field]));
+    let is_observed = set["status"]["observedGeneration"] == set["metadata"]["generation"];
+    let is_complete = updated == desired && available == desired;
+    let down = if is_complete { Vec::new() } else { nodes_down(client).await? };
+    // The DaemonSet controller updates the Pod of a Node that is not Ready when the Node returns.
+    let is_done = is_observed && (is_complete || are_ready_nodes_updated(client, &run, &down, &set).await?);
+    if is_observed && (is_done || updated > 1) && min_ready != restart.previous_min_ready_seconds {
+        update(label, restart.previous_min_ready_seconds).await?;
+    }
+    let progress = format!("kube-proxy is restarting: {updated} of {desired} Pods updated, {available} available");
+    match down.first() {
+        _ if is_done => Ok(()),
+        None => Err(Interruption::Waiting(progress)),
+        Some(node) => Err(Interruption::Waiting(format!(
+            "{progress}; Node {node} is not Ready, and counts against the DaemonSet's maxUnavailable: repair or remove it"
+        ))),
+    }
+}
+
+/// Returns the names of the Nodes that are not Ready.
+async fn nodes_down(client: &Client) -> Result<Vec<String>, LinkError> {
+    Ok(node_rows(client).await?.into_iter().filter(|row| !row.ready).map(|row| row.name).collect())
+}
+
+/// Checks whether only the Nodes in `down` lack an updated and available Pod of the DaemonSet `set`.
+async fn are_ready_nodes_updated(client: &Client, run: &str, down: &[String], set: &Value) -> Result<bool, LinkError> {
+    if down.is_empty() {
+        return Ok(false);
+    }
+    let pods = list(client, &format!("{PODS}?labelSelector=k8s-app%3Dkube-proxy&limit=100")).await?;
+    let up: Vec<&Value> = pods.iter().filter(|pod| !down.iter().any(|node| pod["spec"]["nodeName"] == *node)).collect();
+    let is_updated = |pod: &&Value| {
+        pod["metadata"]["labels"][MARKER] == run
+            && items(&pod["status"]["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True")
+    };
+    let status = &set["status"];
+    Ok(pods.len() as u64 >= number(&status["desiredNumberScheduled"])
+        && (1..=number(&status["numberAvailable"])).contains(&(up.len() as u64))
+        && up.iter().all(is_updated))
+}
+
+/// Sets the [`MARKER`] label of kube-proxy's Pods, which restarts them, and `minReadySeconds`.
+async fn update_daemon_set(client: &Client, label: &Value, min_ready: u64) -> Result<(), Interruption> {
+    let template = json!({ "metadata": { "labels": { MARKER: label } } });
+    patch(client, DAEMON_SET, &json!({ "spec": { "minReadySeconds": min_ready, "template": template } })).await
+}
+
+/// Restores kube-proxy's previous configuration if the rollout was cancelled during its restart.
+async fn roll_back_cancelled(client: &Client, server: &Server, id: &ClusterId) -> Result<(), Interruption> {
+    let cancelled = |state: &State| {
+        let cluster = state.clusters.get(id).filter(|cluster| !access::is_simulated(state, cluster))?;
+        let rollout = cluster.maintenance.rollout.as_ref().filter(|rollout| rollout.cancelled)?;
+        (rollout.publication != Publication::Done).then(|| (Box::new(cluster.clone()), rollout.run.to_string()))
+    };
+    let Some((cluster, run)) = server.store.read(cancelled) else { return Ok(()) };
+    let object = find(client, &PROXY.path()).await?.unwrap_or_default();
+    let Some(mut restart) = ProxyRestart::from_config_map(&object, &run) else { return Ok(()) };
+    let set = find(client, DAEMON_SET).await?.unwrap_or_default();
+    let is_restarting = set["spec"]["template"]["metadata"]["labels"][MARKER] == run;
+    if !restart.failure.is_empty() && !is_restarting {
+        return Ok(());
+    }
+    let client = access::connect(server, &cluster, Identity::Administrator("rolling back kube-proxy")).await?;
+    if restart.failure.is_empty() {
+        "the rollout was cancelled".clone_into(&mut restart.failure);
+        PROXY.write(&client, &object, &restart.previous_config, Some(&restart)).await?;
+    }
+    if is_restarting {
+        update_daemon_set(&client, &restart.previous_label, restart.previous_min_ready_seconds).await?;
+    }
+    Ok(())
+}
+
+/// Returns the error of a restarted kube-proxy Pod that has crashed twice, if there is one.
+async fn crash(client: &Client, run: &str) -> Result<Option<String>, LinkError> {
+    let selector = format!("k8s-app%3Dkube-proxy,{}%3D{run}", MARKER.replace('/', "%2F"));
+    let pods = list(client, &format!("{PODS}?labelSelector={selector}&limit=100")).await?;
+    let has_crashed_twice =
+        |status: &Value| number(&status["restartCount"]) + u64::from(status["state"]["running"].is_null()) >= 2;
+    let Some(pod) = pods.iter().find(|pod| items(&pod["status"]["containerStatuses"]).iter().any(has_crashed_twice))
+    else {
+        return Ok(None);
+    };
+    let (name, node) = (claim::word(text(&pod["metadata"]["name"])), claim::word(text(&pod["spec"]["nodeName"])));
+    // The log is unavailable if the API server cannot reach the kubelet.
+    let log = raw(client, Method::GET, &format!("{PODS}/{name}/log?tailLines=1&limitBytes=400"), None).await;
+    let error = log.map_or_else(|_| "its log is unavailable".to_owned(), |line| line.trim().to_owned());
+    Ok(Some(format!("Pod {name} on {node} crashed twice: {error}")))
+}
+
+fn number(value: &Value) -> u64 {
+    value.as_u64().unwrap_or_default()
+}
+
+async fn patch(client: &Client, path: &str, body: &Value) -> Result<(), Interruption> {
+    let response = send(client, Method::PATCH, &format!("{path}?fieldManager=muster"), body).await?;
+    if response.is_ok() { Ok(()) } else { Err(Interruption::Waiting(format!("PATCH {path}: {}", response.message()))) }
+}
+
+/// Records how kubeadm's ConfigMaps differ from the configuration that was last rolled out. If a
+/// ConfigMap cannot be read, the previous result is kept.
+async fn check_drift(client: &Client, server: &Server, id: &ClusterId) -> Result<(), LinkError> {
+    let stored = |state: &State| {
+        let cluster = state.clusters.get(id).filter(|it| it.maintenance.stage() != Some(Stage::Publish))?;
+        let configuration = &cluster.configuration;
+        let published = (configuration.published.number, configuration.published.settings.clone());
+        (!access::is_simulated(state, cluster)).then(|| (published, configuration.config_map_drift.clone()))
+    };
+    let Some(((generation, settings), before)) = server.store.read(stored) else { return Ok(()) };
+    let mut drift = Vec::new();
+    for map in [KUBEADM, KUBELET, PROXY] {
+        match find(client, &map.path()).await {
+            Ok(object) => drift.extend(
+                object
+                    .and_then(|object| map.document(&object))
+                    .into_iter()
+                    .flat_map(|live| config_map::drift(map.component, &live, (map.fields)(&settings))),
+            ),
+            Err(error) => {
+                tracing::debug!(cluster = %id, err = %error, "failed to read ConfigMap {}", map.name);
+                return Ok(());
+            }
+        }
+    }
+    drift.truncate(LIST_MAX);
+    if drift != before {
+        server.store.propose(RecordConfigMapDrift { cluster: id.clone(), generation, drift }).await?;
+    }
+    Ok(())
+}

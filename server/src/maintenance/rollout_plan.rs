@@ -1,0 +1,220 @@
+//! Plans a rollout: its steps with time estimates, warnings and blockers. The plan is a
+//! pure function of the state, which includes the results of the upgrade preflight checks.
+
+mod blockers;
+mod configuration;
+#[cfg(test)]
+mod tests;
+mod warnings;
+
+use muster_cluster::{
+    maintenance::upgrade::Survey,
+    release::{EtcdStep, EtcdVerdict, Release, VersionNumbers},
+};
+use muster_state::{
+    State,
+    command::StartRollout,
+    configuration::{Expected, Parts},
+    record::{Cluster, Node, Pool, Role},
+};
+
+pub(crate) use self::blockers::NOT_INSPECTED;
+use super::cluster_version::version_of;
+
+/// Maximum age of the preflight results used for a plan, in milliseconds. The limit leaves time for
+/// a user to read and confirm the plan.
+const SURVEY_MAX_AGE_MS: u64 = 15 * 60_000;
+/// Maximum number of names listed in one message. The rest are only counted.
+const NAMES_SHOWN: usize = 5;
+
+// Time estimates in seconds. They are a few times the durations measured on test clusters without
+// real workloads.
+const FETCH_S: u32 = 120;
+const SNAPSHOT_S: u32 = 20;
+const ETCD_S: u32 = 40;
+const CONTROL_PLANE_S: u32 = 60;
+const KUBELET_S: u32 = 60;
+const REBOOT_S: u32 = 300;
+
+/// The plan of a rollout.
+#[derive(Debug, Default)]
+pub struct RolloutPlan {
+    /// The version of the oldest API server.
+    pub from: String,
+    /// The numbers of joined control planes and workers.
+    pub machines: (u32, u32),
+    /// The steps, each with its target version, description and estimated duration in seconds.
+    pub steps: Vec<(String, String, u32)>,
+    /// Warnings to read before starting the rollout.
+    pub warnings: Vec<String>,
+    /// Blockers that prevent the rollout from starting.
+    pub blockers: Vec<String>,
+    /// YAML to add to the cluster file to preserve the manual changes (drift) that block the
+    /// rollout.
+    pub keep: String,
+    /// Whether the rollout restarts a component or evicts Pods.
+    pub disruptive: bool,
+    /// Whether no new rollout is needed, because the same one is already running or nothing
+    /// changes.
+    pub unchanged: bool,
+}
+
+/// The inputs of a rollout plan.
+struct Inputs<'a> {
+    state: &'a State,
+    cluster: &'a Cluster,
+    request: &'a StartRollout,
+    /// The nodes that have joined.
+    nodes: Vec<&'a Node>,
+    survey: Option<Survey>,
+    /// The numbers of the configuration versions to roll out before any Kubernetes upgrade.
+    generations: Vec<u64>,
+    /// The configuration that the nodes have after the rollout.
+    expected: Expected<'a>,
+    now_ms: u64,
+}
+
+/// Builds the plan for the rollout `request` of `cluster`. `request.from` is ignored.
+pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u64) -> RolloutPlan {
+    let nodes: Vec<&Node> = state.nodes_of(&cluster.id).filter(|node| node.has_joined()).collect();
+    let survey = cluster.survey_since(now_ms.saturating_sub(SURVEY_MAX_AGE_MS));
+    let (generations, expected) =
+        (request.generations(state, cluster), Expected::new(cluster, cluster.configuration.desired()));
+    let inputs = Inputs { state, cluster, request, nodes, survey, generations, expected, now_ms };
+    let oldest = inputs.control_planes().filter_map(version_of).min();
+    let from = oldest.map_or_else(|| cluster.spec.kubernetes.version.clone(), |version| version.to_string());
+    let planes = inputs.control_planes().count();
+    let machines = (count(planes), count(inputs.nodes.len() - planes));
+    let has_version = || !inputs.nodes.is_empty() && inputs.nodes.iter().all(|node| inputs.runs_exactly_last(node));
+    let is_done = inputs.generations.is_empty() && (request.releases.is_empty() || has_version());
+    if is_done || request.is_running(cluster) {
+        return RolloutPlan { from, machines, unchanged: true, ..RolloutPlan::default() };
+    }
+    let mut steps = configuration::steps(&inputs);
+    steps.extend(request.releases.iter().flat_map(|release| inputs.steps(release)));
+    let mut plan = RolloutPlan { from, machines, steps, ..RolloutPlan::default() };
+    plan.disruptive = !request.releases.is_empty()
+        || configuration::restarts_proxy(&inputs)
+        || inputs.nodes.iter().any(|node| inputs.updates(node).any());
+    plan.blockers.extend(request.check(state, cluster).err().map(|refusal| refusal.to_string()));
+    if plan.disruptive {
+        plan.warnings = warnings::all(&inputs);
+        plan.blockers.extend(blockers::all(&inputs, &plan.from));
+        configuration::check_drift(&inputs, &mut plan);
+    }
+    plan
+}
+
+fn count(len: usize) -> u32 {
+    u32::try_from(len).unwrap_or(u32::MAX)
+}
+
+/// Formats names as `a, b and 3 more`. Returns `None` if there are none.
+pub(super) fn format_names(names: impl Iterator<Item = String>) -> Option<String> {
+    let mut names: Vec<String> = names.collect();
+    names.sort();
+    let more = names.split_off(names.len().min(NAMES_SHOWN)).len();
+    let more = if more == 0 { String::new() } else { format!(" and {more} more") };
+    (!names.is_empty()).then(|| names.join(", ") + &more)
+}
+
+impl<'a> Inputs<'a> {
+    fn control_planes(&self) -> impl Iterator<Item = &'a Node> {
+        self.nodes.iter().copied().filter(|node| node.is_control_plane())
+    }
+
+    fn of_pool(&self, pool: &Pool) -> impl Iterator<Item = &'a Node> {
+        self.nodes.iter().copied().filter(|node| node.placement().is_some_and(|placement| placement.pool == pool.name))
+    }
+
+    fn worker_pools(&self) -> impl Iterator<Item = &'a Pool> + use<'a> {
+        self.cluster.spec.pools.iter().filter(|pool| pool.role == Role::Worker)
+    }
+
+    /// Returns whether the rollout updates the control plane of `node`, its kubelet, or both.
+    fn updates(&self, node: &Node) -> Parts {
+        let configured = self.configures(node);
+        let upgrades = self.last().is_some() && !node.runs_at_least(self.last());
+        Parts {
+            control_plane: configured.control_plane || (upgrades && node.is_control_plane()),
+            kubelet: configured.kubelet || upgrades,
+        }
+    }
+
+    /// Returns whether the rollout changes the settings of the control plane of `node`, of its
+    /// kubelet, or both. Ignores version upgrades.
+    fn configures(&self, node: &Node) -> Parts {
+        let outdated = self.expected.outdated(node, self.request.options.overwrite_drift);
+        if self.generations.is_empty() { Parts::default() } else { outdated }
+    }
+
+    /// Checks whether the rollout drains `node`.
+    fn drains(&self, node: &Node) -> bool {
+        self.updates(node).kubelet
+    }
+
+    /// Checks whether the rollout changes the control plane, or the ConfigMap that describes it.
+    fn changes_control_plane(&self) -> bool {
+        !self.request.releases.is_empty()
+            || configuration::changes_static_pods(self)
+            || self.control_planes().any(|node| self.updates(node).control_plane)
+    }
+
+    fn runs_exactly_last(&self, node: &Node) -> bool {
+        let version = version_of(node).and_then(|version| VersionNumbers::of(&version.to_string()));
+        node.runs_at_least(self.last()) && version <= self.last()
+    }
+
+    fn last(&self) -> Option<VersionNumbers> {
+        VersionNumbers::of(&self.request.releases.last()?.version)
+    }
+
+    fn etcd_verdict(&self, version: &str) -> Option<EtcdVerdict> {
+        self.survey.as_ref().filter(|_| !self.cluster.spec.has_external_etcd()).map(|it| it.etcd_verdict(version))
+    }
+
+    /// Checks whether the Node called `name` has joined through Muster or was adopted.
+    fn is_managed_node(&self, name: &str) -> bool {
+        muster_cluster::NodeName::parse(name)
+            .is_ok_and(|name| self.state.node_named(&self.cluster.id, &name).is_some_and(Node::has_joined))
+    }
+
+    fn steps(&self, release: &Release) -> Vec<(String, String, u32)> {
+        let version = VersionNumbers::of(&release.version);
+        let lacks =
+            |node: &&Node| !node.runs_at_least(version) && (!node.upgrades_by_reboot() || version == self.last());
+        let planes = count(self.control_planes().filter(lacks).count());
+        let source = if release.files.is_empty() { "package repositories and registries" } else { "the --files list" };
+        let mut steps =
+            vec![(format!("download binaries and images on all machines from {source}; no downtime"), FETCH_S)];
+        if !self.request.options.no_snapshot && !self.cluster.spec.has_external_etcd() {
+            steps.push(("take an etcd snapshot: it is the only way to roll back".to_owned(), SNAPSHOT_S));
+        }
+        let old = |release: &Release| match self.etcd_verdict(&release.version) {
+            Some(EtcdVerdict::Old(members)) => Some((release.version.clone(), members)),
+            _ => None,
+        };
+        if let Some((_, members)) = self.request.releases.iter().find_map(old).filter(|(it, _)| *it == release.version)
+            && let Some(EtcdStep { installs, minimum }) = EtcdStep::before(&release.version)
+        {
+            let names = members.join(", ");
+            let text = format!("upgrade etcd to {minimum} on {names}, one at a time: etcd {installs} requires it");
+            steps.push((text, ETCD_S * count(members.len())));
+        }
+        if let Some(names) = format_names(self.control_planes().filter(lacks).map(Node::label)) {
+            steps.push((format!("upgrade the control planes, one at a time: {names}"), CONTROL_PLANE_S * planes));
+        }
+        let mut kubelets = Vec::from_iter((planes > 0).then(|| "control planes one at a time".to_owned()));
+        let mut seconds = KUBELET_S * planes;
+        for pool in self.worker_pools() {
+            let Some(others) = count(self.of_pool(pool).filter(lacks).count()).checked_sub(1) else { continue };
+            let budget = pool.budget(count(self.of_pool(pool).count()));
+            let then = if others == 0 { String::new() } else { format!(", then {others} more, {budget} at a time") };
+            kubelets.push(format!("pool {} (1 machine{then})", pool.name));
+            let reboots = self.of_pool(pool).filter(lacks).any(|node| node.facts.ephemeral_state);
+            seconds = seconds.max(if reboots { REBOOT_S } else { KUBELET_S } * (1 + others.div_ceil(budget)));
+        }
+        steps.push((format!("drain nodes and upgrade kubelets, in parallel: {}", kubelets.join("; ")), seconds));
+        steps.into_iter().map(|(text, seconds)| (release.version.clone(), text, seconds)).collect()
+    }
+}

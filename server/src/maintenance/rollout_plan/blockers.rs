@@ -1,0 +1,158 @@
+//! Finds the blockers that prevent a rollout from starting. Each message includes the fix.
+
+use muster_cluster::{
+    claim,
+    condition::{ClusterCondition, ConditionStatus},
+    maintenance::upgrade::Survey,
+    release::{EtcdVerdict, Release, VersionNumbers},
+};
+use muster_kubeadm::version::NEWEST_MINOR;
+use muster_kubeadm::{cluster_spec, cross_field_validation, version::KubernetesVersion};
+use muster_state::{
+    Blocker, limits,
+    maintenance::MAINTENANCE_JOB_KINDS,
+    record::{JobKind, Node},
+};
+
+use super::{Inputs, configuration, format_names, version_of};
+
+/// Maximum number of minor versions by which a kubelet may be older than an API server.
+const KUBELET_SKEW: u32 = 3;
+
+/// The message that blocks a rollout if the cluster's preflight checks have not run recently.
+pub(crate) const NOT_INSPECTED: &str = "the cluster has not been inspected in the last 15 minutes: repeat the command";
+
+pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
+    let releases = &inputs.request.releases;
+    let mut all: Vec<String> = releases.iter().flat_map(Release::faults).collect();
+    all.extend(versions(inputs, from));
+    all.extend(releases.iter().take(limits::RELEASES_MAX).flat_map(|it| settings(inputs, &it.version)));
+    all.extend(machines(inputs));
+    // A configuration change may be the fix for an alarm, but an upgrade cannot be.
+    let writable = inputs.cluster.condition(ClusterCondition::EtcdWritable);
+    if writable.status == ConditionStatus::False && !releases.is_empty() {
+        all.push(format!("etcd refuses writes ({}): {}", writable.reason, writable.message));
+    }
+    match &inputs.survey {
+        Some(survey) if inputs.changes_control_plane() => all.extend(of_survey(inputs, survey)),
+        Some(_) => {}
+        None => all.push(NOT_INSPECTED.to_owned()),
+    }
+    all
+}
+
+/// Returns a blocker for each setting that is known to prevent a component from starting in
+/// Kubernetes `version`.
+fn settings(inputs: &Inputs<'_>, version: &str) -> Vec<String> {
+    if KubernetesVersion::parse_supported(version).is_err() {
+        return Vec::new();
+    }
+    let mut spec = inputs.cluster.spec.clone();
+    version.clone_into(&mut spec.kubernetes.version);
+    let mut faults = cluster_spec::faults(&spec);
+    faults.extend(cross_field_validation::refusals(&spec, Some(&inputs.cluster.spec)));
+    let fix = "change the cluster file and apply it first";
+    let mut all: Vec<String> = faults.iter().map(|fault| format!("{version} would fail with {fault}; {fix}")).collect();
+    all.extend(configuration::removed_gates(inputs, version));
+    // kubeadm 1.36 writes flags that etcd 3.5 rejects, whatever the image tag.
+    let pinned = spec.kubeadm.cluster["etcd"]["local"]["imageTag"].as_str().and_then(VersionNumbers::of);
+    if pinned.is_some_and(|etcd| etcd.minor < 6) && VersionNumbers::of(version).is_some_and(|it| it.minor >= 36) {
+        all.push(format!(
+            "{version} needs etcd 3.6, but spec.kubeadm.cluster.etcd.local.imageTag pins an older one; {fix}"
+        ));
+    }
+    all
+}
+
+fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
+    let (mut all, mut before) = (Vec::new(), from);
+    let newest = inputs.control_planes().filter_map(version_of).max().map(|it| it.to_string()).unwrap_or_default();
+    for (at, release) in inputs.request.releases.iter().enumerate().take(limits::RELEASES_MAX) {
+        let version = release.version.as_str();
+        let (Some(was), Some(is)) = (VersionNumbers::of(before), VersionNumbers::of(version)) else { continue };
+        if is < was || Some(is) < VersionNumbers::of(&newest) || (is == was && at > 0) {
+            let runs = if at == 0 { &newest } else { before };
+            all.push(format!("{version} is not newer than {runs}, and Kubernetes cannot be downgraded"));
+        } else if is.minor > was.minor + 1 {
+            let next = was.minor + 1;
+            all.push(format!(
+                "no minor version can be skipped between {before} and {version}: add --via v1.{next}.PATCH"
+            ));
+        }
+        if is.minor > NEWEST_MINOR.max(was.minor) && !inputs.request.options.allow_unknown_version {
+            all.push(format!(
+                "{version} is newer than 1.{NEWEST_MINOR}, the last Kubernetes version that this release of Muster \
+                 knows: upgrade Muster, or add --allow-unknown-version"
+            ));
+        }
+        before = version;
+    }
+    all
+}
+
+fn machines(inputs: &Inputs<'_>) -> Vec<String> {
+    let named = |predicate: &dyn Fn(&Node) -> bool| {
+        format_names(inputs.nodes.iter().filter(|it| predicate(it)).map(|it| it.label()))
+    };
+    let mut all = Vec::new();
+    if inputs.changes_control_plane() && inputs.control_planes().next().is_none() {
+        all.push("no control plane is managed by Muster: install the agent, and run `muster node adopt`".to_owned());
+    }
+    let is_old = |node: &Node| {
+        node.attached.is_some() && !MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind))
+    };
+    all.extend(named(&is_old).map(|names| format!("the agents of {names} are too old: install a newer one")));
+    let has_failed = |node: &Node| node.maintenance.failure.is_some() && inputs.cluster.maintenance.running().is_none();
+    all.extend(named(&has_failed).map(|names| {
+        format!("maintenance has failed on {names}: run `muster node retry NAME` or `muster node uncordon NAME`")
+    }));
+    for node in inputs.control_planes().filter(|node| inputs.updates(node).any()) {
+        // Joins and other jobs finish on their own, and the upgrade waits for them.
+        let why = match inputs.state.blocker(node, JobKind::UpdateControlPlane, false) {
+            Some(Blocker::Down(name, why)) => format!("control plane {name} is down ({why}): repair or remove it"),
+            Some(Blocker::Unable(name, why)) if inputs.control_planes().count() == 1 => {
+                format!("control plane {name} cannot be updated: {why}")
+            }
+            Some(Blocker::Unable(..) | Blocker::Busy(..) | Blocker::Joining(_)) | None => continue,
+        };
+        all.extend((!all.contains(&why)).then_some(why));
+    }
+    all
+}
+
+fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
+    let word = |name: &String| claim::word(name);
+    let mut all = Vec::new();
+    let foreign = format_names(survey.control_planes.iter().filter(|name| !inputs.is_managed_node(name)).map(word));
+    all.extend(foreign.map(|names| {
+        format!("control planes without Muster's agent: {names}; install the agent, and run `muster node adopt`")
+    }));
+    let not_ready = format_names(survey.not_ready.iter().filter(|name| survey.control_planes.contains(name)).map(word));
+    let not_ready = not_ready.filter(|_| !inputs.request.releases.is_empty());
+    all.extend(
+        not_ready.map(|names| format!("kubeadm cannot upgrade while a control plane's Node is not Ready: {names}")),
+    );
+    let (Some(first), Some(last)) = (inputs.request.releases.first(), inputs.request.releases.last()) else {
+        return all;
+    };
+    if let Some(EtcdVerdict::TooOld(why)) = inputs.etcd_verdict(&last.version) {
+        all.push(why);
+    }
+    all.extend(survey.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd()));
+    for kubelets in &survey.kubelets {
+        // Managed machines with a disk are upgraded through every intermediate version.
+        let is_diskless = |name: &String| inputs.nodes.iter().any(|it| it.upgrades_by_reboot() && it.label() == *name);
+        let stays = kubelets.nodes.iter().any(|name| !inputs.is_managed_node(name) || is_diskless(name));
+        let version = if stays { &last.version } else { &first.version };
+        let minors = VersionNumbers::of(&kubelets.version).zip(VersionNumbers::of(version));
+        if minors.is_some_and(|(own, new)| own.minor.saturating_add(KUBELET_SKEW) < new.minor) {
+            let (own, names) =
+                (word(&kubelets.version), format_names(kubelets.nodes.iter().map(word)).unwrap_or_default());
+            all.push(format!(
+                "{version} does not support kubelets at {own}: first upgrade the kubelets of {} node(s): {names}",
+                kubelets.count
+            ));
+        }
+    }
+    all
+}

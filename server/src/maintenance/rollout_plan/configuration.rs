@@ -1,0 +1,164 @@
+//! Plans the steps of a rollout that change the cluster's configuration, and finds the manual
+//! changes (drift) that a rollout would discard.
+
+use muster_cluster::configuration::{
+    CONTROL_PLANE_FIELDS, Settings,
+    difference::{Component, Difference, Kind, keep_lines},
+};
+use muster_state::record::Node;
+
+use super::{CONTROL_PLANE_S, Inputs, KUBELET_S, RolloutPlan, SNAPSHOT_S, count, format_names};
+
+/// The estimated duration of a step that only reads or writes a few objects, in seconds.
+const QUICK_S: u32 = 10;
+/// The estimated time to restart one kube-proxy Pod, in seconds.
+const PROXY_POD_S: u32 = 3;
+/// The maximum number of manual configuration changes (drift) that a rollout plan lists.
+const CHANGES_SHOWN: usize = 20;
+
+/// Checks whether the desired value of the setting `field` differs from its value in any
+/// configuration version that a node may be running.
+fn changes<T: PartialEq + ?Sized>(inputs: &Inputs<'_>, field: impl Fn(&Settings) -> &T) -> bool {
+    let configuration = &inputs.cluster.configuration;
+    let desired = field(&configuration.desired().settings);
+    configuration.generations().any(|it| it.started && field(&it.settings) != desired)
+}
+
+pub(super) fn changes_static_pods(inputs: &Inputs<'_>) -> bool {
+    CONTROL_PLANE_FIELDS.iter().any(|name| changes(inputs, |settings| &settings.cluster[name]))
+}
+
+pub(super) fn restarts_proxy(inputs: &Inputs<'_>) -> bool {
+    let has_drift =
+        || inputs.cluster.configuration.config_map_drift.iter().any(|it| it.component == Component::ProxyConfig);
+    changes(inputs, |settings| &settings.proxy) || (inputs.request.options.overwrite_drift && has_drift())
+}
+
+/// Returns the rollout steps that change the configuration, in the format of
+/// [`RolloutPlan::steps`].
+pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<(String, String, u32)> {
+    if inputs.generations.is_empty() {
+        return Vec::new();
+    }
+    let planes = || inputs.control_planes().filter(|node| inputs.configures(node).control_plane);
+    let kubelets = || inputs.nodes.iter().copied().filter(|node| inputs.configures(node).kubelet);
+    let (plane_names, planes_s) = (format_names(planes().map(Node::label)), CONTROL_PLANE_S * count(planes().count()));
+    let mut steps = Vec::new();
+    if plane_names.is_some() || kubelets().next().is_some() {
+        steps.push(("check the change on the affected nodes; no downtime".to_owned(), QUICK_S));
+    }
+    if let Some(names) = &plane_names {
+        if !inputs.request.options.no_snapshot && !inputs.cluster.spec.has_external_etcd() {
+            steps.push(("take an etcd snapshot".to_owned(), SNAPSHOT_S));
+        }
+        steps.push((format!("restart the changed static Pods, one control plane at a time: {names}"), planes_s));
+    }
+    if let Some(names) = format_names(kubelets().map(Node::label)) {
+        let waves = inputs.cluster.spec.pools.iter().map(|pool| {
+            let affected = count(inputs.of_pool(pool).filter(|node| inputs.configures(node).kubelet).count());
+            let is_worker = pool.role == muster_cluster::Role::Worker;
+            let budget = if is_worker { pool.budget(count(inputs.of_pool(pool).count())) } else { 1 };
+            affected.checked_sub(1).map_or(0, |others| 1 + others.div_ceil(budget))
+        });
+        let text = format!("drain nodes and restart their kubelets, within each pool's maxUnavailable: {names}");
+        steps.push((text, KUBELET_S * waves.max().unwrap_or(1)));
+    }
+    if restarts_proxy(inputs) {
+        steps.push((
+            "restart kube-proxy, one Pod at a time".to_owned(),
+            QUICK_S + PROXY_POD_S * count(inputs.nodes.len()),
+        ));
+    }
+    steps.push(("update kubeadm's ConfigMaps".to_owned(), QUICK_S));
+    if inputs.generations.len() > 1 {
+        let text = "once every API server can read the new encryption key, restart them to encrypt with it";
+        steps.push((text.to_owned(), planes_s));
+    }
+    steps.into_iter().map(|(text, seconds)| ("config".to_owned(), text, seconds)).collect()
+}
+
+/// Adds a blocker to `plan` if the rollout would discard local changes, or a warning if the user
+/// allows that. The agents check again, because only they can evaluate kubeadm patches.
+pub(super) fn check_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
+    let desired = &inputs.cluster.configuration.desired().settings;
+    let changes_patches = changes(inputs, |settings| &settings.files)
+        || changes(inputs, |settings| &settings.init.patches)
+        || changes(inputs, |settings| &settings.join.patches);
+    let mut dropped: Vec<(&Node, &str, &Difference)> = Vec::new();
+    for (node, place) in inputs.nodes.iter().filter_map(|node| Some((*node, node.placement()?))) {
+        let pool = inputs.cluster.spec.pool(&place.pool);
+        let has_patches =
+            pool.is_some() && !if node.ran_init() { &desired.init } else { &desired.join }.patches.is_empty();
+        let is_dropped = |it: &&Difference| {
+            // An upgrade does not write the managed files.
+            let is_file = it.component == Component::File;
+            let parts = if is_file { inputs.configures(node) } else { inputs.updates(node) };
+            let is_rewritten =
+                if inputs.expected.is_of_kubelet(node, it) { parts.kubelet } else { parts.control_plane };
+            let may_be_kept = changes_patches && (has_patches || is_file);
+            is_rewritten && !may_be_kept && !it.is_kept_by(desired, &place.pool)
+        };
+        dropped.extend(node.local_changes().iter().filter(is_dropped).map(|it| (node, place.pool.as_str(), it)));
+    }
+    let edits = config_map_edits(inputs);
+    if !edits.is_empty() {
+        let list: Vec<String> = edits.iter().take(CHANGES_SHOWN).map(ToString::to_string).collect();
+        plan.blockers.push(format!(
+            "the rollout would apply manual ConfigMap edits to the nodes. Add them to the cluster file and apply it, \
+             or discard them with --overwrite-drift: {}",
+            list.join("; ")
+        ));
+    }
+    if !inputs.request.options.overwrite_drift && (!edits.is_empty() || !dropped.is_empty()) {
+        let of_nodes = dropped.iter().map(|(_, pool, it)| (*pool, *it));
+        plan.keep = keep_lines(of_nodes.chain(edits.iter().map(|it| ("", *it))));
+    }
+    if dropped.is_empty() {
+        return;
+    }
+    let mut lines: Vec<String> =
+        dropped.iter().take(CHANGES_SHOWN).map(|(node, _, it)| format!("{}: {it}", node.label())).collect();
+    lines.extend((dropped.len() > CHANGES_SHOWN).then(|| format!("and {} more", dropped.len() - CHANGES_SHOWN)));
+    let list = lines.join("; ");
+    if inputs.request.options.overwrite_drift {
+        plan.warnings
+            .push(format!("these local changes are discarded; each node keeps a copy of its previous files: {list}"));
+    } else {
+        plan.blockers.push(format!(
+            "the rollout would discard local changes. Add them to the cluster file and apply it, or discard them with \
+             --overwrite-drift: {list}"
+        ));
+    }
+}
+
+/// Returns the manual edits of `kubeadm-config` and `kubelet-config` that the rollout would apply
+/// to a node, because agents render their files from these ConfigMaps.
+fn config_map_edits<'a>(inputs: &Inputs<'a>) -> Vec<&'a Difference> {
+    let configuration = &inputs.cluster.configuration;
+    let is_rendered = |component| {
+        inputs.nodes.iter().map(|node| inputs.updates(node)).any(|parts| match component {
+            Component::KubeadmConfig => parts.control_plane,
+            Component::KubeletConfig => parts.kubelet,
+            _ => false,
+        })
+    };
+    let edits = configuration.config_map_drift.iter().filter(|_| !inputs.request.options.overwrite_drift);
+    edits.filter(|it| is_rendered(it.component) && !it.is_kept_by(&configuration.desired().settings, "")).collect()
+}
+
+/// Returns a blocker for each feature gate that was added to `kubeadm-config` by hand and that
+/// Kubernetes `version` has removed. The cluster file's own gates are validated with the rest of
+/// the file.
+pub(super) fn removed_gates(inputs: &Inputs<'_>, version: &str) -> Vec<String> {
+    let Some(minor) = muster_cluster::release::minor(version) else { return Vec::new() };
+    let drift =
+        inputs.cluster.configuration.config_map_drift.iter().filter(|_| !inputs.request.options.overwrite_drift);
+    let gates = drift.filter(|it| it.kind == Kind::Flag && it.name.ends_with("feature-gates"));
+    let names =
+        gates.filter_map(|it| it.value.as_deref()).flat_map(|list| list.split(',')).filter_map(|it| it.split_once('='));
+    let blocker = |(name, _): (&str, &str)| {
+        let why = muster_kubeadm::config::removed_gate_error(name.trim(), minor)?;
+        Some(format!("ConfigMap kubeadm-config sets the feature gate {}: {why}", muster_cluster::claim::word(name)))
+    };
+    names.filter_map(blocker).collect()
+}

@@ -1,0 +1,175 @@
+//! Tests of the blockers and warnings of a rollout plan.
+
+use muster_cluster::{
+    ClusterSpec,
+    condition::{ClusterCondition, ConditionStatus},
+    configuration::{
+        Settings,
+        difference::{Component, Difference, Kind},
+    },
+    maintenance::upgrade::EtcdStatus,
+};
+use muster_state::{
+    facts::Preflight,
+    maintenance::record::RolloutOptions,
+    record::{Attachment, Condition, Generation, Job, JobKind, JobKinds, JobState},
+    testing::{self, CLUSTER, NOW_MS},
+};
+use serde_json::json;
+
+use super::*;
+
+const OLD: &str = "v1.35.4";
+const NEW: &str = "v1.36.2";
+const NAMES: [&str; 3] = ["cp1", "cp2", "cp3"];
+
+/// A recently inspected cluster of 3 healthy control planes that run generation 1.
+struct Fixture {
+    state: State,
+    cluster: Cluster,
+    options: RolloutOptions,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let mut state = testing::mk_state();
+        for name in NAMES {
+            let id = testing::control_plane(&mut state, name, name);
+            let node = state.nodes.get_mut(&id).unwrap();
+            node.steps = vec![Job { state: JobState::Done, ..Job::steps(&id, &[JobKind::Init], 0).remove(0) }];
+            node.preflight = Some(Preflight { kubelet_version: OLD.into(), generation: 1, ..Preflight::default() });
+            (node.attached, node.job_kinds) = (Some(Attachment { server: 1, start: 1, stream: 1 }), JobKinds::EVERY);
+        }
+        let mut cluster = state.clusters[&CLUSTER.into()].clone();
+        (cluster.initialised, cluster.spec.kubernetes.version) = (true, OLD.into());
+        let member = |name: &str| EtcdStatus { name: name.into(), version: "3.6.12".into(), ..EtcdStatus::default() };
+        let survey = Survey { etcd: NAMES.map(member).into(), ..Survey::default() };
+        (cluster.maintenance.survey, cluster.maintenance.survey_ms) = (json!(survey).to_string(), NOW_MS);
+        Self { state, cluster, options: RolloutOptions::default() }
+    }
+
+    /// Changes the spec, and makes its settings the pending generation.
+    fn configure(&mut self, change: impl FnOnce(&mut ClusterSpec)) {
+        change(&mut self.cluster.spec);
+        let settings = Settings::from_spec(&self.cluster.spec, |_| 0);
+        self.cluster.configuration.supersede(vec![Generation { number: 2, settings, files: None, started: false }]);
+    }
+
+    fn set_api_server_flag(&mut self, name: &str, value: &str) {
+        let fields = json!({ "apiServer": { "extraArgs": [{ "name": name, "value": value }] } });
+        self.configure(|spec| spec.kubeadm.cluster = fields);
+    }
+
+    fn plan(&self, versions: &[&str]) -> RolloutPlan {
+        let releases = versions.iter().map(|it| Release { version: (*it).into(), files: Vec::new() }).collect();
+        let request =
+            StartRollout { cluster: CLUSTER.into(), from: OLD.into(), releases, options: self.options.clone() };
+        plan(&self.state, &self.cluster, &request, NOW_MS)
+    }
+}
+
+fn flag(component: Component, name: &str, value: &str) -> Difference {
+    Difference { component, kind: Kind::Flag, name: name.into(), value: Some(value.into()) }
+}
+
+#[track_caller]
+fn assert_only_blocker(plan: &RolloutPlan, part: &str) {
+    assert!(matches!(&plan.blockers[..], [blocker] if blocker.contains(part)), "{:?}", plan.blockers);
+}
+
+#[test]
+fn plan_is_unchanged_if_all_nodes_have_the_version_and_the_configuration() {
+    let fixture = Fixture::new();
+    for plan in [fixture.plan(&[]), fixture.plan(&[OLD])] {
+        assert!(plan.unchanged && !plan.disruptive && plan.steps.is_empty() && plan.blockers.is_empty(), "{plan:?}");
+    }
+    let plan = fixture.plan(&[NEW]);
+    assert!(!plan.unchanged && plan.disruptive && plan.blockers.is_empty(), "{plan:?}");
+}
+
+#[test]
+fn local_change_blocks_a_rollout_until_it_is_kept_or_overwritten() {
+    let mut fixture = Fixture::new();
+    let node = fixture.state.nodes.get_mut(&"cp2".into()).unwrap();
+    node.preflight.as_mut().unwrap().drift.push(flag(Component::ApiServer, "event-ttl", "2h"));
+    let plan = fixture.plan(&[NEW]);
+    assert_only_blocker(&plan, "--overwrite-drift: cp2: kube-apiserver");
+    let keep: serde_json::Value = serde_saphyr::from_str(&plan.keep).unwrap();
+    let fields = json!({ "apiServer": { "extraArgs": [{ "name": "event-ttl", "value": "2h" }] } });
+    assert_eq!(keep, json!({ "spec": { "kubeadm": { "cluster": fields } } }));
+
+    fixture.options.overwrite_drift = true;
+    let plan = fixture.plan(&[NEW]);
+    assert!(plan.blockers.is_empty() && plan.warnings.iter().any(|it| it.contains("event-ttl")), "{plan:?}");
+
+    fixture.options.overwrite_drift = false;
+    fixture.set_api_server_flag("event-ttl", "2h");
+    let plan = fixture.plan(&[NEW]);
+    assert!(plan.blockers.is_empty() && plan.keep.is_empty(), "{plan:?}");
+}
+
+#[test]
+fn manual_config_map_edit_blocks_a_rollout_until_it_is_kept_or_overwritten() {
+    let mut fixture = Fixture::new();
+    let edit = flag(Component::KubeadmConfig, "apiServer.extraArgs.event-ttl", "2h");
+    fixture.cluster.configuration.config_map_drift.push(edit);
+    let plan = fixture.plan(&[NEW]);
+    assert_only_blocker(&plan, "would apply manual ConfigMap edits");
+    assert!(plan.keep.contains("event-ttl"), "{plan:?}");
+
+    fixture.options.overwrite_drift = true;
+    assert!(fixture.plan(&[NEW]).blockers.is_empty());
+    fixture.options.overwrite_drift = false;
+    fixture.set_api_server_flag("event-ttl", "2h");
+    assert!(fixture.plan(&[NEW]).blockers.is_empty());
+}
+
+#[test]
+fn local_change_does_not_block_a_rollout_that_leaves_its_component_alone() {
+    let mut fixture = Fixture::new();
+    let node = fixture.state.nodes.get_mut(&"cp2".into()).unwrap();
+    node.preflight.as_mut().unwrap().drift.push(flag(Component::ApiServer, "event-ttl", "2h"));
+    fixture.configure(|spec| spec.kubeadm.kubelet = json!({ "maxPods": 50 }));
+    let plan = fixture.plan(&[]);
+    assert!(plan.disruptive && plan.blockers.is_empty(), "{plan:?}");
+}
+
+#[test]
+fn removed_feature_gate_in_the_cluster_file_or_in_kubeadm_config_blocks_an_upgrade() {
+    let gates = "CSIMigrationPortworx=true";
+    let mut fixture = Fixture::new();
+    fixture.set_api_server_flag("feature-gates", gates);
+    assert!(fixture.plan(&[]).blockers.is_empty());
+    assert_only_blocker(&fixture.plan(&[NEW]), "removed in Kubernetes 1.36");
+
+    let mut fixture = Fixture::new();
+    let drift = flag(Component::KubeadmConfig, "apiServer.extraArgs.feature-gates", gates);
+    fixture.cluster.configuration.config_map_drift.push(drift);
+    let blockers = fixture.plan(&[NEW]).blockers.join("; ");
+    assert!(blockers.contains("ConfigMap kubeadm-config sets the feature gate CSIMigrationPortworx"), "{blockers}");
+    fixture.options.overwrite_drift = true;
+    assert!(fixture.plan(&[NEW]).blockers.is_empty());
+}
+
+#[test]
+fn etcd_alarm_blocks_an_upgrade_but_not_a_configuration_change() {
+    let mut fixture = Fixture::new();
+    let alarm = Condition::new(ConditionStatus::False, "NoSpace", "the alarm NOSPACE is active");
+    fixture.cluster.health.conditions.insert(ClusterCondition::EtcdWritable, alarm);
+    assert_only_blocker(&fixture.plan(&[NEW]), "NOSPACE");
+    let quota = json!({ "name": "quota-backend-bytes", "value": "8589934592" });
+    fixture.configure(|spec| spec.kubeadm.cluster = json!({ "etcd": { "local": { "extraArgs": [quota] } } }));
+    let plan = fixture.plan(&[]);
+    assert!(plan.disruptive && plan.blockers.is_empty(), "{plan:?}");
+}
+
+#[test]
+fn plan_warns_of_api_downtime_if_the_endpoint_is_one_control_plane() {
+    let mut fixture = Fixture::new();
+    fixture.set_api_server_flag("event-ttl", "2h");
+    assert_eq!(fixture.plan(&[]).warnings, [""; 0]);
+    fixture.cluster.spec.kubernetes.endpoint = "cp2:6443".into();
+    let warning = "the endpoint points only to control plane cp2, so the API is unavailable once, for 10 to 60 s; \
+                   Pods keep running";
+    assert_eq!(fixture.plan(&[]).warnings, [warning]);
+}

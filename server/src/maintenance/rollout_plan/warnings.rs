@@ -1,0 +1,191 @@
+//! Finds warnings to show before a rollout. They do not block it.
+
+use std::collections::BTreeMap;
+
+use muster_cluster::{
+    claim,
+    maintenance::{
+        drain::{BLOCKING_PODS_MAX, DrainOptions, Obstacle},
+        upgrade::Survey,
+    },
+    release::{EtcdVerdict, VersionNumbers},
+};
+use muster_kubeadm::version::KubernetesVersion;
+use muster_state::record::Node;
+
+use super::{Inputs, count, format_names};
+
+/// The Kubernetes minor version whose kubelet is scheduled to drop support for containerd 1.x.
+const NEEDS_CONTAINERD_2: u32 = 38;
+
+pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
+    let Inputs { cluster, request, .. } = inputs;
+    let mut all = Vec::new();
+    all.extend(api_downtime_warning(inputs));
+    all.extend(inputs.survey.iter().flat_map(|survey| of_survey(inputs, survey)));
+    all.extend(of_machines(inputs));
+    all.extend(container_runtime_warning(inputs));
+    if let Some(running) = cluster.maintenance.running() {
+        all.push(format!("this replaces the unfinished rollout of {}", running.target()));
+    }
+    if cluster.spec.has_external_etcd() && !request.releases.is_empty() {
+        all.push("etcd is external: it is neither upgraded nor checked, and no snapshot is taken".to_owned());
+    } else if request.options.no_snapshot && !request.releases.is_empty() {
+        all.push("no etcd snapshot is taken, so the upgrade cannot be rolled back".to_owned());
+    }
+    for (_, untried) in request.releases.iter().filter_map(|it| KubernetesVersion::parse_supported(&it.version).ok()) {
+        all.extend(untried.map(|warning| warning.to_string()));
+    }
+    if cluster.maintenance.paused {
+        all.push(format!("maintenance is paused: nothing begins before `muster cluster resume {}`", cluster.spec.name));
+    }
+    if !request.options.any_hour && !cluster.spec.maintenance.is_empty() {
+        let now = if cluster.spec.is_in_maintenance_window(inputs.now_ms) { "" } else { ", currently closed" };
+        let hours = cluster.spec.maintenance.join(", ");
+        all.push(format!("nodes are updated only in the maintenance window ({hours}{now}); --now ignores it"));
+    }
+    all
+}
+
+/// Returns a warning about API downtime, if no other control plane can serve the API during the
+/// upgrade.
+fn api_downtime_warning(inputs: &Inputs<'_>) -> Option<String> {
+    let (planes, releases) = (inputs.control_planes().count(), &inputs.request.releases);
+    let host = inputs.cluster.spec.endpoint_host();
+    let is_endpoint = |node: &&Node| {
+        let named = node.placement().and_then(|place| inputs.cluster.spec.named_node(&place.name));
+        node.label() == host
+            || node.facts.hostname == host
+            || node.facts.addresses.first().is_some_and(|address| address == host)
+            || named.is_some_and(|(_, named)| named.has_address(host))
+    };
+    let (planes, why) = match (planes, inputs.control_planes().find(is_endpoint)) {
+        (1, _) => (1, "with one control plane".to_owned()),
+        (2, _) if !inputs.cluster.spec.has_external_etcd() => {
+            (2, "etcd needs both control planes for quorum, so".to_owned())
+        }
+        (_, Some(node)) => (1, format!("the endpoint points only to control plane {}, so", node.label())),
+        (_, None) => return None,
+    };
+    let verdict = releases.last().and_then(|last| inputs.etcd_verdict(&last.version));
+    let has_step = matches!(verdict, Some(EtcdVerdict::Old(_)));
+    let configures = inputs.control_planes().any(|node| inputs.configures(node).control_plane);
+    let passes = if configures { inputs.generations.len() } else { 0 };
+    // Each release restarts a control plane twice: for its static Pods, and for its kubelet, which
+    // restarts them.
+    let times = planes * (2 * releases.len() + usize::from(has_step) + passes);
+    let how_often =
+        if times == 1 { "once, for 10 to 60 s".to_owned() } else { format!("{times} times, for 10 to 60 s each") };
+    (times > 0).then(|| format!("{why} the API is unavailable {how_often}; Pods keep running"))
+}
+
+fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
+    let word = |name: &String| claim::word(name);
+    let mut all = Vec::new();
+    let last = inputs.last().map_or(0, |last| last.minor);
+    for api in &survey.deprecated {
+        if VersionNumbers::of(&format!("{}.0", api.removed_in)).is_some_and(|removed_in| removed_in.minor <= last) {
+            let name = api.api.split(' ').take(2).map(claim::word).collect::<Vec<_>>().join(" ");
+            let by = format_names(api.clients.iter().map(word));
+            let by = by.map_or("see the API server's audit log for the clients".to_owned(), |names| {
+                format!("written by {names}")
+            });
+            all.push(format!(
+                "{} no longer serves {name}, which had {} requests; {by}",
+                word(&api.removed_in),
+                api.requests
+            ));
+        }
+    }
+    if survey.unread_api_servers > 0 {
+        let unread = survey.unread_api_servers;
+        all.push(format!(
+            "{unread} of the API servers returned no metrics: some uses of removed APIs may not be listed"
+        ));
+    }
+    all.extend(survey.webhooks.iter().map(|hook| match hook.node.as_str() {
+        "" => format!("webhook {} refuses requests now: no Pod serves it", word(&hook.name)),
+        node => format!("webhook {} refuses requests while {} is drained", word(&hook.name), claim::word(node)),
+    }));
+    all.extend(drain_warnings(inputs, survey));
+    let foreign = format_names(
+        survey.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.is_managed_node(name)).map(word),
+    );
+    all.extend(foreign.map(|names| format!("Nodes without Muster's agent are not updated, such as {names}")));
+    all
+}
+
+/// Returns a warning that names the machines with containerd 1.x, if the upgrade reaches the last
+/// Kubernetes version that supports it, or a later one.
+fn container_runtime_warning(inputs: &Inputs<'_>) -> Option<String> {
+    inputs.last().filter(|last| last.minor >= NEEDS_CONTAINERD_2 - 1)?;
+    let is_old =
+        |node: &&Node| node.preflight.as_ref().is_some_and(|it| it.container_runtime.starts_with("containerd 1."));
+    let names = format_names(inputs.nodes.iter().copied().filter(is_old).map(Node::label))?;
+    Some(format!(
+        "Kubernetes 1.{NEEDS_CONTAINERD_2} is scheduled to drop support for containerd 1.x, and Muster does not upgrade \
+         container runtimes: install containerd 2 on {names} before that version"
+    ))
+}
+
+/// Lists the Pods that will block the rollout's drains, with the option that unblocks each drain.
+fn drain_warnings(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
+    let effective = |node: &&Node| {
+        let pool = inputs.cluster.spec.pool(&node.placement().filter(|_| inputs.drains(node))?.pool)?;
+        Some((node.label(), inputs.request.options.drain.or(&pool.drain)))
+    };
+    let drained: BTreeMap<String, DrainOptions> = inputs.nodes.iter().filter_map(effective).collect();
+    let mut groups: BTreeMap<(Obstacle, String), Vec<String>> = BTreeMap::new();
+    for blocking in &survey.blocking_pods {
+        let Some(options) = drained.get(&blocking.node).filter(|it| !it.bypasses(blocking.obstacle)) else { continue };
+        let has_selector = options.pod_selector.as_ref().is_some_and(|selector| !selector.as_str().is_empty());
+        let condition = if has_selector { " (if the Pod selector matches it)" } else { "" };
+        let pods = groups.entry((blocking.obstacle, blocking.budgets.join(", "))).or_default();
+        pods.push(format!("{} on {}{condition}", blocking.pod, blocking.node));
+    }
+    let describe = |((obstacle, budgets), pods): (&(Obstacle, String), &Vec<String>)| {
+        let why = match obstacle {
+            Obstacle::SeveralBudgets => format!("that have more than one PodDisruptionBudget ({budgets})"),
+            Obstacle::ExhaustedBudget => format!("whose PodDisruptionBudget {budgets} allows no eviction now"),
+            Obstacle::NoController => "that have no controller".to_owned(),
+            Obstacle::EmptyDir => "that have emptyDir volumes".to_owned(),
+            Obstacle::StuckTerminating => "that are stuck terminating".to_owned(),
+        };
+        format!("drains will wait for Pods {why}: {}; {} unblocks them", pods.join(", "), obstacle.option())
+    };
+    let mut all: Vec<String> = groups.iter().map(describe).collect();
+    let lists = survey.blocking_pods.chunk_by(|first, next| first.obstacle == next.obstacle);
+    let mut truncated = lists.filter(|list| list.len() >= BLOCKING_PODS_MAX);
+    if truncated.any(|list| drained.values().any(|options| !options.bypasses(list[0].obstacle))) {
+        all.push(format!("more Pods may block a drain: only {BLOCKING_PODS_MAX} are listed for each cause"));
+    }
+    all
+}
+
+fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
+    let workers = || inputs.nodes.iter().copied().filter(|node| !node.is_control_plane() && inputs.drains(node));
+    let mut all = Vec::new();
+    let disconnected =
+        format_names(workers().filter(|node| node.attached.is_none() || node.locked.is_some()).map(Node::label));
+    all.extend(disconnected.map(|names| {
+        format!("the rollout will wait for {names}, currently disconnected or locked; `muster node skip` skips a node")
+    }));
+    let diskless =
+        format_names(workers().filter(|node| node.facts.ephemeral_state && inputs.last().is_some()).map(Node::label));
+    all.extend(diskless.map(|names| {
+        format!("machines without a disk are rebooted, and must then boot an image with the target version: {names}")
+    }));
+    let is_not_ready = |node: &Node| inputs.survey.as_ref().is_some_and(|it| it.not_ready.contains(&node.label()));
+    for pool in inputs.worker_pools().filter(|pool| inputs.of_pool(pool).any(|node| inputs.drains(node))) {
+        let is_down = |node: &&Node| !node.counts_as_ready() || node.maintenance.turn.is_some() || is_not_ready(node);
+        let down = count(inputs.of_pool(pool).filter(is_down).count());
+        let budget = pool.budget(count(inputs.of_pool(pool).count()));
+        if down >= budget {
+            all.push(format!(
+                "pool {} has {down} down, and maxUnavailable is {budget}: its other nodes will wait",
+                pool.name
+            ));
+        }
+    }
+    all
+}

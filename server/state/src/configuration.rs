@@ -1,0 +1,261 @@
+//! Compares the configuration that nodes report with their cluster's configuration generations
+//! (numbered versions of its settings). The [`maintenance`](crate::maintenance) module rolls
+//! generations out.
+
+pub(crate) mod commands;
+pub(crate) mod messages;
+pub mod record;
+
+use std::collections::BTreeMap;
+
+use muster_cluster::{
+    condition::ConditionStatus::{False, True, Unknown},
+    configuration::{
+        NodeConfiguration,
+        difference::{Component, Difference},
+    },
+};
+
+use crate::{
+    State,
+    record::{Cluster, Condition, Generation, JobKind, Node},
+};
+
+/// The parts of a node's configuration that need an update.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Parts {
+    /// The static Pods and their certificates.
+    pub control_plane: bool,
+    /// The kubelet.
+    pub kubelet: bool,
+}
+
+impl Parts {
+    /// Checks whether the node's control plane or its kubelet needs an update.
+    pub fn any(self) -> bool {
+        self.control_plane || self.kubelet
+    }
+}
+
+/// The expected node configuration for each pool, at one version (generation) of the cluster's
+/// settings. It is computed once per pool, because computing its digests for every node is too
+/// expensive.
+pub struct Expected<'a> {
+    /// The configurations by pool name, and by whether the node ran `kubeadm init`.
+    pools: BTreeMap<(&'a str, bool), NodeConfiguration>,
+}
+
+impl<'a> Expected<'a> {
+    /// Computes the configurations of all pools of `cluster` at `generation`.
+    pub fn new(cluster: &'a Cluster, generation: &Generation) -> Self {
+        let mut pools = BTreeMap::new();
+        for pool in &cluster.spec.pools {
+            let may_run_init = pool.role == muster_cluster::Role::ControlPlane;
+            for ran_init in [false].into_iter().chain(may_run_init.then_some(true)) {
+                let configuration = generation.settings.for_node(generation.number, pool, ran_init);
+                pools.insert((pool.name.as_str(), ran_init), configuration);
+            }
+        }
+        Self { pools }
+    }
+
+    fn get<'b>(&'b self, node: &'b Node) -> Option<&'b NodeConfiguration> {
+        let pools: &BTreeMap<(&str, bool), NodeConfiguration> = &self.pools;
+        pools.get(&(node.placement()?.pool.as_str(), node.ran_init()))
+    }
+
+    /// Returns which parts of a joined node (control plane, kubelet) differ from the expected
+    /// configuration. If `overwrite_drift` is set, also includes parts that were changed locally on
+    /// the node.
+    pub fn outdated(&self, node: &Node, overwrite_drift: bool) -> Parts {
+        let Some((expected, report)) = self.get(node).zip(node.preflight.as_ref()).filter(|_| node.has_joined()) else {
+            return Parts::default();
+        };
+        let has_drift =
+            |kubelet| overwrite_drift && report.drift.iter().any(|it| self.is_of_kubelet(node, it) == kubelet);
+        Parts {
+            control_plane: node.is_control_plane()
+                && (report.control_plane_digest != expected.control_plane.digest || has_drift(false)),
+            kubelet: report.kubelet_digest != expected.kubelet.digest || has_drift(true),
+        }
+    }
+
+    /// Checks whether a local change on `node` concerns its kubelet rather than its control plane.
+    pub fn is_of_kubelet(&self, node: &Node, difference: &Difference) -> bool {
+        let is_kubelet_file = || self.get(node).is_some_and(|it| it.kubelet.files.contains(&difference.name));
+        difference.component == Component::Kubelet || (difference.component == Component::File && is_kubelet_file())
+    }
+}
+
+impl Node {
+    /// Checks whether the node runs or ran `kubeadm init`.
+    pub fn ran_init(&self) -> bool {
+        self.steps.iter().any(|step| step.kind == JobKind::Init)
+    }
+
+    /// Returns the configuration drift (changes made on the machine, outside Muster) that a joined
+    /// node's agent reports.
+    pub fn local_changes(&self) -> &[Difference] {
+        self.preflight.as_ref().filter(|_| self.has_joined()).map_or(&[], |report| &report.drift)
+    }
+
+    fn reported_generation(&self) -> u64 {
+        self.preflight.as_ref().filter(|_| self.has_joined()).map_or(0, |report| report.generation)
+    }
+}
+
+impl Cluster {
+    /// Returns the configuration of `node` at `generation`, or `None` if the node has no pool.
+    pub fn configuration_of(&self, node: &Node, generation: &Generation) -> Option<NodeConfiguration> {
+        let pool = self.spec.pool(&node.placement()?.pool)?;
+        let configuration = generation.settings.for_node(generation.number, pool, node.ran_init());
+        Some(NodeConfiguration { node_name: node.label(), ..configuration })
+    }
+
+    /// Returns the kubeadm patches directory of `node`, according to the last configuration that
+    /// was fully rolled out. Empty if the node has none.
+    pub(crate) fn patches_of(&self, node: &Node) -> String {
+        let pool = node.placement().and_then(|place| self.spec.pool(&place.pool));
+        pool.map(|pool| self.configuration.published.settings.local(pool, node.ran_init()).patches).unwrap_or_default()
+    }
+
+    /// Returns the number of the newest configuration generation that matches what `node` runs, or
+    /// 0 if the node has reported none. A later generation also matches if it changed none of this
+    /// node's settings.
+    pub fn generation_of(&self, node: &Node) -> u64 {
+        let Some(report) = node.preflight.as_ref().filter(|_| node.reported_generation() > 0) else { return 0 };
+        let runs = |generation: &&Generation| {
+            self.configuration_of(node, generation).is_some_and(|it| {
+                it.control_plane.digest == report.control_plane_digest && it.kubelet.digest == report.kubelet_digest
+            })
+        };
+        self.configuration.generations().filter(runs).last().map_or(report.generation, |generation| generation.number)
+    }
+
+    /// Returns the `ConfigurationApplied` condition of a joined node.
+    pub(crate) fn node_configuration_condition(&self, node: &Node) -> Condition {
+        match (self.generation_of(node), self.configuration.desired().number) {
+            (0, _) => Condition::new(Unknown, "NotReported", "the agent has not reported its configuration"),
+            (runs, desired) if runs == desired => Condition::new(True, "Applied", format!("generation {runs}")),
+            (runs, desired) => Condition::new(False, "Outdated", format!("generation {runs} instead of {desired}")),
+        }
+    }
+}
+
+/// Returns the `Drifted` condition of a joined node, or `None` if it has no local changes.
+pub(crate) fn node_drift_condition(node: &Node) -> Option<Condition> {
+    let report = node.preflight.as_ref()?;
+    if report.drift.is_empty() {
+        return (!report.drift_error.is_empty()).then(|| Condition::new(Unknown, "CheckFailed", &report.drift_error));
+    }
+    let all: Vec<String> = report.drift.iter().map(Difference::to_string).collect();
+    Some(Condition::new(True, "LocalChanges", all.join("; ")))
+}
+
+impl State {
+    /// Returns the joined nodes whose reported configuration differs from `generation`.
+    fn outdated_nodes<'a>(
+        &'a self,
+        cluster: &'a Cluster,
+        generation: &Generation,
+    ) -> impl Iterator<Item = &'a Node> + use<'a> {
+        let expected = Expected::new(cluster, generation);
+        let reported = self.nodes_of(&cluster.id).filter(|node| node.reported_generation() > 0);
+        reported.filter(move |node| expected.outdated(node, false).any())
+    }
+
+    /// Returns the numbers of the configuration generations that a new rollout of `cluster` must
+    /// apply, in order.
+    pub fn generations_due(&self, cluster: &Cluster, overwrite_drift: bool) -> Vec<u64> {
+        let configuration = &cluster.configuration;
+        if !configuration.pending.is_empty() {
+            return configuration.pending.iter().map(|generation| generation.number).collect();
+        }
+        let has_drift = || {
+            !configuration.config_map_drift.is_empty()
+                || self.nodes_of(&cluster.id).any(|node| !node.local_changes().is_empty())
+        };
+        let is_due = self.outdated_nodes(cluster, &configuration.published).next().is_some();
+        Vec::from_iter((is_due || (overwrite_drift && has_drift())).then_some(configuration.published.number))
+    }
+
+    /// Checks whether the cluster's newest configuration can take effect without a rollout, because
+    /// it changes neither a kubeadm ConfigMap nor a joined node.
+    pub fn changes_nothing_running(&self, cluster: &Cluster) -> bool {
+        let configuration = &cluster.configuration;
+        let (old, new) = (&configuration.published.settings, &configuration.desired().settings);
+        let expected = Expected::new(cluster, configuration.desired());
+        !cluster.initialised
+            || (configuration.superseded.is_empty()
+                && cluster.maintenance.running().is_none_or(|rollout| rollout.generation().is_none())
+                && (&old.cluster, &old.kubelet, &old.proxy) == (&new.cluster, &new.kubelet, &new.proxy)
+                && !self.nodes_of(&cluster.id).any(|node| expected.outdated(node, false).any()))
+    }
+
+    /// Checks whether Muster should start a rollout automatically, because a node lacks the last
+    /// configuration that was rolled out. This happens, for example, if the node joined during that
+    /// rollout.
+    pub fn has_missed_generation(&self, cluster: &Cluster) -> bool {
+        let (configuration, last) = (&cluster.configuration, cluster.maintenance.rollout.as_ref());
+        if !configuration.pending.is_empty()
+            || last.is_some_and(|last| last.ended_ms == 0 || last.cancelled)
+            || cluster.safety_pause().is_some()
+        {
+            return false;
+        }
+        // Repeating an update that had no effect would drain the node again and again.
+        let is_exempt = |node: &Node| {
+            let own = &node.maintenance;
+            let was_updated = own.done.iter().any(|kind| *kind != JobKind::PrepareUpdate);
+            last.is_some_and(|last| own.skipped_in == last.number || (own.run >= last.number && was_updated))
+        };
+        self.outdated_nodes(cluster, &configuration.published).any(|node| node.attached.is_some() && !is_exempt(node))
+    }
+
+    /// Returns the cluster's `ConfigurationApplied` condition.
+    pub fn configuration_condition(&self, cluster: &Cluster) -> Condition {
+        let (desired, record) = (cluster.configuration.desired(), &cluster.maintenance);
+        let number = desired.number;
+        if let Some(rollout) = record.running() {
+            let what = match rollout.generation() {
+                Some(_) => format!("generation {number}"),
+                None => rollout.to().to_owned(),
+            };
+            let condition = if self.has_failed_rollout(cluster) {
+                Condition::new(False, "RolloutStopped", format!("the rollout of {what} has stopped"))
+            } else {
+                Condition::new(False, "RollingOut", format!("{what} is being rolled out"))
+            };
+            return Condition { since_ms: rollout.began_ms, ..condition };
+        }
+        let since_ms = record.rollout.as_ref().map_or(cluster.created_ms, |last| last.ended_ms);
+        let mut outdated = self.outdated_nodes(cluster, desired).map(Node::label).peekable();
+        let silent = || self.nodes_of(&cluster.id).filter(|node| node.has_joined() && node.reported_generation() == 0);
+        let condition = if !cluster.configuration.pending.is_empty() {
+            Condition::new(False, "RolloutCancelled", format!("the rollout of generation {number} was cancelled"))
+        } else if outdated.peek().is_some() {
+            Condition::new(False, "NodesOutdated", format!("some nodes lack generation {number}")).on_nodes(outdated)
+        } else if let Some(joined_ms) = silent().filter_map(|node| node.timeline.last()).map(|it| it.at_ms).max() {
+            let condition = Condition::new(Unknown, "NotReported", "some agents have not reported their configuration");
+            return Condition { since_ms: joined_ms, ..condition.on_nodes(silent().map(Node::label)) };
+        } else {
+            Condition::new(True, "Applied", format!("generation {number}"))
+        };
+        Condition { since_ms, ..condition }
+    }
+
+    /// Returns the cluster's `Drifted` condition, or `None` if nothing has drifted.
+    pub fn drift_condition(&self, cluster: &Cluster) -> Option<Condition> {
+        let drifted = || self.nodes_of(&cluster.id).filter(|node| !node.local_changes().is_empty());
+        let of_nodes =
+            drifted().flat_map(|node| node.local_changes().iter().map(|it| format!("{}: {it}", node.label())));
+        let mut all = of_nodes.chain(cluster.configuration.config_map_drift.iter().map(Difference::to_string));
+        if let Some(first) = all.next() {
+            let more = all.count();
+            let message = if more == 0 { first } else { format!("{first}, and {more} more") };
+            return Some(Condition::new(True, "LocalChanges", message).on_nodes(drifted().map(Node::label)));
+        }
+        let mut joined = self.nodes_of(&cluster.id).filter(|node| node.has_joined());
+        joined.find_map(|node| Some(node_drift_condition(node)?.on_nodes([node.label()])))
+    }
+}

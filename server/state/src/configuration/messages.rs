@@ -1,0 +1,22 @@
+//! Messages about the rollout of a cluster's configuration.
+
+use crate::message::messages;
+
+messages! {
+    generation(number) = "configuration generation {number}";
+    cluster_file_settings() = "the settings of its cluster file";
+    configuration_rollout_started(number) = "rolling out configuration generation {number}";
+    configuration_rollout_completed(number, seconds) = "configuration generation {number} was rolled out in {seconds} s";
+    stage_check_configuration() = "determining the nodes that the change affects";
+    stage_prepare_configuration() = "checking the change on the affected nodes";
+    stage_configuration_checked() = "all affected nodes can apply the change";
+    stage_configure_control_planes() = "updating the affected control planes, one at a time";
+    stage_control_planes_configured() = "all control planes have the configuration";
+    stage_configure_kubelets() = "draining the affected nodes and updating their kubelets";
+    stage_publish() = "updating kubeadm's ConfigMaps and kube-proxy";
+    publication_failed(why) = "kubeadm's ConfigMaps were not updated: {why}";
+    generations_out_of_order() = "the configuration generations must be numbered consecutively after the stored ones";
+    too_many_unfinished_generations(max) =
+        "{max} configuration generations were started but not completed: apply the last working cluster file and wait for its rollout";
+    secret_managed_files(number, cluster) = "the managed files of generation {number} of cluster {cluster}";
+}

@@ -1,0 +1,104 @@
+//! The numbered versions (generations) of a cluster's configuration.
+
+use muster_cluster::{
+    ClusterSpec,
+    configuration::{Settings, config_map::ConfigMapChange, difference::Difference},
+};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::record::SealedSecret;
+
+/// The configuration that a cluster runs, and the generations that are still to be rolled out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Configuration {
+    /// The last configuration generation that was fully rolled out. kubeadm's ConfigMaps contain
+    /// it, and joining nodes receive it.
+    pub published: Generation,
+    /// The generations to roll out, in order.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub pending: Vec<Generation>,
+    /// The generations that were replaced after their rollout had started, oldest first. Some nodes
+    /// may still run them.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub superseded: Vec<Generation>,
+    /// How kubeadm's ConfigMaps differ from the last configuration that was fully rolled out.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub config_map_drift: Vec<Difference>,
+}
+
+/// One version of a cluster's settings and managed files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Generation {
+    /// The generation number, starting at 1.
+    pub number: u64,
+    /// The settings.
+    pub settings: Settings,
+    /// The contents of the managed files, sealed: a JSON object that maps each path to its content.
+    /// `None` if there are no files.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub files: Option<SealedSecret>,
+    /// Whether the rollout of this configuration generation has started, so that some nodes may
+    /// already run it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub started: bool,
+}
+
+impl Configuration {
+    /// Creates a new cluster's configuration, as generation 1. This generation does not store the
+    /// contents of the managed files; the next one adds them.
+    pub fn new(spec: &ClusterSpec) -> Self {
+        let published =
+            Generation { number: 1, settings: Settings::from_spec(spec, |_| 0), files: None, started: true };
+        Self { published, pending: Vec::new(), superseded: Vec::new(), config_map_drift: Vec::new() }
+    }
+
+    /// Returns the newest configuration generation, which corresponds to the last applied cluster
+    /// file.
+    pub fn desired(&self) -> &Generation {
+        self.pending.last().unwrap_or(&self.published)
+    }
+
+    /// Returns all stored generations, oldest first.
+    pub fn generations(&self) -> impl Iterator<Item = &Generation> {
+        [&self.published].into_iter().chain(&self.superseded).chain(&self.pending)
+    }
+
+    /// Returns the stored generation with this number.
+    pub fn generation(&self, number: u64) -> Option<&Generation> {
+        self.generations().find(|generation| generation.number == number)
+    }
+
+    pub(crate) fn generation_mut(&mut self, number: u64) -> Option<&mut Generation> {
+        let mut all = [&mut self.published].into_iter().chain(&mut self.superseded).chain(&mut self.pending);
+        all.find(|generation| generation.number == number)
+    }
+
+    /// Replaces the configuration generations that are waiting to be rolled out. Those whose
+    /// rollout had already started are kept in `superseded`.
+    pub fn supersede(&mut self, generations: Vec<Generation>) {
+        let replaced = std::mem::replace(&mut self.pending, generations);
+        self.superseded.extend(replaced.into_iter().filter(|generation| generation.started));
+    }
+
+    /// Marks the pending configuration generation `number` as fully rolled out, and drops all older
+    /// generations.
+    pub(crate) fn publish(&mut self, number: u64) {
+        if let Some(generation) = self.pending.iter().find(|generation| generation.number == number) {
+            self.published = Generation { started: true, ..generation.clone() };
+            self.pending.retain(|generation| generation.number > number);
+            self.superseded.clear();
+        }
+    }
+
+    /// Returns the change that brings a ConfigMap to generation `to`. `fields` selects the settings
+    /// that the ConfigMap holds, and `overwrite` also reverts manual edits.
+    pub fn change(&self, to: &Generation, fields: fn(&Settings) -> &Value, overwrite: bool) -> ConfigMapChange {
+        let earlier = self.generations().filter(|it| it.started && it.number < to.number);
+        let desired = fields(&to.settings).clone();
+        let previous = earlier.map(|it| fields(&it.settings)).filter(|it| **it != desired).cloned().collect();
+        ConfigMapChange { previous, desired, overwrite }
+    }
+}

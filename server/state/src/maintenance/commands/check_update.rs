@@ -1,0 +1,91 @@
+use muster_cluster::{
+    claim,
+    maintenance::upgrade::Target,
+    release::{Release, VersionNumbers, repository::PackageRepository},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, NodeId, Refusal, State,
+    jobs::control_plane_lock::why_unable,
+    limits,
+    message::msg,
+    record::{Job, JobInput, JobKind, Node, Task},
+    state::Context,
+};
+
+/// The maximum number of `check-update` jobs that a node keeps, which is enough to check 2 planned
+/// upgrades at once. Older jobs are dropped, so that they cannot delay other jobs or displace their
+/// records.
+const CHECKS_KEPT: usize = 2 * limits::RELEASES_MAX;
+
+/// Starts one `check-update` job per release on each node that needs the release and can run the
+/// job now. Replies with the first and the last job number. The first is greater than the last if
+/// no job was started.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CheckUpdate {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The releases of the planned upgrade.
+    pub releases: Vec<Release>,
+    /// The package repository in the cluster file that is being checked. That file may not have
+    /// been applied yet.
+    pub package_repository: Option<PackageRepository>,
+}
+
+impl CheckUpdate {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(u64, u64), Refusal> {
+        let is_paused = state.cluster(&self.cluster)?.safety_pause().is_some();
+        if !(1..=limits::RELEASES_MAX).contains(&self.releases.len()) {
+            return Err(Refusal::invalid("releases", msg::invalid_release_count(&limits::RELEASES_MAX)));
+        }
+        let has_valid_repository = self.package_repository.as_ref().is_none_or(|it| it.check().is_ok());
+        if let Some(release) = self.releases.iter().find(|it| !has_valid_repository || !it.faults().is_empty()) {
+            return Err(Refusal::invalid("releases", msg::invalid_release(&claim::word(&release.version))));
+        }
+        let is_able = |node: &&Node| {
+            !is_paused && why_unable(node, JobKind::CheckUpdate).is_none() && node.maintenance_job().is_none()
+        };
+        let mut jobs: Vec<(NodeId, Target)> = Vec::new();
+        for node in state.nodes_of(&self.cluster).filter(is_able) {
+            let needed = self.releases.iter().filter(|release| node.needs_download(release));
+            jobs.extend(needed.map(|release| (node.id.clone(), self.target(node, release))));
+        }
+        let first = state.last_job + 1;
+        for (id, target) in jobs {
+            state.nodes.get_mut(&id).into_iter().for_each(drop_oldest_check);
+            let input = JobInput::Task(Box::new(Task::CheckUpdate(serde_json::json!(target).to_string())));
+            state.add_job(&id, JobKind::CheckUpdate, |job| Job { input, ..job });
+        }
+        Ok((first, state.last_job))
+    }
+
+    fn target(&self, node: &Node, release: &Release) -> Target {
+        let control_plane = node.is_control_plane();
+        Target {
+            version: release.version.clone(),
+            files: release.files.iter().filter(|file| control_plane || !file.control_planes_only).cloned().collect(),
+            package_repository: self.package_repository.clone(),
+            control_plane,
+            ..Target::default()
+        }
+    }
+}
+
+/// Drops the node's oldest `check-update` job if the node already has the maximum number of them.
+fn drop_oldest_check(node: &mut Node) {
+    let is_check = |job: &Job| job.kind == JobKind::CheckUpdate;
+    if node.jobs.iter().filter(|job| is_check(job)).count() >= CHECKS_KEPT
+        && let Some(at) = node.jobs.iter().position(is_check)
+    {
+        node.jobs.remove(at);
+    }
+}
+
+impl Node {
+    /// Checks whether an upgrade to `release` makes this node download binaries and images.
+    pub fn needs_download(&self, release: &Release) -> bool {
+        self.has_joined() && !self.upgrades_by_reboot() && !self.runs_at_least(VersionNumbers::of(&release.version))
+    }
+}

@@ -1,0 +1,198 @@
+use muster_cluster::{claim, release::Release};
+use serde::{Deserialize, Serialize};
+
+use super::advance_maintenance::enter_stage;
+use crate::{
+    ClusterId, NodeId, Reason, Refusal, State,
+    command::Publication,
+    limits,
+    maintenance::record::{Purpose, Rollout, RolloutOptions, Stage},
+    message::{Message, ToMessage, msg},
+    record::{Cluster, JobKind, Node},
+    state::Context,
+};
+
+/// How long a cluster inspection stays recent enough to be reused when a rollout starts, in
+/// milliseconds.
+const SURVEY_AGE_MAX_MS: u64 = 120_000;
+
+/// Starts a rollout of the cluster's pending configuration, followed by a Kubernetes upgrade
+/// through `releases`. If that rollout is already running, only updates its options.
+///
+/// The server that submits this command has validated the versions against those that the cluster
+/// runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StartRollout {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The version of the cluster's oldest API server.
+    pub from: String,
+    /// The releases to upgrade through, in order. Empty if only the configuration changes.
+    pub releases: Vec<Release>,
+    /// The options.
+    pub options: RolloutOptions,
+}
+
+impl StartRollout {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        self.check(state, state.cluster(&self.cluster)?)?;
+        self.start(state, context.now_ms);
+        Ok(())
+    }
+
+    /// Returns the configuration generations that the rollout applies, in order.
+    pub fn generations(&self, state: &State, cluster: &Cluster) -> Vec<u64> {
+        // An upgrade rewrites the nodes' files anyway, but not the ConfigMaps.
+        let needs_own_pass = self.releases.is_empty() || !cluster.configuration.config_map_drift.is_empty();
+        state.generations_due(cluster, self.options.overwrite_drift && needs_own_pass)
+    }
+
+    /// Checks whether the cluster's running rollout already does what this command asks for.
+    pub fn is_running(&self, cluster: &Cluster) -> bool {
+        let Some(running) = cluster.maintenance.running() else { return false };
+        let has_generations = cluster.configuration.pending.iter().all(|it| running.generations.contains(&it.number));
+        let has_release = self.releases.last().is_none_or(|own| {
+            let is_same = |other: &Release| own.version == other.version && (own.files.is_empty() || own == other);
+            running.releases.last().is_some_and(is_same)
+        });
+        has_generations && has_release
+    }
+
+    /// Checks whether the command would be accepted for `cluster`, without changing the state.
+    pub fn check(&self, state: &State, cluster: &Cluster) -> Result<(), Refusal> {
+        if self.releases.len() > limits::RELEASES_MAX {
+            return Err(Refusal::invalid("releases", msg::invalid_release_count(&limits::RELEASES_MAX)));
+        }
+        // The API validates the releases first, and reports the details.
+        if let Some(release) = self.releases.iter().find(|release| !release.faults().is_empty()) {
+            return Err(Refusal::invalid("releases", msg::invalid_release(&claim::word(&release.version))));
+        }
+        if self.is_running(cluster) {
+            return Ok(());
+        }
+        // The result of a job from an earlier rollout must not count for the new one.
+        let is_at_work = |node: &&Node| {
+            let own = &node.maintenance;
+            let has_update = own.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Update && it.is_at_work());
+            node.maintenance_job().is_some_and(|job| !matches!(job.kind, JobKind::Reboot | JobKind::PrepareUpdate))
+                || (has_update && own.failure.is_none())
+        };
+        let busy = state.nodes_of(&cluster.id).find(is_at_work);
+        match (cluster.maintenance.running(), busy) {
+            (None, None) => Ok(()),
+            (None, Some(node)) => {
+                let problem = msg::cancelled_upgrade_still_running(&node.label());
+                Err(Refusal::WrongPhase { phase: node.phase, problem })
+            }
+            // A healthy upgrade is never abandoned as a side effect of another request.
+            (Some(running), None) if running.releases.is_empty() || state.has_failed_rollout(cluster) => Ok(()),
+            (Some(running), _) => Err(Refusal::invalid("cluster", msg::rollout_in_progress(&running.target()))),
+        }
+    }
+
+    /// Starts the rollout. Call this only after [`Self::check`] has succeeded.
+    pub(crate) fn start(self, state: &mut State, now_ms: u64) {
+        let Ok(cluster) = state.cluster(&self.cluster) else { return };
+        if self.is_running(cluster) {
+            return self.update_options(state);
+        }
+        let generations = self.generations(state, cluster);
+        let Self { cluster: id, from, releases, options } = self;
+        end_running_rollout(state, &id);
+        let last_generation = generations.last().copied().unwrap_or_default();
+        let text = match releases.last() {
+            Some(last) => msg::upgrade_started(&claim::word(&from), &last.version),
+            None if generations.is_empty() => return,
+            None => msg::configuration_rollout_started(&last_generation),
+        };
+        let number = state.last_event + 1;
+        let rollout = Rollout {
+            from: claim::word(&from),
+            generations,
+            last_generation,
+            publication: Publication::default(),
+            releases,
+            at: 0,
+            number,
+            run: number,
+            stages: Vec::new(),
+            options,
+            old_members: Vec::new(),
+            survey_from_ms: now_ms.saturating_sub(SURVEY_AGE_MAX_MS),
+            began_ms: now_ms,
+            ended_ms: 0,
+            cancelled: false,
+        };
+        if let Some(cluster) = state.clusters.get_mut(&id) {
+            cluster.maintenance.rollout = Some(rollout);
+        }
+        state.event(false, Reason::RolloutStarted, text, Some(id.clone()), None);
+        enter_stage(state, &id, Stage::Check);
+        state.record_maintenance_progress(&id);
+    }
+
+    fn update_options(self, state: &mut State) {
+        let id = &self.cluster;
+        let Some(running) = state.clusters.get_mut(id).and_then(|it| it.maintenance.running_mut()) else { return };
+        let options = self.options.or(&running.options);
+        if std::mem::replace(&mut running.options, options) == running.options {
+            return;
+        }
+        state.event(false, Reason::RolloutAdvanced, msg::rollout_options_changed(), Some(id.clone()), None);
+        // The new options may be the fix for the failure.
+        let failed = state.nodes_of(id).filter(|node| node.maintenance.failure.is_some());
+        for node in failed.map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
+            state.retry_maintenance(&node);
+        }
+        state.record_maintenance_progress(id);
+    }
+
+    /// Describes the rollout for the audit log: the target versions, the digests of their files,
+    /// and whether local changes on the nodes are discarded.
+    pub(crate) fn describe(&self) -> Message {
+        let of_release = |release: &Release| {
+            let files = Message::list(release.files.iter().map(|file| msg::release_file(&file.name, &file.sha256)));
+            let files = if release.files.is_empty() { msg::packages() } else { files };
+            msg::release(&release.version, &files)
+        };
+        let releases = self.releases.iter().map(of_release).reduce(|first, next| msg::then(&first, &next));
+        let target = releases.unwrap_or_else(msg::cluster_file_settings);
+        msg::concat(&target, &self.options.overwrite_drift.then(msg::overwriting_drift))
+    }
+}
+
+/// Ends the cluster's running rollout, if any, so that a new one can take its place.
+fn end_running_rollout(state: &mut State, id: &ClusterId) {
+    let now_ms = state.now_ms;
+    let Some(running) = state.clusters.get_mut(id).and_then(|it| it.maintenance.running_mut()) else { return };
+    running.ended_ms = now_ms;
+    let text = msg::rollout_replaced(&running.target());
+    for id in state.nodes_of(id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
+        let Some(node) = state.nodes.get_mut(&id) else { continue };
+        // A failed update was rolled back, so the node must not stay cordoned. If it is not Ready,
+        // it still counts against its pool's budget.
+        let turn = node.maintenance.turn.as_mut().filter(|it| it.purpose == Purpose::Update && it.is_at_work());
+        turn.into_iter().for_each(|turn| turn.leave(now_ms));
+        node.leave_upgrade(msg::cancelled(), now_ms);
+    }
+    state.event(false, Reason::RolloutEnded, text, Some(id.clone()), None);
+    state.refresh_cluster(id);
+}
+
+impl Rollout {
+    /// Names the version or the configuration generation that the rollout leads to.
+    pub fn target(&self) -> Message {
+        if self.releases.is_empty() { msg::generation(&self.last_generation) } else { self.to().to_message() }
+    }
+}
+
+impl State {
+    /// Checks whether a failure has stopped the cluster's running rollout.
+    pub fn has_failed_rollout(&self, cluster: &Cluster) -> bool {
+        cluster.maintenance.running().is_some_and(|rollout| {
+            matches!(rollout.publication, Publication::Failed(_))
+                || self.nodes_of(&cluster.id).any(|node| node.maintenance.failure.is_some())
+        })
+    }
+}

@@ -1,0 +1,259 @@
+//! The health gates: checks that keep workloads available during maintenance.
+//!
+//! The *cluster gate* holds if the controller manager and the scheduler have renewed their Leases
+//! since Muster last restarted a control plane, and kube-proxy and CoreDNS have rolled out. A node
+//! in [`Step::Verifying`] also waits for its DaemonSet Pods and for its pool's health gate.
+//!
+//! Evictions and control plane restarts never overlap: without a controller manager, evicted Pods
+//! are neither replaced nor removed from EndpointSlices.
+
+use std::collections::BTreeMap;
+
+use muster_cluster::{
+    condition::{
+        ClusterCondition::{self, ControllerManagerReady, DnsReady, SchedulerReady},
+        ConditionStatus::NotApplicable,
+    },
+    maintenance::{
+        drain::{DrainOptions, Drained},
+        gates::{AddonProblem, DaemonPod, Lease},
+    },
+};
+
+use super::{
+    SLOW_MS,
+    record::{ClusterMaintenance, Purpose, Stage, Step, Turn},
+};
+use crate::{
+    Change, ClusterId, NodeId, Reason, State, limits,
+    message::{Message, ToMessage, msg},
+    record::{Cluster, Job, JobState, LockKind, Node, Pool},
+};
+
+/// The maximum number of DaemonSet Pods whose readiness Muster waits for after a node's
+/// maintenance. The list is stored in the node's record.
+const DAEMONS_MAX: usize = 64;
+
+impl Cluster {
+    /// Returns the effective options for a drain of `node`. In order of precedence, each option
+    /// comes from the node's maintenance operation, the running rollout (if it updates the node),
+    /// or the node's pool.
+    pub(super) fn drain_options(&self, node: &Node, turn: &Turn) -> DrainOptions {
+        let rollout = self.maintenance.running().filter(|_| turn.purpose == Purpose::Update);
+        let fallbacks = rollout.map(|it| &it.options.drain).into_iter().chain(self.pool_of(node).map(|it| &it.drain));
+        fallbacks.fold(turn.drain.clone(), |options, fallback| options.or(fallback))
+    }
+
+    pub(super) fn pool_of(&self, node: &Node) -> Option<&Pool> {
+        self.spec.pool(&node.placement()?.pool)
+    }
+
+    /// Checks whether maintenance of `node` may start while kube-proxy or CoreDNS is not ready. It
+    /// may if the node has no Pods left to evict, or if the add-on's failing Pod is on this node.
+    pub(super) fn ignores_addons(&self, node: &Node) -> bool {
+        let name = node.label();
+        let dns = self.health.conditions.get(&DnsReady);
+        node.maintenance.turn.is_some()
+            || dns.is_some_and(|it| !it.status.is_healthy() && it.nodes.contains(name.as_str()))
+            || self.maintenance.gate.addons.as_ref().is_some_and(|problem| problem.node == name)
+    }
+}
+
+impl ClusterMaintenance {
+    /// Checks whether kube-proxy and CoreDNS were ready when the leader last checked them. A check
+    /// counts only if it started after the rollout last changed these add-ons.
+    pub(super) fn has_seen_addons_ready(&self) -> bool {
+        let changed_ms = if self.stage() == Some(Stage::Publish) { self.moved_ms } else { self.stage_ms() };
+        self.gate.addons.is_none() && self.round_started_ms >= changed_ms
+    }
+}
+
+impl Node {
+    /// Checks whether the node's last maintenance job failed, and may have stopped its components.
+    pub(super) fn has_failed_restart(&self) -> bool {
+        let last = self.jobs.iter().rfind(|job| job.is_maintenance());
+        last.is_some_and(|job| job.state == JobState::Failed && job.kind.lock().is_some())
+    }
+}
+
+impl Turn {
+    /// Records the node's DaemonSet Pods that are Ready when its drain begins. Later calls only
+    /// update their container IDs, so that a container that restarts before the node reboots is not
+    /// mistaken for one that started after the reboot.
+    pub(super) fn note_daemons(&mut self, found: &[DaemonPod]) {
+        let ready = || found.iter().filter(|pod| pod.is_ready).take(DAEMONS_MAX).cloned().collect::<Vec<_>>();
+        for known in self.daemons.get_or_insert_with(ready) {
+            if let Some(pod) = found.iter().find(|pod| pod.daemon_set == known.daemon_set) {
+                known.container.clone_from(&pod.container);
+            }
+        }
+    }
+}
+
+impl State {
+    /// Checks whether the controller manager and the scheduler have renewed their Leases since the
+    /// last control plane restart. Returns `false` while a restart is in progress.
+    pub(super) fn are_leases_renewed(&self, cluster: &Cluster) -> bool {
+        cluster.maintenance.gate.leases.is_empty() && self.exclusive_job(&cluster.id).is_none()
+    }
+
+    /// Checks whether maintenance of `node` might fix an unhealthy control plane. If so, it starts
+    /// without waiting for the cluster to become healthy.
+    pub(super) fn may_repair(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+        if !node.is_control_plane() || self.exclusive_job(&cluster.id).is_some() {
+            return false;
+        }
+        // For a few seconds after a successful restart, conditions still report its downtime.
+        let is_settled = now_ms.saturating_sub(cluster.maintenance.gate.restarted_ms) >= SLOW_MS;
+        let name = node.label();
+        let is_named = cluster.health.conditions.iter().any(|(kind, condition)| {
+            kind.affects_control_plane() && !condition.status.is_healthy() && condition.nodes.contains(name.as_str())
+        });
+        node.has_failed_restart() || (is_settled && is_named)
+    }
+
+    /// Checks whether `node` is being drained, and its Pods may be evicted now.
+    pub(super) fn may_evict(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+        let own = &node.maintenance;
+        own.turn.as_ref().is_some_and(|turn| {
+            turn.step == Step::Draining
+                && own.failure.is_none()
+                && (turn.now || self.are_leases_renewed(cluster) || self.may_repair(cluster, node, now_ms))
+        })
+    }
+
+    /// Checks whether `node` must be included in the leader's next pass of draining, uncordoning
+    /// and health-checking Nodes.
+    pub(super) fn is_in_round(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+        node.maintenance.turn.as_ref().is_some_and(|turn| {
+            turn.is_round_due(now_ms) && (turn.step != Step::Draining || self.may_evict(cluster, node, now_ms))
+        })
+    }
+
+    /// Checks whether a drain is making progress, so that no control plane should be restarted now.
+    pub fn is_evicting(&self, cluster: &Cluster, now_ms: u64) -> bool {
+        self.nodes_of(&cluster.id).any(|node| {
+            self.may_evict(cluster, node, now_ms)
+                && node.maintenance.turn.as_ref().is_some_and(|it| !it.is_slow(now_ms))
+        })
+    }
+
+    /// If the finished `job` may have restarted a control plane, blocks further maintenance until
+    /// the controller manager and the scheduler have renewed their Leases.
+    pub(crate) fn note_restart(&mut self, job: &Job) {
+        let restarts = |node: &&Node| node.is_control_plane() && job.kind.lock() == Some(LockKind::ControlPlane);
+        let place = self.nodes.get(&job.node).filter(restarts).and_then(Node::placement);
+        let Some(cluster) = place.and_then(|place| self.clusters.get_mut(&place.cluster)) else { return };
+        let record = &mut cluster.maintenance;
+        if record.gate.leases.is_empty() {
+            record.gate.closed_ms = job.created_ms;
+        }
+        record.gate.restarted_ms = self.now_ms;
+        record.gate.leases = [(ControllerManagerReady, None), (SchedulerReady, None)].into();
+        // The restart explains the failed rounds, so their backoff would only delay the next node.
+        (record.failures, record.retry_at_ms) = (0, 0);
+        self.changes.push(Change::Cluster(cluster.id.clone()));
+    }
+
+    /// Records the state of the add-ons and of the controller manager and scheduler Leases, as
+    /// observed in a drain pass that started at `started_ms`.
+    pub(super) fn note_gate(&mut self, id: &ClusterId, found: &Drained, started_ms: u64) {
+        let Some(cluster) = self.clusters.get_mut(id) else { return };
+        let gate = &mut cluster.maintenance.gate;
+        gate.addons = found.addons.as_ref().map(|problem| AddonProblem {
+            message: limits::clip(&problem.message),
+            node: limits::clip_to(&problem.node, limits::CLAIM_MAX),
+        });
+        let Some(result) = found.leases.as_ref().filter(|_| started_ms >= gate.restarted_ms) else { return };
+        gate.lease_error = result.as_ref().err().map(|why| Message::from(why.as_str())).unwrap_or_default();
+        let before = gate.leases.clone();
+        let conditions = &cluster.health.conditions;
+        gate.leases.retain(|kind, _| conditions.get(kind).is_none_or(|it| it.status != NotApplicable));
+        result.iter().for_each(|leases| remove_renewed(&mut gate.leases, leases));
+        if gate.leases == before {
+            return;
+        }
+        let (is_renewed, closed_ms) = (gate.leases.is_empty(), gate.closed_ms);
+        cluster.maintenance.moved_ms = self.now_ms;
+        if is_renewed {
+            self.resume_turns(id, closed_ms);
+        }
+    }
+
+    /// Resumes the drains and node health checks that have been suspended since `closed_ms`, while
+    /// Muster waited for the controller manager and the scheduler to renew their Leases.
+    fn resume_turns(&mut self, cluster: &ClusterId, closed_ms: u64) {
+        let waiting = self.nodes_of(cluster).filter(|node| node.maintenance.turn.is_some());
+        for id in waiting.map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
+            let Some(turn) = self.nodes.get_mut(&id).and_then(|node| node.maintenance.turn.as_mut()) else { continue };
+            match turn.step {
+                // The suspended time must neither make the drain slow nor count towards its timeout.
+                Step::Draining if !turn.now => turn.step_ms += self.now_ms.saturating_sub(closed_ms.max(turn.step_ms)),
+                Step::Verifying => turn.round_ms = 0,
+                Step::Draining | Step::Drained | Step::Working | Step::Returning | Step::Uncordoning | Step::Held => {
+                    continue;
+                }
+            }
+            self.changes.push(Change::Node(id));
+        }
+    }
+
+    /// Records the result of the health checks that follow a node's maintenance. `pod` names a Pod
+    /// that is not Ready yet, if there is one.
+    pub(super) fn note_verification(&mut self, cluster: &ClusterId, id: &NodeId, pod: Option<&str>) {
+        let now_ms = self.now_ms;
+        let (Some(cluster), Some(node)) = (self.clusters.get(cluster), self.nodes.get(id)) else { return };
+        let delay = cluster.pool_of(node).map(|pool| pool.health_gate.delay).unwrap_or_default();
+        let of_addons = cluster.maintenance.gate.addons.as_ref().map(|problem| problem.message.to_message());
+        let of_cluster = if self.are_leases_renewed(cluster) { of_addons } else { Some(self.lease_wait(cluster)) };
+        let turn = self.nodes.get_mut(id).and_then(|node| node.maintenance.turn.as_mut());
+        let Some(turn) = turn.filter(|turn| turn.step == Step::Verifying) else { return };
+        self.changes.push(Change::Node(id.clone()));
+        turn.round_ms = now_ms;
+        // Only the node's own Pods restart the delay. Other nodes' maintenance closes the cluster gate.
+        turn.healthy_ms = turn.healthy_ms.filter(|_| pod.is_none());
+        if let Some(why) = pod.map(Message::from).or(of_cluster) {
+            turn.waits_for = msg::health_gate(&why);
+            if now_ms.saturating_sub(turn.step_ms) >= SLOW_MS && !std::mem::replace(&mut turn.wait_told, true) {
+                let text = turn.waits_for.clone();
+                self.node_event(true, Reason::MaintenanceWaiting, text, id);
+            }
+        } else if now_ms.saturating_sub(*turn.healthy_ms.get_or_insert(now_ms)) < delay.as_millis() {
+            turn.waits_for = msg::health_gate(&msg::health_gate_delay(&delay.to_string()));
+        } else {
+            self.end_turn(id);
+        }
+    }
+
+    /// Returns a message that explains why maintenance is waiting: a control plane is restarting,
+    /// or the controller manager or the scheduler has not renewed its Lease.
+    pub fn lease_wait(&self, cluster: &Cluster) -> Message {
+        let gate = &cluster.maintenance.gate;
+        if let Some(job) = self.exclusive_job(&cluster.id) {
+            return msg::control_plane_restarting(&self.nodes.get(&job.node).map(Node::label), &job.kind);
+        }
+        let component = |kind: &ClusterCondition| {
+            if *kind == SchedulerReady { "kube-scheduler" } else { "kube-controller-manager" }
+        };
+        match (gate.leases.is_empty(), gate.lease_error.is_empty()) {
+            (true, _) => msg::control_plane_restarts_next(),
+            (false, true) => msg::leases_not_renewed(&Message::list(gate.leases.keys().map(component))),
+            (false, false) => msg::leases_unreadable(&gate.lease_error),
+        }
+    }
+}
+
+/// Removes from `pending` each Lease that was renewed: it has a holder and has changed since it was
+/// first observed. One observation is not enough, because it may show a renewal from before the
+/// control plane restarted.
+fn remove_renewed(pending: &mut BTreeMap<ClusterCondition, Option<Lease>>, found: &BTreeMap<ClusterCondition, Lease>) {
+    pending.retain(|kind, first| {
+        let Some(lease) = found.get(kind) else { return true };
+        let has_changed = *first.get_or_insert_with(|| lease.clone()) != *lease;
+        match lease {
+            Lease::NotUsed => false,
+            Lease::Free => true,
+            Lease::Held(_) => !has_changed,
+        }
+    });
+}

@@ -1,0 +1,257 @@
+//! Tests of rolling out configuration generations.
+
+use muster_cluster::configuration::Settings;
+use muster_state::{maintenance::record::RolloutOptions, record::Generation};
+
+use super::*;
+use JobKind::{PrepareUpdate, UpdateControlPlane, UpdateKubelet};
+
+/// Returns a cluster whose nodes all report generation 1.
+fn configured() -> Fleet {
+    let mut fleet = Fleet::new();
+    (1..=5).for_each(|machine| fleet.apply_generation(&id(machine), UpdateKubelet, 1));
+    fleet
+}
+
+/// Returns the cluster's initial spec with an API server flag.
+fn with_verbosity(level: u8) -> ClusterSpec {
+    let mut spec = world::spec("c1");
+    spec.kubeadm.cluster = json!({ "apiServer": { "extraArgs": [{ "name": "v", "value": level.to_string() }] } });
+    spec
+}
+
+/// Returns the cluster's initial spec with a kubelet setting for one pool.
+fn with_max_pods(pool: &str, pods: u8) -> ClusterSpec {
+    let mut spec = world::spec("c1");
+    spec.pools.iter_mut().find(|it| it.name == pool).unwrap().kubelet = json!({ "maxPods": pods });
+    spec
+}
+
+impl Fleet {
+    /// Returns the command that rolls out one generation for each spec, in order.
+    fn update(&self, specs: &[ClusterSpec]) -> UpdateCluster {
+        let generation = |(spec, number)| Generation {
+            number,
+            settings: Settings::from_spec(spec, |_| 0),
+            files: None,
+            started: false,
+        };
+        let numbers = self.cluster().configuration.desired().number + 1..;
+        UpdateCluster {
+            generations: specs.iter().zip(numbers).map(generation).collect(),
+            rollout: Some(upgrade(&[])),
+            ..UpdateCluster::new("c1".into(), self.cluster().revision, specs.last().unwrap().clone())
+        }
+    }
+
+    fn roll_out(&mut self, specs: &[ClusterSpec]) {
+        self.world.done(self.update(specs));
+    }
+
+    fn published(&self) -> u64 {
+        self.cluster().configuration.published.number
+    }
+
+    /// Returns the reason of the cluster's `ConfigurationApplied` condition.
+    fn reason(&self) -> String {
+        self.world.state.configuration_condition(self.cluster()).reason
+    }
+
+    /// Returns and forgets the completed jobs, each with its node and the generation that it applied.
+    fn take_jobs(&mut self) -> Vec<(NodeId, JobKind, u64)> {
+        let generation = |argument: &str| serde_json::from_str::<Target>(argument).unwrap().generation;
+        self.done.drain(..).map(|(node, kind, argument)| (node, kind, generation(&argument))).collect()
+    }
+
+    /// Joins a worker that has the settings of generation 1.
+    fn join_outdated_worker(&mut self, machine: u8) {
+        let node = self.world.worker(machine);
+        self.world.settle();
+        self.send_hello(&node, OLD, |hello| hello.preflight.generation = 1);
+    }
+}
+
+/// Returns the jobs that check `generation` on all `machines`, and then apply it on each in turn.
+fn pass(machines: &[u8], kind: JobKind, generation: u64) -> Vec<(NodeId, JobKind, u64)> {
+    let jobs = |kind| machines.iter().map(move |machine| (id(*machine), kind, generation));
+    jobs(PrepareUpdate).chain(jobs(kind)).collect()
+}
+
+#[test]
+fn only_nodes_whose_digest_differs_are_updated_and_the_generation_is_published_last() {
+    for (spec, expected) in [
+        (with_verbosity(2), pass(&[1, 2, 3], UpdateControlPlane, 2)),
+        (with_max_pods("workers", 50), pass(&[4, 5], UpdateKubelet, 2)),
+    ] {
+        let mut fleet = configured();
+        fleet.roll_out(&[spec]);
+        let (last, kind, _) = expected.last().unwrap();
+        let job = fleet.run_to(last, *kind);
+        assert_eq!((fleet.published(), fleet.reason().as_str()), (1, "RollingOut"));
+        fleet.execute(&job);
+        fleet.run();
+        assert_eq!(fleet.take_jobs(), expected);
+        assert_eq!((fleet.published(), fleet.reason().as_str()), (2, "Applied"), "{:?}", fleet.waits());
+        assert!(fleet.world.state.nodes_of(&"c1".into()).all(|node| fleet.cluster().generation_of(node) == 2));
+    }
+}
+
+#[test]
+fn no_control_plane_starts_a_generation_before_the_previous_one_is_published() {
+    let mut fleet = configured();
+    fleet.publication = Publication::default();
+    fleet.roll_out(&[with_verbosity(2), with_verbosity(3)]);
+    fleet.run();
+    assert_eq!(fleet.take_jobs(), pass(&[1, 2, 3], UpdateControlPlane, 2));
+    assert_eq!((fleet.published(), fleet.waits()), (1, vec![Wait::Publication]));
+    fleet.publication = Publication::Done;
+    let job = fleet.run_to(&id(1), UpdateControlPlane);
+    assert_eq!(fleet.published(), 2);
+    fleet.execute(&job);
+    fleet.run();
+    assert_eq!(fleet.take_jobs(), pass(&[1, 2, 3], UpdateControlPlane, 3));
+    assert_eq!((fleet.published(), fleet.reason().as_str()), (3, "Applied"));
+}
+
+#[test]
+fn failed_node_stops_the_rollout_and_nothing_is_published() {
+    let mut fleet = configured();
+    fleet.roll_out(&[with_verbosity(2)]);
+    let job = fleet.run_to(&id(2), UpdateControlPlane);
+    fleet.end(&job, failed("unknown flag"));
+    fleet.run();
+    assert_eq!((fleet.jobs(UpdateControlPlane), fleet.waits()), (vec![id(1)], vec![Wait::Failed(1)]));
+    assert_eq!((fleet.published(), fleet.reason().as_str()), (1, "RolloutStopped"));
+}
+
+#[test]
+fn stopped_configuration_rollout_does_not_block_certificate_renewal() {
+    let mut fleet = configured();
+    fleet.roll_out(&[with_verbosity(2)]);
+    let job = fleet.run_to(&id(2), UpdateControlPlane);
+    let blocker = |fleet: &Fleet| fleet.world.state.renewal_blocker(fleet.world.node(&id(3)), fleet.world.now_ms);
+    assert!(blocker(&fleet).is_some(), "only one control plane restarts at a time");
+    fleet.end(&job, failed("unknown flag"));
+    assert_eq!(blocker(&fleet), None);
+}
+
+#[test]
+fn new_generation_is_refused_while_a_job_runs_but_supersedes_a_stopped_rollout() {
+    let mut fleet = configured();
+    fleet.roll_out(&[with_max_pods("workers", 1)]);
+    let job = fleet.run_to(&id(4), UpdateKubelet);
+    let corrected = fleet.update(&[with_max_pods("workers", 50)]);
+    assert!(matches!(fleet.world.apply(corrected.clone()), Err(Refusal::Invalid { .. })));
+    fleet.end(&job, failed("the kubelet is unhealthy"));
+    fleet.run();
+    assert_eq!(fleet.step(&id(4)), Some(Step::Working));
+    fleet.take_jobs();
+    fleet.world.done(corrected);
+    assert_eq!(fleet.step(&id(4)), Some(Step::Uncordoning));
+    fleet.run();
+    assert_eq!(fleet.take_jobs(), pass(&[4, 5], UpdateKubelet, 3));
+    assert_eq!((fleet.published(), fleet.step(&id(4)), fleet.waits()), (3, None, vec![]));
+    assert_eq!(fleet.cluster().configuration.superseded, []);
+}
+
+#[test]
+fn returning_to_the_published_settings_updates_only_the_nodes_that_had_changed() {
+    let mut fleet = configured();
+    fleet.roll_out(&[with_verbosity(2)]);
+    let job = fleet.run_to(&id(2), UpdateControlPlane);
+    fleet.end(&job, failed("unknown flag"));
+    fleet.take_jobs();
+    fleet.roll_out(&[world::spec("c1")]);
+    fleet.run();
+    assert_eq!(fleet.take_jobs(), pass(&[1], UpdateControlPlane, 3));
+    assert_eq!((fleet.published(), fleet.reason().as_str()), (3, "Applied"));
+}
+
+#[test]
+fn repeating_a_running_rollout_only_merges_its_options() {
+    let mut fleet = configured();
+    fleet.roll_out(&[with_verbosity(2)]);
+    fleet.run_to(&id(2), UpdateControlPlane);
+    let before = fleet.world.state.clone();
+    fleet.world.done(upgrade(&[]));
+    assert_eq!((&fleet.world.state.clusters, &fleet.world.state.nodes), (&before.clusters, &before.nodes));
+    let options = RolloutOptions { any_hour: true, ..RolloutOptions::default() };
+    fleet.world.done(StartRollout { options, ..upgrade(&[]) });
+    let mut expected = before.clusters[&"c1".into()].maintenance.rollout.clone().unwrap();
+    expected.options = RolloutOptions { any_hour: true, no_snapshot: true, ..RolloutOptions::default() };
+    assert_eq!(fleet.cluster().maintenance.running(), Some(&expected));
+}
+
+#[test]
+fn change_that_affects_no_joined_node_and_no_config_map_is_published_immediately() {
+    let mut fleet = configured();
+    let mut spec = with_max_pods("queue", 50);
+    fleet.roll_out(std::slice::from_ref(&spec));
+    assert_eq!((fleet.published(), &fleet.cluster().maintenance.rollout), (2, &None));
+    spec.kubeadm.proxy = json!({ "mode": "nftables" });
+    fleet.roll_out(&[spec]);
+    assert_eq!(fleet.published(), 2, "the ConfigMap of kube-proxy must change first");
+    fleet.run();
+    assert_eq!((fleet.published(), fleet.take_jobs()), (3, vec![]));
+}
+
+#[test]
+fn node_that_missed_the_published_generation_is_updated_automatically_once() {
+    let mut fleet = configured();
+    fleet.roll_out(&[with_max_pods("workers", 50)]);
+    fleet.run();
+    fleet.take_jobs();
+    fleet.join_outdated_worker(7);
+    assert_eq!(fleet.reason(), "NodesOutdated");
+    fleet.run();
+    assert_eq!((fleet.take_jobs(), fleet.reason().as_str()), (pass(&[7], UpdateKubelet, 2), "Applied"));
+    // The update had no effect.
+    fleet.send_hello(&id(7), OLD, |hello| hello.preflight.kubelet_digest.clear());
+    fleet.run();
+    assert_eq!((fleet.take_jobs(), fleet.reason().as_str()), (vec![], "NodesOutdated"));
+}
+
+#[test]
+fn skipped_node_is_updated_only_at_the_request_of_a_user() {
+    let mut fleet = configured();
+    fleet.roll_out(&[with_max_pods("workers", 50)]);
+    fleet.world.done(ask(NodeAction::Skip, &id(5)));
+    fleet.run();
+    assert_eq!((fleet.published(), fleet.take_jobs()), (2, pass(&[4], UpdateKubelet, 2)));
+    fleet.join_outdated_worker(7);
+    fleet.run();
+    assert_eq!(fleet.take_jobs(), pass(&[7], UpdateKubelet, 2));
+    fleet.world.done(upgrade(&[]));
+    fleet.run();
+    assert_eq!((fleet.take_jobs(), fleet.reason().as_str()), (pass(&[5], UpdateKubelet, 2), "Applied"));
+}
+
+#[test]
+fn failed_publication_stops_the_rollout_until_another_generation_supersedes_it() {
+    let mut fleet = configured();
+    fleet.publication = Publication::Failed("kube-proxy crashes".into());
+    let mut spec = world::spec("c1");
+    spec.kubeadm.proxy = json!({ "mode": "ipvs" });
+    fleet.roll_out(&[spec]);
+    fleet.run();
+    fleet.publication = Publication::Done;
+    fleet.run();
+    assert_eq!(fleet.waits(), [Wait::PublicationFailed]);
+    assert_eq!((fleet.published(), fleet.reason().as_str()), (1, "RolloutStopped"));
+    fleet.roll_out(&[world::spec("c1")]);
+    fleet.run();
+    assert_eq!((fleet.published(), fleet.reason().as_str()), (3, "Applied"));
+}
+
+#[test]
+fn configuration_is_rolled_out_and_published_before_the_version() {
+    let mut fleet = configured();
+    fleet.world.done(UpdateCluster { rollout: Some(upgrade(&[NEW])), ..fleet.update(&[with_verbosity(2)]) });
+    fleet.run_to(&id(4), PrepareUpdate);
+    assert!(fleet.done.iter().all(|(.., argument)| argument.contains(OLD)));
+    assert_eq!((fleet.published(), fleet.take_jobs()), (2, pass(&[1, 2, 3], UpdateControlPlane, 2)));
+    fleet.run();
+    assert!(fleet.done.iter().all(|(.., argument)| argument.contains(NEW)));
+    assert_eq!((fleet.jobs(UpdateControlPlane).len(), fleet.jobs(UpdateKubelet).len()), (3, 5));
+    assert_eq!(fleet.reason(), "Applied");
+}

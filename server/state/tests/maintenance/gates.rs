@@ -1,0 +1,149 @@
+//! Tests of the health gates and the drain options.
+
+use muster_cluster::maintenance::{gates::DaemonPod, seconds::Seconds};
+
+use super::*;
+
+fn reboot(machines: &[u8]) -> MaintainNodes {
+    MaintainNodes { nodes: machines.iter().copied().map(id).collect(), ..ask(NodeAction::Reboot, &id(1)) }
+}
+
+fn with_timeout(seconds: u32) -> DrainOptions {
+    DrainOptions { timeout: Some(Seconds(seconds)), ..DrainOptions::default() }
+}
+
+#[test]
+fn next_reboot_waits_for_the_pods_of_the_first_node_and_then_for_the_delay() {
+    let mut fleet = Fleet { unready_pod: Some("storage/disk".into()), ..Fleet::new() };
+    fleet.configure(|spec| spec.pools[1].health_gate.delay = Seconds(120));
+    fleet.world.done(reboot(&[4, 5]));
+    fleet.run();
+    let [first] = &fleet.jobs(JobKind::Reboot)[..] else { panic!("{:?}", fleet.done) };
+    let waits_for = |fleet: &Fleet| fleet.world.node(first).maintenance.turn.as_ref().unwrap().waits_for.to_string();
+    assert!(waits_for(&fleet).ends_with("storage/disk") && fleet.waits().contains(&Wait::Budget(1)));
+    fleet.world.now_ms += 600_000;
+    fleet.unready_pod = None;
+    fleet.run();
+    assert!(waits_for(&fleet).contains("delay of 2m"), "the delay starts when the Pods are Ready");
+    fleet.world.now_ms += 120_000;
+    fleet.run();
+    assert_eq!((fleet.step(first), fleet.jobs(JobKind::Reboot).len()), (None, 2));
+}
+
+#[test]
+fn uncordon_and_skip_end_the_wait_for_the_health_gates() {
+    for action in [NodeAction::Uncordon, NodeAction::Skip] {
+        let mut fleet = Fleet { unready_pod: Some("storage/disk".into()), ..Fleet::new() };
+        fleet.world.done(reboot(&[4]));
+        fleet.run();
+        assert_eq!(fleet.step(&id(4)), Some(Step::Verifying));
+        fleet.world.done(ask(action, &id(4)));
+        fleet.run();
+        assert_eq!(fleet.step(&id(4)), None);
+    }
+}
+
+#[test]
+fn health_gate_checks_the_daemon_pods_that_were_ready_with_their_last_containers() {
+    let mut fleet = Fleet { has_budget: true, unready_pod: Some("ns/a".into()), ..Fleet::new() };
+    let pod = |set: &str, container: &str, is_ready| DaemonPod {
+        daemon_set: set.into(),
+        container: container.into(),
+        is_ready,
+    };
+    fleet.world.done(reboot(&[4]));
+    fleet.begin_turn(&id(4));
+    for daemons in
+        [[pod("ns/a", "1", true), pod("ns/b", "1", false)], [pod("ns/a", "2", false), pod("ns/b", "2", true)]]
+    {
+        let mut round = fleet.round();
+        round.result.as_mut().unwrap().nodes[0].daemons = Some(daemons.into());
+        fleet.world.done(round);
+        fleet.world.now_ms += 1_000;
+    }
+    fleet.has_budget = false;
+    fleet.run();
+    fleet.world.now_ms += 60_000;
+    let check = fleet.round().round.verify.remove(0);
+    assert_eq!((check.daemons, check.has_rebooted), (vec![pod("ns/a", "2", true)], true));
+}
+
+#[test]
+fn next_control_plane_waits_until_the_leases_are_seen_to_change_and_have_a_holder() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(upgrade(&[NEW]));
+    for lease in [Lease::Held("before-the-restart".into()), Lease::Free] {
+        fleet.lease = Some(lease);
+        fleet.run();
+        assert_eq!((fleet.jobs(JobKind::UpdateControlPlane), fleet.waits()), (vec![id(1)], vec![Wait::Leases]));
+    }
+    fleet.lease = Some(Lease::NotUsed);
+    fleet.run();
+    assert_eq!(fleet.cluster().maintenance.running(), None, "{:?}", fleet.waits());
+}
+
+#[test]
+fn unfinished_addon_rollout_blocks_drains_except_urgent_ones_and_that_of_the_failing_node() {
+    let mut fleet = Fleet::new();
+    fleet.addons = Some(AddonProblem { message: "kube-proxy".into(), node: String::new() });
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::UpdateKubelet), fleet.waits()), (vec![], vec![Wait::Addons]));
+    fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Drain, &id(1)) });
+    fleet.addons = Some(AddonProblem { message: "kube-proxy".into(), node: fleet.world.node(&id(5)).label() });
+    fleet.run();
+    assert_eq!([1, 4, 5].map(|it| fleet.step(&id(it))), [Some(Step::Held), None, Some(Step::Verifying)]);
+}
+
+#[test]
+fn control_plane_restart_waits_for_a_drain_until_it_is_slow_and_then_suspends_it() {
+    let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
+    fleet.world.done(MaintainNodes { drain: with_timeout(120), ..reboot(&[4]) });
+    let drain = DrainOptions { disable_eviction: Some(true), ..DrainOptions::default() };
+    fleet.world.done(MaintainNodes { drain, ..reboot(&[1]) });
+    fleet.run();
+    assert!(fleet.waits().contains(&Wait::Drains(0)), "{:?}", fleet.waits());
+    fleet.world.now_ms += 30_000;
+    let job = fleet.run_to(&id(1), JobKind::Reboot);
+    fleet.world.now_ms += 300_000;
+    assert_eq!(fleet.round().round.drain, []);
+    fleet.execute(&job);
+    assert_eq!(fleet.round().round.drain, [], "the Leases have not been renewed yet");
+    fleet.run();
+    assert_eq!(fleet.world.node(&id(4)).maintenance.failure, None, "the suspension does not count for the timeout");
+    fleet.has_budget = false;
+    fleet.world.now_ms += 10_000;
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::Reboot), fleet.waits()), (vec![id(1), id(4)], vec![]));
+}
+
+#[test]
+fn drain_that_times_out_fails_until_it_is_retried() {
+    let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
+    fleet.configure(|spec| (spec.pools[1].drain, spec.pools[1].max_unavailable) = (with_timeout(3), json!(2)));
+    let retry = MaintainNodes { action: NodeAction::Retry, ..reboot(&[4, 5]) };
+    assert!(fleet.world.apply(retry.clone()).is_err());
+    fleet.world.done(reboot(&[4, 5]));
+    fleet.run();
+    let failure = fleet.world.node(&id(4)).maintenance.failure.as_ref().unwrap().to_string();
+    assert!(failure.contains("within 3s") && failure.ends_with("shop/db"), "{failure}");
+    fleet.has_budget = false;
+    fleet.run();
+    assert!(matches!(fleet.waits()[..], [Wait::Failed(_), Wait::Failed(_)]), "{:?}", fleet.waits());
+    fleet.world.done(retry);
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::Reboot).len(), fleet.waits()), (2, vec![]));
+}
+
+#[test]
+fn repeating_an_upgrade_with_other_drain_options_unblocks_its_drains() {
+    let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run();
+    assert_eq!(fleet.jobs(JobKind::UpdateKubelet), []);
+    let mut repeated = upgrade(&[NEW]);
+    repeated.options.drain.disable_eviction = Some(true);
+    fleet.world.done(repeated);
+    fleet.run();
+    assert_eq!(fleet.cluster().maintenance.running(), None, "{:?}", fleet.waits());
+}

@@ -1,0 +1,182 @@
+//! Tests rollouts of cluster file changes to simulated machines with the real binaries.
+
+use std::fs;
+
+use anyhow::{Context as _, Result, ensure};
+use muster_tests::secrets::Inventory;
+use muster_tests::{ClusterFile, Fleet, Output};
+use serde_json::Value;
+
+use crate::maintenance::{form_cluster, wait_for_output};
+
+const WAIT: [&str; 6] = ["wait", "cluster/prod", "--for", "ready", "--timeout", "2m"];
+const DESCRIBE: [&str; 3] = ["cluster", "describe", "prod"];
+const AUDIT_FLAG: &str =
+    "  kubeadm: { cluster: { apiServer: { extraArgs: [{ name: audit-log-maxage, value: '7' }] } } }\n";
+
+/// Returns the cluster file of [`form_cluster`] for the control plane `cp1` and these workers.
+fn cluster_file(workers: &[&str]) -> String {
+    ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "bound", workers).text()
+}
+
+fn with_max_pods(file: &str) -> String {
+    file.replace("role: worker", "role: worker\n      kubelet: { maxPods: 200 }")
+}
+
+fn apply(fleet: &Fleet, text: &str, options: &[&str]) -> Result<Output> {
+    let path = fleet.servers[0].home().join("changed.yaml");
+    fs::write(&path, text)?;
+    fleet.muster(&[&["cluster", "apply", "-f", &*path.to_string_lossy()], options].concat())
+}
+
+fn apply_ok(fleet: &Fleet, text: &str, options: &[&str]) -> Result<String> {
+    let output = apply(fleet, text, options)?;
+    ensure!(output.code == 0, "{output:?}");
+    Ok(output.stdout + &output.stderr)
+}
+
+/// Returns the sorted names of the nodes that were given a job of this kind, once per job.
+fn nodes_with_job(fleet: &Fleet, kind: &str) -> Result<Vec<String>> {
+    let jobs = fleet.json(&["job", "list"])?;
+    let of_kind = jobs["items"].as_array().into_iter().flatten().filter(|job| job["kind"] == kind);
+    let mut names: Vec<String> = of_kind.filter_map(|job| job["nodeName"].as_str().map(str::to_owned)).collect();
+    names.sort();
+    Ok(names)
+}
+
+fn cluster_generation(fleet: &Fleet) -> Result<Value> {
+    Ok(fleet.json(&["get", "clusters"])?["items"][0]["configuration"]["generation"].clone())
+}
+
+fn node_generation(fleet: &Fleet, name: &str) -> Result<Value> {
+    let nodes = fleet.json(&["get", "nodes"])?;
+    let node = nodes["items"].as_array().into_iter().flatten().find(|node| node["name"] == name);
+    Ok(node.with_context(|| format!("no node {name} in {nodes}"))?["configurationGeneration"].clone())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn confirmed_change_is_rolled_out_to_the_affected_nodes_and_to_a_worker_that_joins_later() -> Result<()> {
+    let (fleet, workers) = (Fleet::of(1)?, ["w1", "w2", "w3"]);
+    let (mut machines, lines) = form_cluster(&fleet, &["cp1"], &workers, 1)?;
+    let (file, before) = (with_max_pods(&cluster_file(&workers)), cluster_generation(&fleet)?);
+    let asked = apply(&fleet, &file, &[])?;
+    let expected = ["maxPods", "kubelet restart", "repeat the command with --yes"];
+    ensure!(asked.code == 2 && expected.iter().all(|text| asked.stderr.contains(text)), "{asked:?}");
+    ensure!(apply_ok(&fleet, &file, &["--dry-run"])?.contains("kubelet restart"));
+    assert_eq!(cluster_generation(&fleet)?, before);
+
+    machines[0].report_fault(&fleet.servers[0], "Blocks=w2")?;
+    ensure!(apply_ok(&fleet, &file, &["--yes"])?.contains("muster wait cluster/prod --for ready"));
+    wait_for_output(&fleet, &DESCRIBE, &["allows no eviction"])?;
+    let waited = fleet.muster(&["wait", "cluster/prod", "--for", "ready", "--timeout", "3s"])?;
+    ensure!(waited.code == 7 && waited.stderr.contains("allows no eviction"), "{waited:?}");
+    ensure!(apply_ok(&fleet, &file, &[])?.contains("unchanged"), "repeated while the rollout runs");
+
+    machines[0].set_fault("")?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "condition=ConfigurationApplied", "--timeout", "2m"])?;
+    ensure!(apply_ok(&fleet, &file, &[])?.contains("unchanged"), "repeated after the rollout");
+    machines[3].paste(&lines[3].line, "")?;
+    fleet.run_ok(&["wait", "node/w3", "--for", "phase=Ready", "--timeout", "2m"])?;
+    fleet.run_ok(&WAIT)?;
+    let after = cluster_generation(&fleet)?;
+    assert_ne!(after, before);
+    for worker in workers {
+        assert_eq!(node_generation(&fleet, worker)?, after, "{worker}");
+    }
+    assert_eq!(nodes_with_job(&fleet, "update-kubelet")?, ["w1", "w2"]);
+    ensure!(nodes_with_job(&fleet, "update-control-plane")?.is_empty());
+
+    apply_ok(&fleet, &(file + AUDIT_FLAG), &["--yes"])?;
+    fleet.run_ok(&WAIT)?;
+    assert_eq!(node_generation(&fleet, "cp1")?, cluster_generation(&fleet)?);
+    assert_eq!(nodes_with_job(&fleet, "update-control-plane")?, ["cp1"]);
+    assert_eq!(nodes_with_job(&fleet, "update-kubelet")?, ["w1", "w2"]);
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "version=v1.36.2", "--timeout", "10s"]).map(drop)
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn waiting_until_ready_fails_while_a_rollout_is_stopped_or_cancelled() -> Result<()> {
+    let (fleet, workers) = (Fleet::of(1)?, ["w1", "w2"]);
+    let (machines, _) = form_cluster(&fleet, &["cp1"], &workers, 0)?;
+    let file = with_max_pods(&cluster_file(&workers));
+    machines[1..].iter().try_for_each(|machine| machine.set_fault("Fails=update-kubelet"))?;
+    apply_ok(&fleet, &file, &["--yes"])?;
+    let stopped = fleet.muster(&WAIT)?;
+    ensure!(stopped.code == 1 && stopped.stderr.contains("muster node retry"), "{stopped:?}");
+    assert_eq!(nodes_with_job(&fleet, "update-kubelet")?.len(), 1, "the rollout stops at the first node");
+    wait_for_output(&fleet, &["status"], &["the rollout of prod has stopped", "no space left"])?;
+
+    machines[1..].iter().try_for_each(|machine| machine.set_fault(""))?;
+    ensure!(fleet.run_ok(&["node", "retry", "--all"])?.contains("retried"));
+    fleet.run_ok(&WAIT)?;
+
+    let file = file + AUDIT_FLAG;
+    fleet.run_ok(&["cluster", "pause"])?;
+    apply_ok(&fleet, &file, &["--yes"])?;
+    assert_eq!(fleet.muster(&["cluster", "cancel"])?.code, 2);
+    fleet.run_ok(&["cluster", "cancel", "--yes"])?;
+    fleet.run_ok(&["cluster", "resume"])?;
+    let cancelled = fleet.muster(&WAIT)?;
+    ensure!(cancelled.code == 1 && cancelled.stderr.contains("cancelled"), "{cancelled:?}");
+    apply_ok(&fleet, &file, &["--yes"])?;
+    fleet.run_ok(&WAIT)?;
+    assert_eq!(nodes_with_job(&fleet, "update-control-plane")?, ["cp1"]);
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn file_that_changes_an_immutable_field_is_refused_as_a_whole() -> Result<()> {
+    let fleet = Fleet::of(1)?;
+    let _machines = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;
+    let (file, before) = (cluster_file(&["w1"]), cluster_generation(&fleet)?);
+    let moved = with_max_pods(&file) + "  kubeadm: { cluster: { etcd: { local: { dataDir: /data/etcd } } } }\n";
+    let refused = apply(&fleet, &moved, &["--yes"])?;
+    ensure!(refused.code == 3 && refused.stderr.contains("spec.kubeadm.cluster.etcd"), "{refused:?}");
+    assert_eq!(cluster_generation(&fleet)?, before);
+    ensure!(apply_ok(&fleet, &file, &[])?.contains("unchanged"));
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn content_of_a_managed_file_appears_in_no_output_log_or_data_directory() -> Result<()> {
+    const CONTENTS: [&str; 2] = ["first-canary-7d1e0b52c9a4", "second-canary-3f68a1d07be5"];
+    let mut fleet = Fleet::of(1)?;
+    let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;
+    let file = cluster_file(&["w1"]) + "  files: [{ path: /etc/kubernetes/files/tokens.csv, source: tokens.csv }]\n";
+    let (mut inventory, mut printed) = (Inventory::default(), String::new());
+    for content in CONTENTS {
+        inventory.add_text("a managed file", content);
+        fs::write(fleet.servers[0].home().join("tokens.csv"), content)?;
+        for options in [&["--dry-run"][..], &["--dry-run", "-o", "json"], &["--yes"]] {
+            printed += &apply_ok(&fleet, &file, options)?;
+        }
+        fleet.run_ok(&WAIT)?;
+    }
+    assert_eq!(nodes_with_job(&fleet, "update-control-plane")?, ["cp1", "cp1"]);
+    ensure!(apply_ok(&fleet, &file, &[])?.contains("unchanged"));
+    for command in [
+        &DESCRIBE[..],
+        &["get", "clusters", "-o", "yaml"],
+        &["get", "nodes", "-o", "yaml"],
+        &["job", "list", "-o", "yaml"],
+        &["events"],
+        &["audit", "export"],
+    ] {
+        printed += &fleet.run_ok(command)?;
+    }
+    ensure!(printed.contains("/etc/kubernetes/files/tokens.csv"), "{printed}");
+
+    let server = &mut fleet.servers[0];
+    server.stop()?;
+    let output = server.home().join("output.txt");
+    fs::write(&output, printed)?;
+    let paths = [output, server.data_dir(), server.log_file(), machines[0].log_file()];
+    let hits = inventory.scan(&paths.each_ref().map(|path| path.as_path()))?;
+    ensure!(hits.is_empty(), "{hits:?}");
+    ensure!(!inventory.scan(&[server.home().join("tokens.csv").as_path()])?.is_empty(), "the scan finds nothing");
+    Ok(())
+}
