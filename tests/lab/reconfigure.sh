@@ -224,7 +224,7 @@ test_cancel-proxy() {
   edit_spec '.kubeadm.proxy.iptables.masqueradeBit = 99'
   apply_file --yes
   retry 60 is_proxy_restarting
-  muster cluster cancel lab
+  muster cluster cancel lab --yes
   check_eventually 30 "the DaemonSet is restored" null proxy_field .spec.minReadySeconds
   check "the ConfigMap is restored" "$(config_map_field kube-proxy config.conf .)" "$before"
   check_eventually 60 "kube-proxy runs on both nodes again" "2 2" ready_proxies

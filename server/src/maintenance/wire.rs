@@ -239,10 +239,7 @@ impl WaitFormatter<'_> {
                     _ => self.through_link("updating kubeadm's ConfigMaps"),
                 }
             }
-            Wait::Settings => self.through_link(
-                "waiting for the API servers to report the new version, and \
-                reconciling cluster settings",
-            ),
+            Wait::Settings => self.through_link("checking the API servers' version, and reconciling cluster settings"),
             Wait::Unhealthy(at) => self.unhealthy(at),
             Wait::Round => self.through_link("checking which Nodes are unavailable"),
         }

@@ -226,7 +226,7 @@ async fn upgrade_refuses_to_change_etcd_data_directory() {
     let moved = mk_manifest("etcd", OLD).replace(r#""name":"#, r#""command":["--data-dir=/restored"],"name":"#);
     host.world().write(&ETCD.manifest(), &moved);
     for kind in [PrepareUpdate, UpdateControlPlane] {
-        assert!(execute(&host, kind, &target).await.unwrap_err().message.contains("data at /restored"));
+        assert!(execute(&host, kind, &target).await.unwrap_err().message.contains("from /restored to"));
     }
     assert_eq!(host.world().file(&ETCD.manifest()), moved);
 }
