@@ -212,21 +212,7 @@ impl WaitFormatter<'_> {
                 None => format!("the cluster is paused; to continue, run `muster cluster resume {name}`"),
             },
             Wait::Hours => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
-            Wait::Etcd | Wait::EtcdTooOld => match cluster.etcd_verdict() {
-                Some(EtcdVerdict::TooOld(why) | EtcdVerdict::Unhealthy(why)) => why,
-                Some(EtcdVerdict::Old(members)) => {
-                    let step = cluster.maintenance.running().and_then(|rollout| EtcdStep::before(rollout.version()));
-                    format!(
-                        "after their upgrade, these etcd members still report a version below {}: {}",
-                        step.map_or("the minimum", |step| step.minimum),
-                        members.join(", ")
-                    )
-                }
-                Some(EtcdVerdict::Fit) | None => {
-                    let problem = cluster.survey_since(cluster.maintenance.moved_ms).and_then(|it| it.etcd_problem());
-                    problem.unwrap_or_else(|| self.through_link("querying the etcd members"))
-                }
-            },
+            Wait::Etcd | Wait::EtcdTooOld => self.etcd(),
             Wait::Snapshot => {
                 match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem.to_string()) {
                     "" => "taking an etcd snapshot".to_owned(),
@@ -242,6 +228,25 @@ impl WaitFormatter<'_> {
             Wait::Settings => self.through_link("checking the API servers' version, and reconciling cluster settings"),
             Wait::Unhealthy(at) => self.unhealthy(at),
             Wait::Round => self.through_link("checking which Nodes are unavailable"),
+        }
+    }
+
+    fn etcd(&self) -> String {
+        let cluster = self.cluster;
+        match cluster.etcd_verdict() {
+            Some(EtcdVerdict::TooOld(why) | EtcdVerdict::Unhealthy(why)) => why,
+            Some(EtcdVerdict::Old(members)) => {
+                let step = cluster.maintenance.running().and_then(|rollout| EtcdStep::before(rollout.version()));
+                format!(
+                    "after their upgrade, these etcd members still report a version below {}: {}",
+                    step.map_or("the minimum", |step| step.minimum),
+                    members.join(", ")
+                )
+            }
+            Some(EtcdVerdict::Fit) | None => {
+                let problem = cluster.survey_since(cluster.maintenance.moved_ms).and_then(|it| it.etcd_problem());
+                problem.unwrap_or_else(|| self.through_link("querying the etcd members"))
+            }
         }
     }
 
