@@ -79,7 +79,7 @@ check_since_end 240 "the static Pods are Ready with their patches" 1 count 'Drif
 check_since_end 240 "the control plane's kubelet runs with its patch" 77 kubectl get node n1 -o 'jsonpath={.status.capacity.pods}'
 check_since_end 240 "the newer machine has joined" 1 count 'n3 .*Ready' kubectl get nodes n3 --no-headers
 muster events | grep -E 'DriftCorrected|VersionChangeDetected|JobFailed'
-check "the old file changes nothing" "$(muster cluster apply -f "$WORK/cluster.yaml" 2>&1 | grep -cE 'unchanged|stays v1.34.3')" 2
+check "the old file changes nothing" "$(muster cluster apply -f "$WORK/cluster.yaml" 2>&1 | grep -cE 'unchanged|upgraded to v1.34.3')" 2
 verify_cluster 1 2 v1.34.3
 
 section "the control plane loses its kubelet and its Node"

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn agent_always_decides_how_to_recover_an_interrupted_job_after_the_last_inspection() {
+    fn recovery_of_an_interrupted_job_is_always_decided_when_no_inspection_retries_remain() {
         let answers = [Tristate::Yes, Tristate::No, Tristate::Unknown];
         let memberships = [Membership::Voter, Membership::Learner, Membership::Absent, Membership::Unknown];
         for kind in JobKind::ALL.iter().copied() {

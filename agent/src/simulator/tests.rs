@@ -118,7 +118,7 @@ fn simulated_phase_duration_is_determined_by_the_seed_and_within_the_configured_
 }
 
 #[tokio::test]
-async fn simulator_stores_the_configuration_from_its_join_and_from_updates_without_changing_versions() {
+async fn simulator_reports_the_last_applied_kubelet_configuration_and_keeps_its_kubelet_version() {
     use muster_cluster::configuration::{APPLIED_PATH, CHANGE_PATH};
     use serde_json::json;
 

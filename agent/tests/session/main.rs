@@ -47,7 +47,7 @@ async fn machine_waits_for_approval_then_joins_and_exits() {
 }
 
 #[tokio::test]
-async fn control_plane_join_waits_for_etcd_lock() {
+async fn control_plane_waits_for_permission_from_the_server_before_it_joins_etcd() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| {
         world.steps = CONTROL_PLANE.to_vec();

@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn argument_must_be_a_single_word_that_does_not_look_like_an_option() {
+    fn job_argument_must_be_a_single_word_that_does_not_look_like_an_option() {
         let takes = SubmissionRules { needs_administrator: true, argument: Some("VERSION") };
         assert_eq!(takes.check("v1.34.3+fips.1"), Ok(()));
         for bad in ["", "--force", "a b", "a;b", "a…", &"a".repeat(65)] {

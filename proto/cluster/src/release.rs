@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn kubernetes_1_37_needs_etcd_3_6_11_first() {
+    fn upgrade_to_kubernetes_1_37_requires_etcd_3_6_11_or_later() {
         assert_eq!(verdict(&["3.6.8", "3.6.11", "3.7.0"], "v1.37.0"), EtcdVerdict::Old(vec!["cp0".into()]));
         assert_eq!(verdict(&["3.6.5"], "v1.36.2"), EtcdVerdict::Fit);
         assert!(matches!(verdict(&["3.5.30"], "v1.37.0"), EtcdVerdict::TooOld(why) if why.contains("to 3.6 first")));

@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn leader_may_read_no_config_maps_except_those_of_kubeadm() {
+    fn rbac_rules_allow_reading_only_the_config_maps_that_kubeadm_creates() {
         let maps: Vec<_> = rules().into_iter().filter(|(resources, _, _)| resources == "configmaps").collect();
         assert!(maps.iter().all(|(_, verbs, _)| verbs == &["get"]));
         let names: Vec<String> = maps.iter().map(|(_, _, names)| names.join(",")).collect();

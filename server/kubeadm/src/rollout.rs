@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn kubelet_settings_of_a_pool_without_nodes_restart_nothing() {
+    fn setting_kubelet_options_for_a_pool_without_nodes_causes_no_restart() {
         let pools = |name: &str| {
             let own = json!({ "name": name, "role": "worker", "kubelet": { "cpuManagerPolicy": "static" } });
             let mut all = vec![json!({ "name": "cp", "role": "control-plane" }), own];
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn existing_service_account_tokens_must_stay_valid() {
+    fn issuer_or_audience_change_is_rejected_if_it_invalidates_existing_service_account_tokens() {
         let (issuer, default) = ("service-account-issuer", "https://kubernetes.default.svc.cluster.local");
         let with = |flags: &[(&str, &str)]| {
             let flags: Value = flags.iter().map(|(name, value)| json!({ "name": name, "value": value })).collect();
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn rewriting_immutable_flags_as_a_list_is_not_a_change() {
+    fn converting_immutable_flags_from_map_to_list_syntax_does_not_count_as_a_change() {
         let with = |flags: Value| spec(json!({ "kubeadm": { "cluster": { "apiServer": { "extraArgs": flags } } } }));
         let (map, list) =
             (with(json!({ "etcd-prefix": "/a" })), with(json!([{ "name": "etcd-prefix", "value": "/a" }])));

@@ -242,7 +242,7 @@ async fn handshake<A>(
     match next(&mut requests, deadline).await? {
         RequestMessage::Proof(proof) => Ok((nonce, proof)),
         RequestMessage::Hello(_) => {
-            Err(EnrolError::Failed(Status::invalid_argument("the second enrolment message must be Proof")))
+            Err(EnrolError::Failed(Status::invalid_argument("expected a Proof in reply to the challenge")))
         }
     }
 }

@@ -68,7 +68,9 @@ impl JoinService for Join {
             state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key))
         };
         if !server.store.read(&is_allowed) {
-            return Err(Status::failed_precondition("only a joined, unlocked control plane node may open a tunnel"));
+            return Err(Status::failed_precondition(
+                "only a joined control plane that is not locked may forward connections to its cluster",
+            ));
         }
         let revoked = async move {
             let allowed = async { while server.store.read(&is_allowed) && watch.changed().await.is_ok() {} };

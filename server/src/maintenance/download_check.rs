@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_problems_become_one_blocker_that_names_the_nodes() {
+    fn same_problem_on_several_nodes_is_reported_as_one_upgrade_blocker_that_lists_the_nodes() {
         let mut results = Results { unanswered: vec!["w3".to_owned()], ..Results::default() };
         results.add_report("w1", "error: no kubeadm\ncgroup-v1: refused\nwarning: slow", false);
         results.add_report("w2", "error: no kubeadm\ncgroup-v1: refused", true);

@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn backoff_doubles_up_to_limit() {
+    fn reconnect_backoff_doubles_up_to_its_maximum() {
         assert_eq!(backoff(0), Duration::ZERO);
         assert_eq!([1, 2, 3, 4].map(backoff), [50, 100, 200, 400].map(Duration::from_millis));
         assert_eq!([5, 100, u32::MAX].map(backoff), [BACKOFF_MAX; 3]);

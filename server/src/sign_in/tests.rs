@@ -58,7 +58,7 @@ fn no_sign_in_link_is_issued_when_the_dashboard_certificate_has_expired() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn full_map_evicts_the_entry_that_expires_first() {
+async fn expiring_map_evicts_the_entry_closest_to_expiry_when_it_is_full() {
     let (mut map, later) = (ExpiringMap::new(2), |seconds| Instant::now() + Duration::from_secs(seconds));
     let secrets = [20, 10, 30].map(|seconds| map.insert(later(seconds), seconds).unwrap());
     let found = secrets.each_ref().map(|secret| map.find(secret, Instant::now()).copied());

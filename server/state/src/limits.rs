@@ -236,7 +236,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ipv6_address_counts_as_its_64_bit_prefix() {
+    fn ipv6_clients_are_grouped_by_their_64_bit_network_prefix() {
         for (from, counted) in
             [("192.0.2.7", "192.0.2.7"), ("::ffff:192.0.2.7", "192.0.2.7"), ("2001:db8:1:2:3:4:5:6", "2001:db8:1:2::")]
         {

@@ -122,7 +122,7 @@ fn failed_certificate_renewal_is_retried_with_increasing_delays() {
 }
 
 #[test]
-fn node_that_disconnects_during_certificate_renewal_blocks_others_until_a_user_intervenes() {
+fn node_that_disconnects_during_certificate_renewal_blocks_other_renewals_until_a_user_intervenes() {
     let free =
         |holder| ReleaseLock { cluster: "c1".into(), kind: LockKind::ControlPlane, holder, reason: "off".into() };
     for by_force in [false, true] {

@@ -363,7 +363,7 @@ fn enrolment_with_an_existing_node_id_does_not_overwrite_that_node() {
 }
 
 #[test]
-fn repeated_enrolment_causes_no_change() {
+fn enrolling_the_same_machine_again_does_not_change_the_state() {
     let mut world = World::new();
     let node = world.pending(1);
     let revision = world.node(&node).revision;

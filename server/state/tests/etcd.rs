@@ -121,7 +121,7 @@ fn etcd_join_lock_is_released_without_checking_members_when_etcd_is_external() {
 }
 
 #[test]
-fn quorum_is_more_than_half() {
+fn etcd_quorum_is_more_than_half_of_the_voting_members() {
     let all: Vec<usize> = (1..8).map(quorum).collect();
     assert_eq!(all, [1, 2, 2, 3, 3, 4, 4]);
 }

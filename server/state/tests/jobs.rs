@@ -221,7 +221,7 @@ fn job_is_cancelled_if_the_agent_does_not_support_it_or_the_node_is_quarantined(
 }
 
 #[test]
-fn lock_cannot_be_freed_while_holder_is_connected() {
+fn kubeadm_init_lock_cannot_be_force_released_while_the_node_that_holds_it_is_connected() {
     let (mut world, holder) = (World::busy(), NodeId::from("01node"));
     world.advance_to(&holder, JobKind::Init);
     attach(&mut world, &holder);

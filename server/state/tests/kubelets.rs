@@ -30,7 +30,7 @@ fn claim(user: &str, subject: &str) -> CsrClaim {
 /// A removed node's kubelet has a certificate that is valid for a year, and could otherwise renew
 /// it forever.
 #[test]
-fn removed_node_cannot_renew_its_kubelet_certificate_until_its_name_is_reassigned() {
+fn kubelet_certificate_renewal_for_a_removed_node_is_denied_until_a_join_token_is_issued_for_its_name() {
     let (mut world, id, _) = mk_joining();
     let own = node_name(&world, &id);
     world.done(RemoveNode { node: id, reason: "scrapped".into(), force: false });

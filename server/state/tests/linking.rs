@@ -317,7 +317,7 @@ fn phase_of_a_joined_node_reflects_the_readiness_that_kubernetes_reports() {
 }
 
 #[test]
-fn token_lifetime_starts_when_secret_creation_starts() {
+fn bootstrap_token_ttl_starts_when_muster_begins_creating_its_secret() {
     let (mut world, _, token) = mk_joining();
     let state = |world: &World| world.state.bootstrap_tokens[&token].state;
     world.state.bootstrap_tokens.get_mut(&token).unwrap().state = BootstrapTokenState::Minted;

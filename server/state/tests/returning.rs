@@ -46,7 +46,7 @@ fn worker_that_enrols_again_with_a_new_key_is_recognised_as_the_same_node() {
 }
 
 #[test]
-fn new_machine_is_never_offered_the_name_of_a_control_plane_or_a_connected_or_locked_node() {
+fn new_machine_is_never_offered_the_name_of_a_control_plane_or_a_connected_or_quarantined_node() {
     let mut world = World::busy();
     world.settle();
     let control_plane = world.done(back(2, 20, None)).node;

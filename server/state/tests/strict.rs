@@ -308,7 +308,7 @@ fn strict_mode_delays_the_approval_of_a_csr_submitted_with_a_join_command_token(
 }
 
 #[test]
-fn two_csrs_of_one_join_command_are_both_denied() {
+fn two_csrs_that_use_the_token_of_the_same_join_command_are_both_denied() {
     let (mut world, claim) = mk_line();
     assert!(is_held(&decide_csr(&mut world, "u1", &claim)));
     world.now_ms += CSR_GRACE_PERIOD_MS;

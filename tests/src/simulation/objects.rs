@@ -12,7 +12,7 @@ pub enum Object {
     Token(u32),
     /// A cluster's `init` lock, for which 3 nodes compete.
     Lock(u32),
-    /// A cluster spec, used as a register with compare-and-set on its revision.
+    /// A cluster spec that clients read and overwrite. A write must name the current revision.
     Register(u32),
     /// A counter, implemented as the number of attempts to use a revoked token. It is correct only
     /// if commands are applied exactly once.

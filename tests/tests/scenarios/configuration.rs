@@ -56,7 +56,7 @@ fn node_generation(fleet: &Fleet, name: &str) -> Result<Value> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn confirmed_change_is_rolled_out_to_the_affected_nodes_and_to_a_worker_that_joins_later() -> Result<()> {
+fn configuration_change_is_rolled_out_to_affected_nodes_and_to_a_worker_that_joins_later() -> Result<()> {
     let (fleet, workers) = (Fleet::of(1)?, ["w1", "w2", "w3"]);
     let (mut machines, lines) = form_cluster(&fleet, &["cp1"], &workers, 1)?;
     let (file, before) = (with_max_pods(&cluster_file(&workers)), cluster_generation(&fleet)?);
@@ -97,7 +97,7 @@ fn confirmed_change_is_rolled_out_to_the_affected_nodes_and_to_a_worker_that_joi
 
 #[test]
 #[ignore = "e2e: slow"]
-fn waiting_until_ready_fails_while_a_rollout_is_stopped_or_cancelled() -> Result<()> {
+fn waiting_for_a_ready_cluster_fails_if_its_rollout_is_stopped_or_cancelled() -> Result<()> {
     let (fleet, workers) = (Fleet::of(1)?, ["w1", "w2"]);
     let (machines, _) = form_cluster(&fleet, &["cp1"], &workers, 0)?;
     let file = with_max_pods(&cluster_file(&workers));
@@ -128,7 +128,7 @@ fn waiting_until_ready_fails_while_a_rollout_is_stopped_or_cancelled() -> Result
 
 #[test]
 #[ignore = "e2e: slow"]
-fn file_that_changes_an_immutable_field_is_refused_as_a_whole() -> Result<()> {
+fn cluster_file_that_changes_an_immutable_field_is_rejected_without_applying_other_changes() -> Result<()> {
     let fleet = Fleet::of(1)?;
     let _machines = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;
     let (file, before) = (cluster_file(&["w1"]), cluster_generation(&fleet)?);
@@ -142,7 +142,7 @@ fn file_that_changes_an_immutable_field_is_refused_as_a_whole() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn content_of_a_managed_file_appears_in_no_output_log_or_data_directory() -> Result<()> {
+fn managed_file_content_never_leaks_into_cli_output_or_logs_or_the_data_directory() -> Result<()> {
     const CONTENTS: [&str; 2] = ["first-canary-7d1e0b52c9a4", "second-canary-3f68a1d07be5"];
     let mut fleet = Fleet::of(1)?;
     let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;

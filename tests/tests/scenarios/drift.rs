@@ -37,7 +37,7 @@ fn muster_detects_and_adapts_to_a_cluster_that_was_upgraded_manually() -> Result
     wait_for_output(&server, &["events"], "deleted ClusterRoleBinding kubeadm:")?;
     let again = server.muster_with(&["cluster", "apply", "-f", "-"], &file.text())?;
     let printed = format!("{}{}", again.stdout, again.stderr);
-    ensure!(again.code == 0 && printed.contains("unchanged") && printed.contains("stays v1.37.0"), "{again:?}");
+    ensure!(again.code == 0 && printed.contains("unchanged") && printed.contains("upgraded to v1.37.0"), "{again:?}");
 
     // Only now, because `wait` does not succeed while the cluster is unhealthy.
     first.set_fault("Runs=v1.37.0 Approves NoNode=cp2")?;

@@ -26,7 +26,7 @@ fn machines(server: &Server, lines: &[Enrolment]) -> Result<Vec<(Machine, Enrolm
 }
 
 #[test]
-fn printed_join_commands_bring_six_node_cluster_to_ready() -> Result<()> {
+fn printed_join_commands_form_a_ready_six_node_cluster() -> Result<()> {
     let server = Server::bootstrap()?;
     let lines = three_and_three().apply(&server)?;
     assert_eq!(lines.len(), 6, "{lines:?}");
@@ -89,7 +89,7 @@ fn check_serial_steps_do_not_overlap(server: &Server) -> Result<()> {
 const ROUNDS: usize = 10;
 
 #[test]
-fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
+fn cluster_forms_without_repeating_join_steps_despite_agent_and_server_crashes() -> Result<()> {
     let mut server = Server::bootstrap()?;
     let lines = three_and_three().apply(&server)?;
     let mut machines = machines(&server, &lines)?;

@@ -155,7 +155,7 @@ fn metrics_reference_is_current() -> Result<()> {
 }
 
 #[test]
-fn first_cluster_page_matches_readme_quick_start() -> Result<()> {
+fn getting_started_guide_matches_the_readme_quick_start() -> Result<()> {
     let readme = fs::read_to_string(root().join("README.md"))?;
     let section = readme.split("\n## ").find_map(|section| section.strip_prefix("Quick start\n"));
     let section = section.context("the README has no quick start")?;

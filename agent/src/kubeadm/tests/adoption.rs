@@ -61,7 +61,7 @@ async fn adoption_writes_missing_files_and_keeps_existing_ones() {
 }
 
 #[tokio::test]
-async fn adoption_is_refused_unless_the_machine_runs_that_node_of_that_cluster() {
+async fn adoption_is_refused_unless_the_machine_already_runs_the_expected_node_in_the_expected_cluster() {
     let (host, ca) = member("n1");
     assert!(adopt(&TestHost::new(), &worker(), &ca).await.contains("no Node runs on this machine"));
     assert!(adopt(&host, &worker(), &certificate("kubernetes")).await.contains("belongs to another cluster"));

@@ -68,8 +68,8 @@ pub(super) fn check(host: &dyn Host, change: &Change, checked: Option<&Baseline>
     let (removed, unreadable) = (old.removed_in(&new), new.unreadable_writers(&old));
     if !removed.is_empty() && !is_checked {
         return Err(refuse(format!(
-            "the API server could no longer read data that is stored with {}: keep --{FLAG} and these providers in \
-             the cluster file",
+            "after this change, the API server could no longer read data that is stored with {}: keep \
+             --{FLAG} and these providers in the cluster file",
             describe(&removed)
         )));
     } else if !unreadable.is_empty() {

@@ -267,7 +267,7 @@ async fn failed_control_plane_upgrade_rolls_back_etcd_only_if_etcd_itself_is_bro
 }
 
 #[tokio::test(start_paused = true)]
-async fn etcd_is_rolled_back_across_minor_versions_if_another_member_holds_the_cluster_version() {
+async fn etcd_is_rolled_back_to_its_old_minor_version_only_if_another_member_still_runs_that_version() {
     for (versions, etcd) in [(["3.5.21", "3.5.21", "3.6.5"], "3.5.21-0"), (["3.5.21", "3.6.5", "3.6.5"], "3.6.5-0")] {
         let (host, target) = mk_machine(true);
         host.world().etcd_versions = versions.to_vec();

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn index_zero_is_selected_if_there_is_at_most_one_server() {
+    fn failover_selects_the_first_server_index_if_there_is_at_most_one_server() {
         assert_eq!(
             [(0, 0), (0, 1), (1, 1), (2, 1)].map(|(named, all)| ServerOrder::new(7, 7).next(5, named, all)),
             [0; 4]

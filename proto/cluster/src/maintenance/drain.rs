@@ -204,14 +204,14 @@ mod tests {
     }
 
     #[test]
-    fn explicit_option_overrides_the_fallback_even_if_it_is_false_or_zero() {
+    fn explicit_drain_option_overrides_the_pool_default_even_if_it_is_false_or_zero() {
         let pool = options(json!({ "force": true, "timeout": "10m", "podSelector": "app=web" }));
         let merged = options(json!({ "force": false, "timeout": "0s" })).or(&pool);
         assert_eq!(json!(merged), json!({ "force": false, "timeout": "0s", "podSelector": "app=web" }));
     }
 
     #[test]
-    fn default_options_bypass_only_empty_dir_volumes() {
+    fn default_drain_options_ignore_empty_dir_volumes_but_no_other_drain_blocker() {
         use Obstacle::*;
         let all = [SeveralBudgets, ExhaustedBudget, NoController, EmptyDir, StuckTerminating];
         assert_eq!(all.map(|it| DrainOptions::default().bypasses(it)), [false, false, false, true, false]);

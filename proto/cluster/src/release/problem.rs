@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn problem_keeps_its_kind_when_it_is_printed_and_parsed() {
+    fn upgrade_problem_round_trips_through_text() {
         for kind in [ProblemKind::Error, ProblemKind::CgroupV1, ProblemKind::Warning] {
             let problem = Problem { kind, text: "no space: free some".to_owned() };
             assert_eq!(Problem::parse(&problem.to_string()), problem);

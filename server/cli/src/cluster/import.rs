@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn local_changes_are_comments_that_can_be_enabled_in_place() {
+    fn imported_cluster_file_lists_local_changes_as_comments_that_are_valid_when_uncommented() {
         let spec = |cluster: serde_json::Value| {
             let kubernetes = serde_json::json!({ "version": "v1.34.3", "endpoint": "k8s.example:6443" });
             let spec =

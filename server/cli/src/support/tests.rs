@@ -77,7 +77,7 @@ async fn existing_file_is_not_overwritten() {
 }
 
 #[test]
-fn values_of_local_changes_and_secret_kubelet_settings_of_pools_are_redacted() {
+fn support_bundle_redacts_drift_values_and_secret_kubelet_settings() {
     use muster_cluster::Preflight;
     use muster_cluster::configuration::difference::Difference;
     use muster_proto::admin::v1::{Cluster, ClusterConfiguration, ClusterSpec, Condition, Node};

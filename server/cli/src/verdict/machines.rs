@@ -69,7 +69,7 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
     (states, problems)
 }
 
-/// Returns a single notice for all machines that are not Ready again after a requested reboot.
+/// Returns a single notice for all machines that have not yet become Ready after a requested reboot.
 fn rebooting(nodes: &[&Node]) -> Option<Problem> {
     let what = match nodes {
         [] => return None,

@@ -348,7 +348,7 @@ fn kubelet_settings_of_a_pool_are_checked_together_with_those_of_the_cluster() {
 }
 
 #[test]
-fn api_server_flag_that_drops_the_default_value_of_kubeadm_causes_a_warning() {
+fn api_server_flag_that_omits_a_value_which_kubeadm_sets_by_default_causes_a_warning() {
     for (own, count) in [
         ("enable-admission-plugins: AlwaysPullImages", 1),
         ("enable-admission-plugins: 'AlwaysPullImages,NodeRestriction'", 0),

@@ -192,7 +192,7 @@ fn import_copies_non_default_settings_and_warns_about_those_that_it_leaves_out()
 }
 
 #[test]
-fn flags_and_volumes_added_to_a_static_pod_are_local_changes_unless_they_are_secret() {
+fn import_records_manually_added_static_pod_flags_and_volumes_but_omits_secrets() {
     let mut survey = kubeadm_defaults();
     let pod = &mut survey.static_pods[0]["spec"];
     pod["containers"][0]["args"] = json!(["--audit-log-maxage", "7", "--oidc-client-secret=canary"]);
@@ -210,7 +210,7 @@ fn flags_and_volumes_added_to_a_static_pod_are_local_changes_unless_they_are_sec
 }
 
 #[test]
-fn file_with_a_kubeadm_section_inherits_only_the_immutable_imported_fields() {
+fn cluster_file_with_its_own_kubeadm_section_inherits_only_immutable_fields_from_the_import() {
     let mut survey = with_flag("--secure-port=8443");
     let more = "controllerManager: { extraArgs: { allocate-node-cidrs: 'false', profiling: 'false' } }
 etcd: { external: { endpoints: ['http://192.0.2.31:2379'], caFile: '', certFile: '', keyFile: '' } }

@@ -163,7 +163,7 @@ async fn certificates_from_another_ca_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn scan_visits_each_value_once_despite_oversized_pages_and_skipped_directories() {
+async fn etcd_scan_visits_each_key_once_despite_oversized_pages_and_skipped_key_prefixes() {
     let mut etcd = Etcd::start(mk_pki(), 1).await;
     etcd.put((0..600).map(|number| format!("/registry/pods/{number:03}")), b"pod").await;
     etcd.put((0..10).map(|number| format!("/registry/secrets/{number}")), &vec![0; 1 << 20]).await;

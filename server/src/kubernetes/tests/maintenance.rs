@@ -109,7 +109,7 @@ async fn drain_with_eviction_disabled_bypasses_budgets_but_keeps_the_last_ready_
 }
 
 #[tokio::test]
-async fn round_reports_the_pod_that_a_health_gate_waits_for() {
+async fn health_check_after_a_drain_reports_the_pod_that_it_is_waiting_for() {
     const DAEMON_SETS: &str = "/apis/apps/v1/namespaces/shop/daemonsets";
     let (fake_api, world) = start().await;
     let client = connect(&world.server, &world.cluster(), Identity::Routine).await.unwrap();

@@ -59,7 +59,7 @@ fn assert_intermediate(plan: &EncryptionPlan, keys: &str) {
 }
 
 #[test]
-fn enabling_encryption_distributes_the_key_before_writing_with_it() {
+fn enabling_encryption_adds_the_key_for_decryption_before_using_it_to_encrypt() {
     let plan = planned(&[disabled()], &managed("a-"), false).unwrap();
     assert_intermediate(&plan, "-a");
     assert!(plan.removed.is_empty());
@@ -67,12 +67,12 @@ fn enabling_encryption_distributes_the_key_before_writing_with_it() {
 }
 
 #[test]
-fn enabling_encryption_requires_identity_as_a_reader() {
+fn enabling_encryption_requires_the_identity_provider_so_that_unencrypted_data_stays_readable() {
     assert!(refusal(&[disabled()], &managed("a"), false).contains("add `identity: {}`"));
 }
 
 #[test]
-fn new_first_key_needs_an_intermediate_only_until_all_api_servers_can_read_it() {
+fn new_encryption_key_is_rolled_out_in_two_steps_unless_all_api_servers_already_have_it() {
     assert_intermediate(&planned(&[managed("a")], &managed("ba"), true).unwrap(), "ab");
     assert_intermediate(&planned(&[managed("a"), managed("ab")], &managed("ba"), true).unwrap(), "ab");
     assert_intermediate(&planned(&[disabled(), managed("-a")], &managed("a-"), true).unwrap(), "-a");
@@ -82,7 +82,7 @@ fn new_first_key_needs_an_intermediate_only_until_all_api_servers_can_read_it() 
 }
 
 #[test]
-fn key_cannot_be_removed_while_any_running_generation_writes_with_it() {
+fn encryption_key_cannot_be_removed_while_a_running_configuration_still_encrypts_with_it() {
     for (running, desired) in [
         (vec![managed("a-")], disabled()),
         (vec![managed("ab")], managed("b")),
@@ -94,7 +94,7 @@ fn key_cannot_be_removed_while_any_running_generation_writes_with_it() {
 }
 
 #[test]
-fn removed_readers_are_returned_for_the_etcd_check() {
+fn encryption_plan_lists_the_removed_keys_so_that_etcd_can_be_checked_for_data_that_needs_them() {
     let removed = |running, desired| {
         let plan = planned(&[managed(running)], &desired, true).unwrap();
         plan.removed.iter().map(Key::stored_prefix).collect::<Vec<_>>()
@@ -105,7 +105,7 @@ fn removed_readers_are_returned_for_the_etcd_check() {
 }
 
 #[test]
-fn secret_of_a_key_cannot_change_under_the_same_name() {
+fn encryption_key_cannot_change_its_secret_while_keeping_its_name() {
     for (running, desired) in [("a", "A"), ("ba", "bA")] {
         let problem = refusal(&[managed(running)], &managed(desired), true);
         assert!(problem.contains("under another name") && !problem.contains("AAAA"), "{problem}");
@@ -113,7 +113,7 @@ fn secret_of_a_key_cannot_change_under_the_same_name() {
 }
 
 #[test]
-fn flag_with_an_unmanaged_file_can_be_kept_but_not_added_or_removed() {
+fn encryption_provider_flag_pointing_to_an_unmanaged_file_can_be_kept_but_not_added_or_removed() {
     assert!(planned(&[unmanaged()], &unmanaged(), false).is_ok());
     assert!(planned(&[disabled()], &unmanaged(), true).is_ok(), "the flag was added by hand");
     assert!(refusal(&[disabled()], &unmanaged(), false).contains("add the file to spec.files"));
@@ -123,7 +123,7 @@ fn flag_with_an_unmanaged_file_can_be_kept_but_not_added_or_removed() {
 }
 
 #[test]
-fn taking_over_a_manual_configuration_needs_no_intermediate() {
+fn taking_over_a_manually_installed_encryption_configuration_needs_only_one_rollout_step() {
     for running in [disabled(), unmanaged()] {
         let plan = planned(&[running], &managed("a"), true).unwrap();
         assert!(plan.intermediate.is_none() && plan.removed.is_empty());

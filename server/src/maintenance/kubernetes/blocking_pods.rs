@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn pod_is_listed_with_each_obstacle_and_its_budgets() {
+    fn pod_that_blocks_a_drain_is_listed_with_the_reason_and_the_disruption_budgets_involved() {
         let mut pod = json!({ "metadata": { "labels": { "app": "db" } }, "spec": { "nodeName": "w1" } });
         assert_eq!(obstacles(&pod, &[], 0), [(Obstacle::NoController, vec![])]);
         pod["metadata"]["ownerReferences"] = json!([{ "kind": "StatefulSet", "controller": true }]);

@@ -45,7 +45,8 @@ pub(crate) async fn check_unused(server: &Server, cluster: &Cluster, removed: &[
     let mut observer = Observer::new(server, &cluster.id);
     let scan = Box::pin(observer.scan(&prefix, |path, value| usage.record(path, value)));
     let scanned = timeout(SCAN_TIMEOUT, scan).await;
-    let scanned = scanned.unwrap_or_else(|_| Err(format!("the scan took more than {} s", SCAN_TIMEOUT.as_secs())));
+    let scanned = scanned
+        .unwrap_or_else(|_| Err(format!("scanning the stored objects timed out after {} s", SCAN_TIMEOUT.as_secs())));
     scanned.map_err(|why| unproven(format!("etcd: {why}. Try again, or keep it in the configuration")))?;
     if !usage.has_objects {
         return Err(unproven(format!("etcd has no objects under {prefix}. Check the API server's --etcd-prefix")));
@@ -142,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn refusal_names_the_key_and_the_objects_but_no_values() {
+    fn error_for_removing_an_encryption_key_in_use_names_the_key_and_objects_but_not_their_contents() {
         let removed = [key("secrets", "aescbc", "a")];
         let mut usage = Usage::new(&removed);
         assert_eq!(usage.record("configmaps/default/c", b"k8s:enc:aescbc:v1:a:x").as_deref(), Some("configmaps"));
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn unencrypted_objects_prevent_the_removal_of_identity() {
+    fn identity_provider_cannot_be_removed_while_etcd_holds_unencrypted_objects() {
         let removed = [key("*.*", "identity", "")];
         let mut usage = Usage::new(&removed);
         usage.record("masterleases/192.0.2.1", b"k8s\0");
@@ -172,14 +173,14 @@ mod tests {
     }
 
     #[test]
-    fn resources_in_another_etcd_are_detected() {
+    fn encrypted_resources_stored_in_a_separate_etcd_cluster_are_detected() {
         let flag = "/events#https://a:2379;https://b:2379,coordination.k8s.io/leases#https://c:2379";
         assert!(!overrides(flag, &[key("secrets", "aescbc", "a")]));
         assert!(overrides(flag, &[key("*.", "aescbc", "a")]));
     }
 
     #[test]
-    fn etcd_prefix_is_converted_to_a_directory() {
+    fn etcd_prefix_is_normalized_to_start_and_end_with_a_slash() {
         assert_eq!(["/registry", "a/b/", "/"].map(directory), ["/registry/", "/a/b/", "/"]);
     }
 }

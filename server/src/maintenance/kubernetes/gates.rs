@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn kube_proxy_gate_tolerates_only_nodes_that_are_not_ready() {
+    fn kube_proxy_health_check_ignores_unready_pods_only_on_nodes_that_are_not_ready() {
         let check = |generation: u64, updated: u64, pods: &[Value]| {
             let status =
                 json!({ "observedGeneration": 2, "desiredNumberScheduled": 2, "updatedNumberScheduled": updated });
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn core_dns_gate_ignores_unscheduled_replicas_and_blames_a_node_only_for_a_single_failing_pod() {
+    fn core_dns_health_check_ignores_unscheduled_pods_and_names_a_node_only_for_a_single_failing_pod() {
         let check = |updated: u64, available: u64, pods: &[Value]| {
             let status = json!({ "replicas": 2, "updatedReplicas": updated, "availableReplicas": available });
             core_dns_problem(&json!({ "status": status }), summary(pods)).map(|problem| problem.node)
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn daemon_pod_status_from_before_a_reboot_does_not_count() {
+    fn daemon_set_pod_is_not_considered_ready_after_a_reboot_until_its_container_has_restarted() {
         let pods = [mk_pod("a", true)];
         let before = pod::of_daemon_set(&pods[0]).unwrap();
         assert_eq!(daemon_wait(&before, false, &pods), None);
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn daemon_set_wants_a_pod_only_on_nodes_that_it_selects_and_tolerates() {
+    fn daemon_set_pod_is_expected_only_on_nodes_that_match_its_selectors_and_tolerations() {
         let wants = |spec: Value, taint: &str| {
             let taints = json!([{ "key": taint, "effect": "NoSchedule" }]);
             let node = json!({ "metadata": { "labels": { "disk": "ssd" } }, "spec": { "taints": taints } });

@@ -78,7 +78,7 @@ fn assert_only_blocker(plan: &RolloutPlan, part: &str) {
 }
 
 #[test]
-fn plan_is_unchanged_if_all_nodes_have_the_version_and_the_configuration() {
+fn rollout_plan_is_empty_if_all_nodes_already_have_the_desired_version_and_configuration() {
     let fixture = Fixture::new();
     for plan in [fixture.plan(&[]), fixture.plan(&[OLD])] {
         assert!(plan.unchanged && !plan.disruptive && plan.steps.is_empty() && plan.blockers.is_empty(), "{plan:?}");
@@ -88,7 +88,7 @@ fn plan_is_unchanged_if_all_nodes_have_the_version_and_the_configuration() {
 }
 
 #[test]
-fn local_change_blocks_a_rollout_until_it_is_kept_or_overwritten() {
+fn manual_change_on_a_node_blocks_a_rollout_until_it_is_added_to_the_spec_or_overwritten() {
     let mut fixture = Fixture::new();
     let node = fixture.state.nodes.get_mut(&"cp2".into()).unwrap();
     node.preflight.as_mut().unwrap().drift.push(flag(Component::ApiServer, "event-ttl", "2h"));
@@ -125,7 +125,7 @@ fn manual_config_map_edit_blocks_a_rollout_until_it_is_kept_or_overwritten() {
 }
 
 #[test]
-fn local_change_does_not_block_a_rollout_that_leaves_its_component_alone() {
+fn manual_change_on_a_node_does_not_block_a_rollout_that_does_not_update_the_changed_component() {
     let mut fixture = Fixture::new();
     let node = fixture.state.nodes.get_mut(&"cp2".into()).unwrap();
     node.preflight.as_mut().unwrap().drift.push(flag(Component::ApiServer, "event-ttl", "2h"));
@@ -164,7 +164,7 @@ fn etcd_alarm_blocks_an_upgrade_but_not_a_configuration_change() {
 }
 
 #[test]
-fn plan_warns_of_api_downtime_if_the_endpoint_is_one_control_plane() {
+fn rollout_plan_warns_of_api_downtime_if_the_endpoint_points_to_a_single_control_plane() {
     let mut fixture = Fixture::new();
     fixture.set_api_server_flag("event-ttl", "2h");
     assert_eq!(fixture.plan(&[]).warnings, [""; 0]);

@@ -119,7 +119,7 @@ fn removed_leader_transfers_leadership_before_leaving() {
 }
 
 #[test]
-fn removed_leader_never_learns_new_data_key() {
+fn leader_that_is_being_removed_does_not_generate_the_new_data_key() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(1, false));
     world.fall_silent(2);

@@ -97,7 +97,7 @@ fn denied_node_has_no_cluster_or_pool() {
 }
 
 #[test]
-fn join_step_is_shown_as_waiting_if_the_node_needs_a_lock_or_is_quarantined() {
+fn join_step_is_shown_as_waiting_if_the_node_lacks_the_etcd_join_lock_or_is_quarantined() {
     let mut state = mk_state();
     control_plane(&mut state, ID, "cp-1");
     let node = state.nodes.get_mut(&ID.into()).unwrap();

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn backoff_grows_up_to_limit() {
+    fn join_retry_backoff_grows_up_to_its_maximum() {
         assert_eq!(backoff_ms(1), 5_000);
         assert_eq!(backoff_ms(2), 10_000);
         assert_eq!(backoff_ms(100), 300_000);

@@ -78,7 +78,7 @@ fn pass(machines: &[u8], kind: JobKind, generation: u64) -> Vec<(NodeId, JobKind
 }
 
 #[test]
-fn only_nodes_whose_digest_differs_are_updated_and_the_generation_is_published_last() {
+fn rollout_updates_only_nodes_whose_configuration_differs_and_is_marked_applied_after_the_last_one() {
     for (spec, expected) in [
         (with_verbosity(2), pass(&[1, 2, 3], UpdateControlPlane, 2)),
         (with_max_pods("workers", 50), pass(&[4, 5], UpdateKubelet, 2)),
@@ -97,7 +97,7 @@ fn only_nodes_whose_digest_differs_are_updated_and_the_generation_is_published_l
 }
 
 #[test]
-fn no_control_plane_starts_a_generation_before_the_previous_one_is_published() {
+fn control_planes_get_the_next_configuration_only_after_the_previous_one_is_published_to_the_cluster() {
     let mut fleet = configured();
     fleet.publication = Publication::default();
     fleet.roll_out(&[with_verbosity(2), with_verbosity(3)]);
@@ -114,7 +114,7 @@ fn no_control_plane_starts_a_generation_before_the_previous_one_is_published() {
 }
 
 #[test]
-fn failed_node_stops_the_rollout_and_nothing_is_published() {
+fn failed_node_update_stops_the_rollout_and_the_new_configuration_is_not_published_to_the_cluster() {
     let mut fleet = configured();
     fleet.roll_out(&[with_verbosity(2)]);
     let job = fleet.run_to(&id(2), UpdateControlPlane);
@@ -136,7 +136,7 @@ fn stopped_configuration_rollout_does_not_block_certificate_renewal() {
 }
 
 #[test]
-fn new_generation_is_refused_while_a_job_runs_but_supersedes_a_stopped_rollout() {
+fn new_configuration_is_refused_while_a_node_is_updating_but_replaces_a_stopped_rollout() {
     let mut fleet = configured();
     fleet.roll_out(&[with_max_pods("workers", 1)]);
     let job = fleet.run_to(&id(4), UpdateKubelet);
@@ -155,7 +155,7 @@ fn new_generation_is_refused_while_a_job_runs_but_supersedes_a_stopped_rollout()
 }
 
 #[test]
-fn returning_to_the_published_settings_updates_only_the_nodes_that_had_changed() {
+fn reverting_a_failed_configuration_rollout_updates_only_the_nodes_that_it_had_changed() {
     let mut fleet = configured();
     fleet.roll_out(&[with_verbosity(2)]);
     let job = fleet.run_to(&id(2), UpdateControlPlane);
@@ -168,7 +168,7 @@ fn returning_to_the_published_settings_updates_only_the_nodes_that_had_changed()
 }
 
 #[test]
-fn repeating_a_running_rollout_only_merges_its_options() {
+fn requesting_a_rollout_that_is_already_running_only_updates_its_options() {
     let mut fleet = configured();
     fleet.roll_out(&[with_verbosity(2)]);
     fleet.run_to(&id(2), UpdateControlPlane);
@@ -183,7 +183,7 @@ fn repeating_a_running_rollout_only_merges_its_options() {
 }
 
 #[test]
-fn change_that_affects_no_joined_node_and_no_config_map_is_published_immediately() {
+fn configuration_change_that_affects_no_joined_node_and_no_config_map_completes_without_a_rollout() {
     let mut fleet = configured();
     let mut spec = with_max_pods("queue", 50);
     fleet.roll_out(std::slice::from_ref(&spec));
@@ -196,7 +196,7 @@ fn change_that_affects_no_joined_node_and_no_config_map_is_published_immediately
 }
 
 #[test]
-fn node_that_missed_the_published_generation_is_updated_automatically_once() {
+fn node_with_an_outdated_configuration_is_updated_automatically_but_only_once() {
     let mut fleet = configured();
     fleet.roll_out(&[with_max_pods("workers", 50)]);
     fleet.run();
@@ -212,7 +212,7 @@ fn node_that_missed_the_published_generation_is_updated_automatically_once() {
 }
 
 #[test]
-fn skipped_node_is_updated_only_at_the_request_of_a_user() {
+fn node_that_was_skipped_in_a_rollout_is_updated_only_when_a_user_requests_it() {
     let mut fleet = configured();
     fleet.roll_out(&[with_max_pods("workers", 50)]);
     fleet.world.done(ask(NodeAction::Skip, &id(5)));
@@ -227,7 +227,7 @@ fn skipped_node_is_updated_only_at_the_request_of_a_user() {
 }
 
 #[test]
-fn failed_publication_stops_the_rollout_until_another_generation_supersedes_it() {
+fn failure_to_update_the_cluster_config_maps_stops_the_rollout_until_a_new_configuration_is_applied() {
     let mut fleet = configured();
     fleet.publication = Publication::Failed("kube-proxy crashes".into());
     let mut spec = world::spec("c1");
@@ -244,7 +244,7 @@ fn failed_publication_stops_the_rollout_until_another_generation_supersedes_it()
 }
 
 #[test]
-fn configuration_is_rolled_out_and_published_before_the_version() {
+fn configuration_change_is_rolled_out_before_a_version_upgrade_that_was_requested_with_it() {
     let mut fleet = configured();
     fleet.world.done(UpdateCluster { rollout: Some(upgrade(&[NEW])), ..fleet.update(&[with_verbosity(2)]) });
     fleet.run_to(&id(4), PrepareUpdate);

@@ -13,7 +13,7 @@ fn with_timeout(seconds: u32) -> DrainOptions {
 }
 
 #[test]
-fn next_reboot_waits_for_the_pods_of_the_first_node_and_then_for_the_delay() {
+fn next_node_reboots_only_after_the_pods_of_the_previous_node_are_ready_and_the_delay_has_passed() {
     let mut fleet = Fleet { unready_pod: Some("storage/disk".into()), ..Fleet::new() };
     fleet.configure(|spec| spec.pools[1].health_gate.delay = Seconds(120));
     fleet.world.done(reboot(&[4, 5]));
@@ -31,7 +31,7 @@ fn next_reboot_waits_for_the_pods_of_the_first_node_and_then_for_the_delay() {
 }
 
 #[test]
-fn uncordon_and_skip_end_the_wait_for_the_health_gates() {
+fn uncordoning_or_skipping_a_rebooted_node_stops_waiting_for_its_pods_to_become_ready() {
     for action in [NodeAction::Uncordon, NodeAction::Skip] {
         let mut fleet = Fleet { unready_pod: Some("storage/disk".into()), ..Fleet::new() };
         fleet.world.done(reboot(&[4]));
@@ -44,7 +44,7 @@ fn uncordon_and_skip_end_the_wait_for_the_health_gates() {
 }
 
 #[test]
-fn health_gate_checks_the_daemon_pods_that_were_ready_with_their_last_containers() {
+fn health_check_after_a_reboot_covers_only_daemon_set_pods_that_were_ready_before_the_drain() {
     let mut fleet = Fleet { has_budget: true, unready_pod: Some("ns/a".into()), ..Fleet::new() };
     let pod = |set: &str, container: &str, is_ready| DaemonPod {
         daemon_set: set.into(),
@@ -69,7 +69,7 @@ fn health_gate_checks_the_daemon_pods_that_were_ready_with_their_last_containers
 }
 
 #[test]
-fn next_control_plane_waits_until_the_leases_are_seen_to_change_and_have_a_holder() {
+fn next_control_plane_is_upgraded_only_after_the_leader_election_leases_have_been_renewed() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     for lease in [Lease::Held("before-the-restart".into()), Lease::Free] {
@@ -83,7 +83,7 @@ fn next_control_plane_waits_until_the_leases_are_seen_to_change_and_have_a_holde
 }
 
 #[test]
-fn unfinished_addon_rollout_blocks_drains_except_urgent_ones_and_that_of_the_failing_node() {
+fn unhealthy_addon_blocks_a_drain_unless_the_drain_is_urgent_or_the_addon_is_failing_on_that_node() {
     let mut fleet = Fleet::new();
     fleet.addons = Some(AddonProblem { message: "kube-proxy".into(), node: String::new() });
     fleet.world.done(upgrade(&[NEW]));
@@ -96,7 +96,7 @@ fn unfinished_addon_rollout_blocks_drains_except_urgent_ones_and_that_of_the_fai
 }
 
 #[test]
-fn control_plane_restart_waits_for_a_drain_until_it_is_slow_and_then_suspends_it() {
+fn control_plane_reboot_waits_briefly_for_a_running_drain_and_then_suspends_that_drain() {
     let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
     fleet.world.done(MaintainNodes { drain: with_timeout(120), ..reboot(&[4]) });
     let drain = DrainOptions { disable_eviction: Some(true), ..DrainOptions::default() };
@@ -118,7 +118,7 @@ fn control_plane_restart_waits_for_a_drain_until_it_is_slow_and_then_suspends_it
 }
 
 #[test]
-fn drain_that_times_out_fails_until_it_is_retried() {
+fn timed_out_drain_stays_failed_until_a_user_retries_it() {
     let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
     fleet.configure(|spec| (spec.pools[1].drain, spec.pools[1].max_unavailable) = (with_timeout(3), json!(2)));
     let retry = MaintainNodes { action: NodeAction::Retry, ..reboot(&[4, 5]) };

@@ -14,7 +14,7 @@ fn checks(fleet: &Fleet, machine: u8) -> Vec<Job> {
 }
 
 #[test]
-fn update_check_runs_on_connected_nodes_that_need_the_release_without_locks_or_events() {
+fn update_check_runs_on_connected_nodes_that_need_the_release_and_takes_no_cluster_lock() {
     let mut fleet = Fleet::new();
     fleet.send_hello(&id(4), NEW, |_| {});
     fleet.disconnect(&id(5));
@@ -32,7 +32,7 @@ fn update_check_runs_on_connected_nodes_that_need_the_release_without_locks_or_e
 }
 
 #[test]
-fn repeated_update_checks_do_not_accumulate() {
+fn number_of_check_update_jobs_per_node_is_capped() {
     let mut fleet = Fleet::new();
     for _ in 0..10 {
         fleet.world.done(check(&[NEW]));

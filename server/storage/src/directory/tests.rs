@@ -44,7 +44,7 @@ fn created_files_are_private() {
 }
 
 #[test]
-fn log_is_created_only_once() {
+fn existing_log_is_reused_instead_of_being_created_again() {
     let temp_dir = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(temp_dir.path()).unwrap();
     let log = directory.log(make).unwrap();

@@ -69,7 +69,7 @@ fn record_at_wrong_index_is_rejected() {
 }
 
 #[test]
-fn value_of_wrong_kind_is_rejected() {
+fn stored_value_is_rejected_if_it_is_decoded_as_a_different_record_kind() {
     let value = encode_value(Kind::Vote, b"x").unwrap();
     assert!(matches!(decode_value(Kind::Committed, &value), Err(Error::Damaged { .. })));
 }

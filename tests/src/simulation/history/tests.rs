@@ -31,7 +31,7 @@ fn redeem(machine: u32) -> Op {
 type Line = (u64, Op, Completion);
 
 #[test]
-fn history_is_valid_only_if_one_of_two_racing_redemptions_of_a_token_succeeds() {
+fn history_is_not_linearizable_if_two_concurrent_uses_of_a_single_use_token_both_succeed() {
     let linearizable = history(
         TOKEN,
         &[

@@ -118,7 +118,7 @@ fn non_linearizable_histories_are_rejected() {
 }
 
 #[test]
-fn verdict_is_independent_of_input_order() {
+fn linearizability_result_does_not_depend_on_the_order_in_which_operations_are_listed() {
     let mut history = vec![span(3, 4, Read, 1), span(1, 2, Write(1), 0), span(5, 6, Swap(1, 2), 1)];
     assert_eq!(verdict(&history), Verdict::Legal);
     history.reverse();

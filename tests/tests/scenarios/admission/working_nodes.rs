@@ -7,7 +7,7 @@ use super::{Fixture, prod, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn approving_a_machine_with_the_hardware_ids_of_an_existing_node_keeps_that_node() -> Result<()> {
+fn approving_a_machine_with_duplicate_hardware_ids_does_not_remove_the_existing_node() -> Result<()> {
     let fixture = Fixture::new()?;
     let first = fixture.worker("w1")?;
     let duplicate = fixture.boot(fixture.machine("duplicate")?.with_hardware_of(&first), None)?;

@@ -124,7 +124,7 @@ async fn kubelet_certificate_is_issued_before_kubeadm_init_runs() {
 }
 
 #[tokio::test]
-async fn agent_detects_how_far_an_interrupted_join_got_from_its_files_and_the_node_object() {
+async fn agent_infers_the_progress_of_an_interrupted_join_from_local_files_and_the_node_object() {
     let host = Arc::new(FakeHost::default());
     let kubeadm = Kubeadm::new(host.clone());
     assert!(!kubeadm.evidence("n1").await.traces);

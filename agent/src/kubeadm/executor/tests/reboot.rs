@@ -73,7 +73,7 @@ async fn reboot_completes_when_node_is_ready_with_new_boot_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn machine_does_not_ask_for_a_second_reboot_unless_other_packages_require_it() {
+async fn reboot_is_not_requested_again_after_a_reboot_unless_more_packages_require_one() {
     let host = with_node("b2", "True");
     host.write_atomic("/run/reboot-required", 0, b"").unwrap();
     reboot("b2", &host, 1).await;

@@ -163,7 +163,7 @@ async fn kubelet_change_applies_the_pool_patch_and_flags_without_restarting_stat
 }
 
 #[tokio::test(start_paused = true)]
-async fn upgrade_stops_before_it_drops_local_changes_and_keeps_the_files_if_told_to_overwrite() {
+async fn upgrade_fails_on_local_changes_unless_told_to_overwrite_them_and_then_backs_up_the_files() {
     let (host, target) = mk_adopted();
     add_flag_by_hand(&host, "--oidc-client-id=kubernetes");
     host.world().write(SETTINGS, "maxPods: 250");
@@ -186,7 +186,7 @@ async fn upgrade_stops_before_it_drops_local_changes_and_keeps_the_files_if_told
 }
 
 #[tokio::test(start_paused = true)]
-async fn local_flag_that_the_new_configuration_keeps_is_no_longer_drift_and_causes_no_restart() {
+async fn manually_added_flag_stops_being_drift_without_a_restart_once_the_configuration_sets_it() {
     let (host, _) = mk_adopted();
     add_flag_by_hand(&host, "--profiling=false");
     let cluster = json!({ "apiServer": { "extraArgs": [{ "name": "profiling", "value": "false" }] } });
@@ -217,7 +217,7 @@ async fn file_that_was_written_or_edited_by_hand_is_replaced_only_if_told_to_ove
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_newest_five_directories_of_previous_files_are_kept() {
+async fn only_the_five_newest_backups_of_replaced_configuration_files_are_kept() {
     let (host, _) = mk_adopted();
     for number in 1..=8 {
         Generation::with_audit(number, &number.to_string()).run(&host, UpdateControlPlane).await.unwrap();
@@ -228,7 +228,7 @@ async fn only_the_newest_five_directories_of_previous_files_are_kept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn preparing_a_configuration_reports_changes_that_are_known_to_fail() {
+async fn preparing_a_configuration_change_reports_settings_that_are_known_to_fail() {
     let volume = json!({ "name": "a", "hostPath": "/missing", "mountPath": "/a", "pathType": "File" });
     let cases = [
         (json!({ "apiServer": { "extraVolumes": [volume] } }), "mounts /missing, which does not exist"),
@@ -268,7 +268,7 @@ async fn certificate_gets_the_configured_sans_and_keeps_those_added_by_hand() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn api_server_must_be_able_to_read_with_a_key_before_it_writes_with_it() {
+async fn encryption_key_must_be_added_for_decryption_before_the_api_server_may_encrypt_with_it() {
     let (host, _) = mk_adopted();
     let failure = Generation::with_keys(1, &["a", "identity"]).run(&host, UpdateControlPlane).await.unwrap_err();
     assert!(failure.message.contains("would store data") && !failure.message.contains("AAAA"), "{failure:?}");
@@ -292,7 +292,7 @@ async fn overwriting_drift_never_removes_an_encryption_key_that_was_added_by_han
 }
 
 #[tokio::test(start_paused = true)]
-async fn baseline_that_cannot_be_rendered_is_reported_and_retried() {
+async fn failure_to_render_the_manifests_for_drift_detection_is_reported_and_retried() {
     let (host, _) = mk_adopted();
     host.world().refusal = Some(("init phase", "error: no"));
     let (kubeadm, joined) = (Kubeadm::new(host.clone()), JoinProgress { joined: true, begun: true });
@@ -309,7 +309,7 @@ async fn baseline_that_cannot_be_rendered_is_reported_and_retried() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn removing_the_configuration_deletes_delivered_and_previous_files_only() {
+async fn configuration_cleanup_deletes_managed_files_and_backups_but_keeps_user_files() {
     let (host, _) = mk_adopted();
     host.world().write("/etc/kubernetes/files/own.yaml", "");
     Generation::with_audit(1, "one").run(&host, UpdateControlPlane).await.unwrap();

@@ -40,7 +40,7 @@ async fn preparing_an_upgrade_fails_if_a_required_image_is_for_another_architect
 }
 
 #[tokio::test(start_paused = true)]
-async fn worker_without_a_dns_pod_imports_coredns_from_the_last_archive() {
+async fn worker_without_a_dns_pod_loads_coredns_from_an_image_archive_instead_of_pulling_it() {
     let (host, mut target) = mk_machine(false);
     target.excluded.clear();
     target.files = vec![mk_file("a.tar", "pause:3"), mk_file("b.tar", "kube-proxy:1"), mk_file("c.tar", "coredns:1")];
@@ -62,7 +62,7 @@ async fn missing_coredns_image_is_tolerated_only_on_an_imported_worker_without_a
 }
 
 #[tokio::test(start_paused = true)]
-async fn apt_uses_the_repository_of_the_cluster_file_only_with_a_verified_key() {
+async fn apt_uses_the_configured_package_repository_only_if_its_signing_key_has_the_expected_digest() {
     let (host, mut target) = mk_machine(false);
     let NamedFile { url, sha256, .. } = mk_file("key", "key");
     let repository = |url: String| PackageRepository {

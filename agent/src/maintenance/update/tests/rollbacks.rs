@@ -56,7 +56,7 @@ async fn crash_looping_kubelet_is_rolled_back_within_a_minute_and_its_error_is_s
 }
 
 #[tokio::test(start_paused = true)]
-async fn node_takes_a_configuration_change_and_a_retry_after_a_failed_upgrade() {
+async fn configuration_can_be_changed_after_a_failed_upgrade_and_the_upgrade_can_then_be_retried() {
     let (host, target) = mk_adopted();
     host.world().crashes_on = Some("kube-apiserver:v1.34.3");
     execute(&host, UpdateControlPlane, &target).await.unwrap_err();
@@ -100,7 +100,7 @@ async fn configuration_change_is_all_or_nothing_after_a_crash_or_power_loss_at_a
 }
 
 #[tokio::test(start_paused = true)]
-async fn lease_is_released_only_if_a_terminated_process_on_this_machine_held_it() {
+async fn leader_election_lease_is_released_only_if_a_terminated_process_on_this_machine_held_it() {
     for (holder, expected) in [("n1_abc", ""), ("n10_abc", "n10_abc")] {
         let (host, target) = mk_machine(true);
         host.world().write("/proc/sys/kernel/hostname", "n1\n");

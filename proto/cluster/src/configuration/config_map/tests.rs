@@ -50,7 +50,7 @@ fn normalizing_sorts_flags_by_name_and_drops_empty_fields() {
 }
 
 #[test]
-fn merge_changes_only_the_fields_that_the_file_changes() {
+fn config_map_merge_changes_only_the_fields_that_changed_in_the_cluster_file() {
     let previous = json!({ "maxPods": 100, "podPidsLimit": 1, "evictionHard": { "memory.available": "1Gi" } });
     let desired = json!({ "maxPods": 200, "podPidsLimit": 1, "failSwapOn": false });
     let live = json!({
@@ -67,7 +67,7 @@ fn merge_changes_only_the_fields_that_the_file_changes() {
 }
 
 #[test]
-fn merge_keeps_an_equivalent_value_and_replaces_other_lists_whole() {
+fn config_map_merge_keeps_equivalent_values_and_replaces_ordinary_lists_entirely() {
     let live = json!({ "syncFrequency": "1m0s", "clusterDNS": ["a", "manual"] });
     let desired = json!({ "syncFrequency": "60s", "clusterDNS": ["b"] });
     let result = applied(&change(&json!({ "clusterDNS": ["a"] }), &desired), &live);
@@ -99,7 +99,7 @@ fn merge_treats_sans_as_a_set() {
 }
 
 #[test]
-fn merge_removes_the_fields_of_every_previous_generation() {
+fn config_map_merge_removes_obsolete_fields_that_any_earlier_configuration_had_set() {
     let previous = vec![json!({ "a": 1 }), json!({ "b": 1, "c": 1 })];
     let change = ConfigMapChange { previous, desired: json!({ "a": 1, "c": { "d": 1 } }), overwrite: false };
     assert_eq!(applied(&change, &json!({ "b": 1, "c": 1 })), change.desired);
@@ -153,7 +153,7 @@ fn kubelet_configuration_as_uploaded_by_kubeadm_has_no_drift() {
 }
 
 #[test]
-fn manual_edits_are_reported_as_drift_and_reverted_only_by_overwrite() {
+fn manual_edits_are_reported_as_drift_and_reverted_only_in_overwrite_mode() {
     let fields = json!({ "imageRepository": "a", "apiServer": { "extraArgs": [{ "name": "v", "value": "2" }] } });
     let live = json!({ "imageRepository": "b", "clusterName": "c", "apiServer": {
         "extraArgs": [{ "name": "profiling", "value": "false" }],
@@ -175,7 +175,7 @@ fn manual_edits_are_reported_as_drift_and_reverted_only_by_overwrite() {
 }
 
 #[test]
-fn overwrite_reverts_the_feature_gates_of_the_kubelet() {
+fn overwrite_mode_reverts_kubelet_feature_gates_that_the_cluster_file_sets_and_keeps_others() {
     let fields = json!({ "featureGates": { "A": false } });
     let live = json!({ "kind": "KubeletConfiguration", "featureGates": { "A": true, "B": true } });
     let result = applied(&ConfigMapChange { overwrite: true, ..change(&fields, &fields) }, &live);

@@ -62,7 +62,7 @@ fn flag_order_matters_only_among_the_values_of_one_flag() {
 }
 
 #[test]
-fn manifests_from_init_join_and_upgrade_are_equal() {
+fn etcd_manifests_are_equivalent_if_they_differ_only_in_details_that_kubeadm_generates() {
     let init = pod("etcd", &["--initial-cluster=a=https://a"]);
     let join = pod("etcd", &["--initial-cluster=a=https://a,b=https://b", "--initial-cluster-state=existing"]);
     let mut join = with_volume(join, "usr-share-ca-certificates", "/usr/share/ca-certificates");
@@ -73,7 +73,7 @@ fn manifests_from_init_join_and_upgrade_are_equal() {
 }
 
 #[test]
-fn volumes_environment_sidecars_and_other_fields_are_reported() {
+fn manifest_diff_reports_added_volumes_environment_variables_sidecars_and_labels() {
     let mut live = with_volume(pod("kube-apiserver", &[]), "audit", "/audit");
     live["metadata"]["labels"]["example.com/a"] = json!("b");
     live["spec"]["containers"][0]["env"] = json!([{ "name": "GOGC", "value": "canary" }]);
@@ -92,7 +92,7 @@ fn volumes_environment_sidecars_and_other_fields_are_reported() {
 }
 
 #[test]
-fn only_local_changes_that_the_next_manifest_lacks_are_dropped() {
+fn local_change_is_reported_as_lost_only_if_the_new_manifest_does_not_include_it() {
     let baseline = api_server(&["--removed=1", "--upgraded=1"]);
     let live = api_server(&["--kept=1", "--lost=1", "--upgraded=1"]);
     let next = api_server(&["--kept=1", "--removed=1", "--upgraded=2", "--new=1"]);
@@ -139,20 +139,20 @@ fn values_that_may_be_secret_or_are_too_long_are_redacted() {
 }
 
 #[test]
-fn paths_survive_joining_and_splitting() {
+fn field_path_round_trips_through_joining_and_splitting() {
     let path = ["evictionHard", "memory.available", "", "a\"b", "1", "true"].map(str::to_owned);
     assert_eq!(split_path(&join_path(&path)), path);
 }
 
 #[test]
-fn untrusted_names_cannot_add_lines() {
+fn untrusted_file_name_cannot_inject_newlines_into_a_drift_report() {
     let difference = Difference::of_file("/a\nspec: {}\u{2028}");
     assert_eq!(difference.to_string(), r"file /a\nspec: {}\u{2028} was edited");
     assert_eq!(keep_lines([("", &difference)]).lines().count(), 1);
 }
 
 #[test]
-fn flags_and_volumes_are_kept_by_the_same_entries_in_the_cluster_file() {
+fn manually_added_flag_or_volume_is_preserved_only_if_the_cluster_file_has_a_matching_entry() {
     let live = with_volume(pod("kube-apiserver", &["--a=1", "--a=2", "--secret=x"]), "audit", "/audit");
     let changes = manifest(&live).changes_from(&api_server(&[]));
     let kept = |cluster: Value| {
@@ -169,14 +169,14 @@ fn flags_and_volumes_are_kept_by_the_same_entries_in_the_cluster_file() {
 }
 
 #[test]
-fn removed_flag_is_kept_unless_the_cluster_file_sets_it() {
+fn manual_removal_of_a_flag_is_preserved_unless_the_cluster_file_sets_that_flag() {
     let removed = api_server(&[]).changes_from(&api_server(&["--a=1"])).remove(0);
     assert!(removed.is_kept_by(&Settings::default(), ""));
     assert!(!removed.is_kept_by(&with_cluster(json!({ "apiServer": { "extraArgs": { "a": "1" } } })), ""));
 }
 
 #[test]
-fn pool_overrides_the_kubelet_fields_of_the_cluster() {
+fn kubelet_fields_of_a_pool_override_those_of_the_cluster() {
     let change = kubelet_changes(&json!({ "evictionHard": { "memory.available": "1Gi" } })).remove(0);
     let settings = Settings {
         kubelet: json!({ "evictionHard": { "memory.available": "1024Mi" } }),
@@ -188,7 +188,7 @@ fn pool_overrides_the_kubelet_fields_of_the_cluster() {
 }
 
 #[test]
-fn manifest_field_may_be_kept_only_by_a_patch_for_its_component() {
+fn manual_edit_of_a_manifest_field_is_preserved_only_by_a_kubeadm_patch_for_that_component() {
     let mut live = pod("kube-apiserver", &[]);
     live["spec"]["priority"] = json!(1);
     let change = manifest(&live).changes_from(&api_server(&[])).remove(0);
@@ -203,7 +203,7 @@ fn manifest_field_may_be_kept_only_by_a_patch_for_its_component() {
 }
 
 #[test]
-fn keep_lines_merge_the_changes_of_all_nodes_and_config_maps() {
+fn suggested_cluster_file_snippet_merges_the_local_changes_of_all_nodes_and_config_maps() {
     let flags = api_server(&["--oidc-issuer-url=https://a", "--v=2"]).changes_from(&api_server(&[]));
     let conflict = api_server(&["--v=4"]).changes_from(&api_server(&[]));
     let kubelet = kubelet_changes(&json!({ "maxPods": 250, "evictionHard": { "memory.available": "1Gi" } }));

@@ -67,7 +67,7 @@ fn key_lengths_are_checked_without_quoting_the_secret() {
 }
 
 #[test]
-fn resources_without_an_entry_use_identity() {
+fn resources_missing_from_the_encryption_config_use_the_identity_provider() {
     let (none, secrets) = (Encryption::default(), config(&[("secrets", "a -")]));
     assert_eq!(names(&secrets.unreadable_writers(&none)), ["secrets a"]);
     assert_eq!(none.unreadable_writers(&secrets), []);
@@ -75,7 +75,7 @@ fn resources_without_an_entry_use_identity() {
 }
 
 #[test]
-fn wildcards_are_compared_with_the_resources_that_they_match() {
+fn wildcard_in_an_encryption_config_is_compared_with_the_resources_that_it_matches() {
     let (exact, all) = (config(&[("secrets", "a")]), config(&[("events", "-"), ("*.*", "a -")]));
     assert_eq!(exact.removed_in(&all), []);
     let unreadable = all.unreadable_writers(&exact);
@@ -85,7 +85,7 @@ fn wildcards_are_compared_with_the_resources_that_they_match() {
 }
 
 #[test]
-fn key_is_identified_by_its_secret_but_not_by_a_kms_endpoint() {
+fn encryption_key_counts_as_changed_if_its_secret_changes_but_not_if_its_kms_endpoint_does() {
     assert_eq!(names(&config(&[("secrets", "a")]).removed_in(&config(&[("secrets", "A")]))), ["secrets a"]);
     let mut moved = document(&[("secrets", "kms")]);
     moved["resources"][0]["providers"][0]["kms"]["endpoint"] = json!("unix:///run/other");
@@ -93,7 +93,7 @@ fn key_is_identified_by_its_secret_but_not_by_a_kms_endpoint() {
 }
 
 #[test]
-fn reading_first_keeps_the_current_writer_only_where_the_new_one_is_unreadable() {
+fn transitional_encryption_config_keeps_the_old_write_key_only_where_the_new_key_is_unknown() {
     let current = config(&[("secrets", "a b"), ("pods", "a")]);
     let desired = config(&[("secrets pods", "b a")]);
     assert_eq!(desired.reading_first(&current), document(&[("secrets", "b a"), ("pods", "a b")]));
@@ -102,7 +102,7 @@ fn reading_first_keeps_the_current_writer_only_where_the_new_one_is_unreadable()
 }
 
 #[test]
-fn reading_first_is_valid_and_compatible_with_both_configurations() {
+fn transitional_encryption_config_is_valid_and_compatible_with_the_old_and_new_configs() {
     let all = [
         Encryption::default(),
         config(&[("secrets", "a b -")]),
@@ -124,7 +124,7 @@ fn reading_first_is_valid_and_compatible_with_both_configurations() {
 }
 
 #[test]
-fn stored_prefix_names_the_provider_and_the_key() {
+fn prefix_of_an_encrypted_etcd_value_identifies_its_provider_and_key() {
     let keys = config(&[("secrets", "a kms -")]).removed_in(&config(&[("secrets", "b")]));
     let prefixes: Vec<String> = keys.iter().map(|key| key.stored_prefix().unwrap_or_default()).collect();
     assert_eq!(prefixes, ["k8s:enc:aescbc:v1:a:", "", "k8s:enc:kms:v2:vault:"]);
@@ -134,7 +134,7 @@ fn stored_prefix_names_the_provider_and_the_key() {
 }
 
 #[test]
-fn keys_apply_to_the_etcd_directories_of_their_resources() {
+fn encryption_key_applies_only_to_the_etcd_paths_of_its_resources() {
     for (resource, except, path, expected) in [
         ("secrets", "", "secrets/default/a", true),
         ("secrets", "", "example.com/secrets/default/a", false),

@@ -79,7 +79,7 @@ async fn repeated_apply_needs_no_confirmation_while_its_rollout_runs() {
 }
 
 #[tokio::test]
-async fn blocked_apply_changes_nothing_and_prints_the_lines_that_keep_local_changes() {
+async fn apply_blocked_by_drift_changes_nothing_and_prints_a_snippet_that_preserves_local_changes() {
     let (_directory, line) = mk_apply(b"");
     for option in ["--yes", "--dry-run"] {
         let plan = RolloutPlan { blockers: vec!["w1 has drifted".into()], keep: KEEP.into(), ..disruptive() };
@@ -91,7 +91,7 @@ async fn blocked_apply_changes_nothing_and_prints_the_lines_that_keep_local_chan
 }
 
 #[tokio::test]
-async fn apply_sends_releases_if_the_file_has_a_newer_kubernetes_version() {
+async fn apply_request_lists_the_releases_to_upgrade_through_if_the_file_has_a_newer_version() {
     let (_directory, line) = mk_apply(b"");
     let mut world = mk_running(disruptive());
     world.clusters[0].running_version = "v1.34.3".into();
@@ -112,7 +112,7 @@ async fn managed_file_must_be_text_within_the_size_limit() {
 }
 
 #[tokio::test]
-async fn retry_of_all_failed_nodes_sends_their_maintenance_in_one_request() {
+async fn retrying_all_nodes_sends_one_request_for_all_nodes_whose_maintenance_failed() {
     let mut world = mk_running(disruptive());
     let failed = Some(NodeMaintenance { step: Step::Failed.into(), ..NodeMaintenance::default() });
     let nodes = [("a1", "Ready", &failed), ("a2", "Ready", &None), ("a3", "Failed", &None), ("a4", "Ready", &failed)];
@@ -127,7 +127,7 @@ async fn retry_of_all_failed_nodes_sends_their_maintenance_in_one_request() {
 }
 
 #[tokio::test]
-async fn reboot_prompt_warns_if_the_endpoint_is_the_address_or_name_of_the_control_plane() {
+async fn reboot_prompt_warns_if_the_cluster_endpoint_points_directly_at_the_node_being_rebooted() {
     for (host, warns) in [("192.0.2.11", true), ("n1.example.org", true), ("192.0.2.100", false), ("k8s", false)] {
         let (mut world, mut spec) = (mk_running(disruptive()), mk_spec("prod"));
         spec.kubernetes.endpoint = format!("{host}:6443");
@@ -140,7 +140,7 @@ async fn reboot_prompt_warns_if_the_endpoint_is_the_address_or_name_of_the_contr
 }
 
 #[tokio::test]
-async fn waiting_until_ready_follows_a_rollout_and_fails_when_it_stops_or_is_cancelled() {
+async fn waiting_for_a_ready_cluster_shows_rollout_progress_and_fails_if_it_stops_or_is_cancelled() {
     let world = |stopped: &str| {
         let mut world = mk_running(disruptive());
         let stages = vec![Stage { name: "kubelets".into(), generation: 2, ..Stage::default() }];
@@ -164,7 +164,7 @@ async fn waiting_until_ready_follows_a_rollout_and_fails_when_it_stops_or_is_can
 }
 
 #[tokio::test]
-async fn drifted_cluster_is_not_ready_and_its_description_shows_how_to_keep_the_changes() {
+async fn drifted_cluster_is_not_ready_and_its_description_shows_how_to_preserve_local_changes() {
     let world = || {
         let mut world = mk_running(disruptive());
         world.clusters[0].conditions = mk_conditions(&[mk_condition("Drifted", True, "LocalChanges", &["n1"])]);

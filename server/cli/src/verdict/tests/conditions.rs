@@ -178,7 +178,7 @@ fn root_cause_search_terminates_for_every_pair_of_unhealthy_conditions() {
 }
 
 #[test]
-fn drift_is_a_problem_and_a_running_rollout_is_not() {
+fn drift_is_reported_as_a_problem_but_a_running_rollout_is_not() {
     let drift = mk_fleet(1, &[mk_condition("Drifted", True, "LocalChanges", &["w0"])]).only();
     assert_eq!(
         (drift.severity, drift.what.as_str()),

@@ -58,7 +58,7 @@ fn rebooting_machine_is_reported_as_disconnected_only_after_its_deadline_to_reco
 }
 
 #[test]
-fn rebooted_machine_without_a_kubelet_is_a_problem_after_a_minute_and_never_counts_as_joining() {
+fn rebooted_machine_without_a_running_kubelet_is_reported_as_a_problem_after_one_minute() {
     let summarize = |seconds| {
         let mut pool = mk_pool(3, &[]);
         let node = &mut pool[0];

@@ -8,7 +8,7 @@ use muster_cluster::configuration::{
 use serde_json::{Value, json};
 
 #[test]
-fn keep_lines_parse_to_settings_that_keep_the_local_changes() {
+fn suggested_cluster_file_snippet_parses_to_settings_that_preserve_the_local_changes() {
     let command =
         ["kube-apiserver", "--a=", "--b=no", "--c=1", "--c=a: b # c", "--d=-", "--e=\"\\\u{2028}é", "--f=1e3"];
     let pod =

@@ -118,7 +118,7 @@ async fn import_of_valid_pki_creates_a_cluster_with_ca_pins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_can_be_approved_locked_unlocked_denied_and_removed() {
+async fn nodes_can_be_approved_quarantined_released_from_quarantine_denied_and_removed() {
     let served = AdminHarness::start().await;
     served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap();
     served.enrol(A).await;

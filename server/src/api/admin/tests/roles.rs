@@ -15,7 +15,7 @@ fn from_same_caller<T>(first: &Request<()>, body: T) -> Request<T> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_an_administrator_can_lock_a_control_plane_node() {
+async fn only_an_administrator_can_quarantine_a_control_plane_node() {
     let served = AdminHarness::start().await;
     served.admin.apply_cluster(served.request(apply("r1", spec(), false))).await.unwrap();
     let (plane, other) = ("6e0f3a51-0000-4000-8000-000000000001", "6e0f7777-0000-4000-8000-000000000002");

@@ -37,7 +37,7 @@ fn another_node_runs_kubeadm_init_after_the_init_lock_is_taken_from_a_disconnect
 }
 
 #[test]
-fn node_that_lost_its_lock_while_disconnected_retries_its_join_after_reconnecting() {
+fn node_that_lost_the_init_or_etcd_join_lock_while_disconnected_retries_its_join_after_reconnecting() {
     for (kind, step, name) in [(LockKind::Init, JobKind::Init, "cp0"), (LockKind::EtcdJoin, JobKind::JoinEtcd, "cp1")] {
         let mut world = World::new("v1.36.2", 2, 0);
         world.reconcile();

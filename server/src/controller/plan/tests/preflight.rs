@@ -61,7 +61,7 @@ fn preflight_requirements_are_derived_from_the_kubeadm_settings_of_each_node() {
 }
 
 #[test]
-fn preflight_uses_the_kubelet_settings_of_the_pool_and_does_not_require_delivered_files() {
+fn preflight_uses_the_kubelet_settings_of_the_pool_and_does_not_require_files_that_muster_will_write() {
     let mut world = World::new("v1.34.3", 1, 1);
     let spec = &mut world.state.clusters.get_mut(&world.cluster).expect("the cluster").spec;
     let volume = |path: &str, kind: &str| json!({"hostPath": path, "pathType": kind});

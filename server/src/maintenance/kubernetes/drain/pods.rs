@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn last_ready_dns_replica_is_kept_while_another_is_expected() {
+    fn last_ready_dns_replica_is_not_evicted_while_its_replacement_is_starting() {
         let replica = |name: &str, condition: Value| json!({ "metadata": { "name": name }, "status": { "conditions": [condition] } });
         let ready = |name| replica(name, json!({ "type": "Ready", "status": "True" }));
         let evicted = |at: &str| json!({ "metadata": { "name": "c", "deletionTimestamp": at } });

@@ -8,8 +8,8 @@ use crate::{
     record::Instances,
 };
 
-/// A node is locked (quarantined) as a clone once its agent processes have taken the connection
-/// back from each other this many times. A single reconnection could be a delayed message.
+/// A node is locked (quarantined) as a clone after this many consecutive connections in which a
+/// replaced agent process displaces its replacement. A single one could be a delayed message.
 const RETURNS_MAX: u32 = 2;
 
 /// Rejects a connection that uses the node's key from different hardware while the original machine
