@@ -277,12 +277,11 @@ mod tests {
 
     #[test]
     fn a_managed_file_restarts_the_component_that_uses_it() {
-        let first = |path: &str, pools: Value| {
-            *effects(json!({ "files": [{ "path": path, "source": "s", "pools": pools }] })).last().unwrap()
-        };
-        assert_eq!(first("/etc/kubernetes/audit.yaml", json!([])), Effect::ControlPlaneRestart);
-        assert_eq!(first("/etc/kubernetes/p/kubeletconfiguration.yaml", json!([])), Effect::KubeletRestart);
-        assert_eq!(first("/etc/kubernetes/credentials.yaml", json!(["cp", "big"])), Effect::FullRestart);
+        let add =
+            |path: &str, pools: Value| effects(json!({ "files": [{ "path": path, "source": "s", "pools": pools }] }));
+        assert_eq!(add("/etc/kubernetes/audit.yaml", json!([])), [Effect::ControlPlaneRestart]);
+        assert_eq!(add("/etc/kubernetes/p/kubeletconfiguration.yaml", json!([])), [Effect::KubeletRestart]);
+        assert_eq!(add("/etc/kubernetes/credentials.yaml", json!(["cp", "big"])), [Effect::FullRestart]);
     }
 
     #[test]
