@@ -19,8 +19,8 @@ use crate::kubeadm::Cause;
 use crate::phase::Tristate;
 use crate::report::{Failure, JobResult, NodeObservation, Observations, Progress};
 
-pub(crate) use https::send;
-pub(crate) use kubeconfig::{certificates, server_address};
+pub(crate) use https::{send, send_to};
+pub(crate) use kubeconfig::{certificates, server_address, with_server};
 
 /// Path of the admin kubeconfig on a control-plane node. It points to the control plane endpoint.
 pub const ADMIN: &str = "/etc/kubernetes/admin.conf";

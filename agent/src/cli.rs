@@ -55,6 +55,14 @@ enum OutputFormat {
     Json,
 }
 
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum VirtualIpHook {
+    /// Exit with 0 if this control plane may hold the virtual IP
+    Check,
+    /// Wait up to 1 minute after a boot for a server to confirm that this control plane is current
+    Wait,
+}
+
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Join the cluster, then stay connected to run maintenance jobs
@@ -109,6 +117,12 @@ enum Command {
         /// reset.
         #[arg(long)]
         force: bool,
+    },
+    /// Run a hook of muster-virtual-ip.service
+    #[command(hide = true)]
+    VirtualIp {
+        #[arg(value_enum)]
+        hook: VirtualIpHook,
     },
     /// Print a shell completion script
     Completion {
@@ -251,6 +265,7 @@ async fn dispatch(command: Command) -> ExitCode {
         Command::Console { place: dirs } => console::run(&dirs).await,
         Command::Configured { place: dirs } => commands::configured(&dirs),
         Command::Reset { place: dirs, yes, force } => commands::reset(&dirs, yes, force).await,
+        Command::VirtualIp { hook } => Box::pin(commands::virtual_ip(hook)).await,
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "muster-agent", &mut script);

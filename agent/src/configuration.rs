@@ -20,7 +20,7 @@ use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, SCHEDULER};
 
 /// The directory for the node's applied configuration, its expected file contents (the baseline),
 /// and backups of the files that updates replaced.
-const DIRECTORY: &str = "/etc/kubernetes/muster";
+pub(crate) const DIRECTORY: &str = "/etc/kubernetes/muster";
 
 /// The group of components on a node that one update job changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,9 +7,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use muster_cluster::etcd::{EtcdReport, MemberReport};
 use muster_proto::etcd::cluster_client::ClusterClient;
+use muster_proto::etcd::kv_client::KvClient;
 use muster_proto::etcd::maintenance_client::MaintenanceClient;
 use muster_proto::etcd::{
-    Member, MemberListRequest, MemberListResponse, MemberRemoveRequest, SnapshotRequest, StatusRequest,
+    AlarmRequest, CompactionRequest, DefragmentRequest, Member, MemberListRequest, MemberListResponse,
+    MemberRemoveRequest, MoveLeaderRequest, SnapshotRequest, StatusRequest,
 };
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -31,6 +33,13 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for a status request to one etcd member. It must be short enough for
 /// [`Host::etcd_report`] to finish within 8 seconds.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(2500);
+
+/// The timeout for compacting and defragmenting a database of several GB.
+const DEFRAGMENT_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+/// The values of etcd's enums `AlarmAction` and `AlarmType` (api/etcdserverpb/rpc.proto).
+const ALARM_GET: i32 = 0;
+const ALARM_DEACTIVATE: i32 = 2;
+const ALARM_NO_SPACE: i32 = 1;
 
 /// An error while querying etcd.
 #[derive(Debug, thiserror::Error)]
@@ -78,6 +87,36 @@ pub(crate) async fn remove_member(host: &dyn Host, endpoint: &str, id: &str) -> 
     let remove =
         |mut client: ClusterClient<Channel>| async move { client.member_remove(MemberRemoveRequest { id }).await };
     request(endpoint, Arc::new(tls(host)?), remove).await.map(drop).map_err(EtcdError::Request)
+}
+
+/// Transfers leadership from the local member to a healthy voter. Implements
+/// [`Host::move_etcd_leader`].
+pub(crate) async fn move_leader(host: &dyn Host) -> Result<Option<String>, EtcdError> {
+    let config = Arc::new(tls(host)?);
+    let query = async {
+        let mut client = MaintenanceClient::new(connect(&etcd_address(host), config).await?);
+        let status = client.status(StatusRequest {}).await.map_err(|status| status.message().to_owned())?;
+        Ok((client, status.into_inner()))
+    };
+    let answer = timeout(REQUEST_TIMEOUT, Box::pin(query)).await.unwrap_or_else(|_| Err("no answer".to_owned()));
+    let (mut client, status) = answer.map_err(EtcdError::Unreachable)?;
+    if status.member_id() != Some(status.leader) {
+        return Ok(None);
+    }
+    let mut problem = "no other voter is healthy".to_owned();
+    let members = request_member_list(host, false).await?.members;
+    for member in members.into_iter().filter(|member| !member.is_learner && member.id != status.leader) {
+        let address = member.client_ur_ls.first().and_then(|url| url.strip_prefix("https://")).unwrap_or_default();
+        if list_members_at(host, address).await.is_err() {
+            continue;
+        }
+        match timeout(REQUEST_TIMEOUT, Box::pin(client.move_leader(MoveLeaderRequest { target_id: member.id }))).await {
+            Ok(Ok(_)) => return Ok(Some(member.name)),
+            Ok(Err(status)) => status.message().clone_into(&mut problem),
+            Err(_) => problem = format!("{} did not take over", member.name),
+        }
+    }
+    Err(EtcdError::Request(problem))
 }
 
 async fn connect(endpoint: &str, config: Arc<ClientConfig>) -> Result<Channel, String> {
@@ -148,6 +187,46 @@ pub(crate) async fn report(host: &dyn Host) -> Result<EtcdReport, EtcdError> {
         member_report(member, address, config.clone())
     });
     Ok(EtcdReport { has_quorum, members: join_all(members).await })
+}
+
+/// Returns the revision of the local member. Implements [`Host::etcd_revision`].
+pub(crate) async fn revision(host: &dyn Host) -> Result<u64, EtcdError> {
+    let config = Arc::new(tls(host)?);
+    let query = async {
+        let mut client = MaintenanceClient::new(connect(&etcd_address(host), config).await?);
+        let status = client.status(StatusRequest {}).await.map_err(|status| status.message().to_owned())?;
+        let revision = status.into_inner().header.and_then(|header| header.revision.try_into().ok());
+        revision.ok_or_else(|| "its status has no revision".to_owned())
+    };
+    let answer = timeout(REQUEST_TIMEOUT, Box::pin(query)).await;
+    answer.unwrap_or_else(|_| Err("the status request timed out".to_owned())).map_err(EtcdError::Unreachable)
+}
+
+/// Compacts and defragments the local member, and disarms all `NOSPACE` alarms. Implements
+/// [`Host::clear_etcd_no_space`].
+pub(crate) async fn clear_no_space(host: &dyn Host) -> Result<(), EtcdError> {
+    let (config, revision) = (Arc::new(tls(host)?), revision(host).await?.try_into().unwrap_or(i64::MAX));
+    let refused = |status: tonic::Status| status.message().to_owned();
+    let work = async {
+        let channel = connect(&etcd_address(host), config).await?;
+        // After a restore, etcd compacts in the background. It rejects a compaction at the same
+        // revision, but only once that one has finished.
+        match KvClient::new(channel.clone()).compact(CompactionRequest { revision, physical: true }).await {
+            Err(status) if status.code() != tonic::Code::OutOfRange => return Err(refused(status)),
+            _ => {}
+        }
+        let mut client = MaintenanceClient::new(channel);
+        client.defragment(DefragmentRequest {}).await.map_err(refused)?;
+        // An alarm from a snapshot names a member of the old cluster.
+        let list = AlarmRequest { action: ALARM_GET, member_id: 0, alarm: ALARM_NO_SPACE };
+        for raised in client.alarm(list).await.map_err(refused)?.into_inner().alarms {
+            let disarm = AlarmRequest { action: ALARM_DEACTIVATE, member_id: raised.member_id, ..list };
+            client.alarm(disarm).await.map_err(refused)?;
+        }
+        Ok(())
+    };
+    let outcome = timeout(DEFRAGMENT_TIMEOUT, Box::pin(work)).await;
+    outcome.unwrap_or_else(|_| Err("the defragmentation timed out".to_owned())).map_err(EtcdError::Request)
 }
 
 /// Returns an active alarm that any member reports, such as `NOSPACE`.

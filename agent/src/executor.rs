@@ -79,7 +79,7 @@ impl JobReporter {
         Self { key, started_at: Instant::now(), events, upload: None, signer: None }
     }
 
-    /// Adds the server connection for a job that uploads an etcd snapshot.
+    /// Adds the server connection for a job that uploads or downloads an etcd snapshot.
     pub(crate) fn with_upload(self, upload: Option<Upload>) -> Self {
         Self { upload: upload.map(Arc::new), ..self }
     }
@@ -97,7 +97,7 @@ impl JobReporter {
         self.signer.as_deref()
     }
 
-    /// Returns the connection for snapshot uploads, if a server was connected when the job started.
+    /// Returns the connection for etcd snapshots, if a server was connected when the job started.
     pub(crate) fn upload(&self) -> Option<&Upload> {
         self.upload.as_deref()
     }
@@ -190,6 +190,35 @@ impl Executor {
     pub fn prepare_for_new_node(&self, state_dir: &Path) {
         if let Self::Simulated(machine) = self {
             machine.clean(state_dir);
+        }
+    }
+
+    /// Checks whether kubeadm has joined this machine to a cluster after `since_ms`, in Unix
+    /// milliseconds. A join writes the cluster's CA certificate, and renewals and upgrades do not.
+    pub fn has_joined_since(&self, since_ms: u64) -> bool {
+        matches!(self, Self::Kubeadm(kubeadm) if kubeadm.host.written_ms(crate::kubeadm::adopt::CA_FILE) > since_ms)
+    }
+
+    /// Stops the control plane that this machine ran as the node `id`, and moves its data aside.
+    /// Returns a summary.
+    ///
+    /// # Errors
+    /// Returns a message if a component does not stop or a file cannot be moved.
+    pub async fn stop_superseded(&self, id: &str, state_dir: &Path) -> Result<String, String> {
+        match self {
+            Self::Kubeadm(kubeadm) => {
+                let name = format!("superseded-{}", id.replace('/', "-"));
+                // No session exists, so the output is discarded.
+                let reporter = JobReporter::new(Key { attempt: 0, step: name.clone() }, mpsc::channel(1).0);
+                kubeadm.stop_control_plane(&name, &reporter).await.map_err(|outcome| match outcome {
+                    JobResult::Failed(failure) => failure.message,
+                    _ => "the agent is stopping".to_owned(),
+                })
+            }
+            Self::Simulated(machine) => {
+                machine.clean(state_dir);
+                Ok("simulated: stopped the control plane".to_owned())
+            }
         }
     }
 

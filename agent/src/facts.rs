@@ -27,6 +27,8 @@ pub struct Sources {
     pub net: PathBuf,
     /// The procfs mount point, normally `/proc`.
     pub proc: PathBuf,
+    /// The root file system, whose virtual IPs do not count as the machine's addresses.
+    pub root: PathBuf,
 }
 
 impl Default for Sources {
@@ -44,6 +46,7 @@ impl Sources {
             machine_id: root.join("etc/machine-id"),
             net: "/sys/class/net".into(),
             proc: "/proc".into(),
+            root: root.to_owned(),
         }
     }
 }
@@ -56,7 +59,7 @@ pub fn read(sources: &Sources) -> Facts {
         boot_mac,
         machine_id: machine_id(sources),
         hostname: hostname(sources),
-        addresses: network::addresses(&sources.proc),
+        addresses: network::addresses(&sources.proc, &crate::virtual_ip::stored_addresses(&sources.root)),
         architecture: std::env::consts::ARCH.to_owned(),
         ..smbios::read(&sources.dmi, &sources.device_tree)
     }

@@ -10,6 +10,7 @@ mod static_pods;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::io;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -168,6 +169,12 @@ pub trait Host: Send + Sync + 'static {
     /// Reads the content of a file.
     fn read(&self, path: &str) -> io::Result<Vec<u8>>;
 
+    /// Opens a regular file for reading, following symlinks. Fails with `NotFound` if `path` is
+    /// another kind of file.
+    fn open_regular(&self, _path: &str) -> io::Result<std::fs::File> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Checks whether anything exists at `path`.
     fn exists(&self, path: &str) -> bool;
 
@@ -204,6 +211,11 @@ pub trait Host: Send + Sync + 'static {
     /// Renames a file or directory atomically and durably, creating the target's parents.
     fn rename(&self, _from: &str, _to: &str) -> io::Result<()> {
         Err(io::ErrorKind::CrossesDevices.into())
+    }
+
+    /// Returns the path at which the agent's own process finds the machine's `path`.
+    fn real_path(&self, path: &str) -> PathBuf {
+        path.into()
     }
 
     /// Returns the target of a symlink, or `None` if `path` is not a symlink.
@@ -331,6 +343,21 @@ pub trait Host: Send + Sync + 'static {
         Err(io::ErrorKind::Unsupported.into())
     }
 
+    /// Stops all Pods of the container runtime at this socket, and releases their networks.
+    async fn stop_pod_sandboxes(&self, _socket: &str) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Returns the revision of the local etcd member.
+    async fn etcd_revision(&self) -> Result<u64, EtcdError> {
+        Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
+    }
+
+    /// Compacts and defragments the local etcd member, and disarms the cluster's `NOSPACE` alarms.
+    async fn clear_etcd_no_space(&self) -> Result<(), EtcdError> {
+        Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
+    }
+
     /// Returns the names of the other voting etcd members that cannot serve a linearizable read.
     async fn silent_etcd_members(&self) -> Result<Vec<String>, EtcdError> {
         Ok(Vec::new())
@@ -402,10 +429,36 @@ pub trait Host: Send + Sync + 'static {
         Err(EtcdError::Request(format!("no route to {endpoint}")))
     }
 
+    /// Transfers etcd's leadership to a healthy voter if the local member has it. Returns that
+    /// voter's name, or `None` if the local member is not the leader.
+    async fn move_etcd_leader(&self) -> Result<Option<String>, EtcdError> {
+        Ok(None)
+    }
+
     /// Removes the member with this hexadecimal ID through the etcd at `endpoint`.
     async fn remove_etcd_member(&self, endpoint: &str, _id: &str) -> Result<(), EtcdError> {
         Err(EtcdError::Request(format!("no route to {endpoint}")))
     }
+}
+
+/// Moves a file or directory. Across file systems, removes the source only after the copy is durable.
+pub(crate) fn relocate(host: &dyn Host, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
+    match host.rename(from, to) {
+        Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
+            copy_tree(host, from, to, kind)?;
+            host.sync_dirs(&[to])?;
+            host.remove_all(from)
+        }
+        renamed => renamed,
+    }
+}
+
+fn copy_tree(host: &dyn Host, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
+    host.copy(from, to, kind)?;
+    let entries = if kind == EntryKind::File { Vec::new() } else { host.entries(from)? };
+    entries
+        .iter()
+        .try_for_each(|it| copy_tree(host, &format!("{from}/{}", it.name), &format!("{to}/{}", it.name), it.kind))
 }
 
 /// Hashes `value` for change detection. Hashes are comparable only within one run of the agent.

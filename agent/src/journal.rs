@@ -170,7 +170,12 @@ impl Journal {
 
     /// Returns the progress of this machine's join.
     pub const fn join_progress(&self) -> JoinProgress {
-        JoinProgress { joined: self.joined, begun: self.changed_by.is_some() }
+        JoinProgress { joined: self.joined, begun: self.changed_by.is_some() || self.unfinished.is_some() }
+    }
+
+    /// Records that the machine belongs to no cluster, and has no files from a join.
+    pub fn mark_clean(&mut self) {
+        (self.joined, self.changed_by, self.unfinished) = (false, None, None);
     }
 
     /// Parses the output of [`Journal::to_json`].

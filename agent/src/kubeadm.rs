@@ -3,7 +3,7 @@
 //! Secrets are passed to kubeadm only in files, never as arguments. Every line of its output is
 //! redacted before further processing.
 
-mod adopt;
+pub(crate) mod adopt;
 mod argv;
 mod ca_bundles;
 pub(crate) mod call;
@@ -20,12 +20,13 @@ mod inspect;
 mod join;
 pub(crate) mod kubelet_certificate;
 pub(crate) mod logs;
-mod manifests;
+pub(crate) mod manifests;
 mod membership;
 mod output;
 mod patches;
+pub(crate) mod pod_network;
 pub(crate) mod preflight;
-mod preserved_files;
+pub(crate) mod preserved_files;
 mod probe;
 mod reset;
 mod scrub;
@@ -39,7 +40,7 @@ pub use configuration::{mask, skip_phases};
 pub use executor::Kubeadm;
 pub use output::phase_of;
 pub use scrub::Scrubber;
-pub(crate) use tunnel_targets::etcd_address;
+pub(crate) use tunnel_targets::{api_server_address, etcd_address};
 
 /// The Node annotation in which kubeadm before 1.34 stores the container runtime's socket.
 pub(crate) const CRI_SOCKET_ANNOTATION: &str = "kubeadm.alpha.kubernetes.io/cri-socket";

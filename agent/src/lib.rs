@@ -55,12 +55,14 @@ mod maintenance;
 pub mod phase;
 pub mod preflight;
 pub mod report;
+mod restore;
 pub mod session;
 pub mod settings;
 pub mod simulator;
 pub mod state_lock;
 pub mod status;
 pub mod url;
+mod virtual_ip;
 pub mod wire;
 
 pub use error::{Error, Outcome};

@@ -233,7 +233,7 @@ impl Decider {
 
     fn begin(&mut self, key: Key, step: &Step, actions: &mut Vec<Action>) {
         let kind = step.kind;
-        if self.journal.unfinished == Some(kind) {
+        if self.journal.unfinished == Some(kind) && kind.is_join_call() {
             self.busy = Some(ActiveJob::Probing { key: key.clone(), kind, probe_count: 1 });
             actions.push(Action::Probe { key, kind, again: false });
             return;
@@ -263,6 +263,11 @@ impl Decider {
         }
         if kind.is_join_call() && mode != Mode::GiveUp && !self.journal.joined {
             self.journal.changed_by = Some(key.attempt);
+            self.journal.unfinished = Some(kind);
+        }
+        if kind == JobKind::Restore {
+            // A partial restore is resumed. It does not count as a partial join, which would be reset.
+            self.journal.mark_clean();
             self.journal.unfinished = Some(kind);
         }
         self.busy = Some(ActiveJob::Running { key: key.clone(), kind });
@@ -391,19 +396,15 @@ impl Decider {
     fn mark_success(&mut self, kind: JobKind) {
         self.journal.unfinished.take_if(|unfinished| *unfinished == kind);
         self.journal.joined |= kind.ends_join();
-        if kind == JobKind::Reset {
-            self.mark_clean();
+        if matches!(kind, JobKind::Reset | JobKind::StopControlPlane) {
+            self.journal.mark_clean();
         }
     }
 
     fn mark_failure(&mut self, kind: JobKind, failure: &Failure) {
         if kind.is_join_call() && failure.clean && !self.journal.joined {
-            self.mark_clean();
+            self.journal.mark_clean();
         }
-    }
-
-    fn mark_clean(&mut self) {
-        (self.journal.joined, self.journal.changed_by, self.journal.unfinished) = (false, None, None);
     }
 }
 

@@ -14,6 +14,7 @@ mod server_updates;
 mod stop;
 mod tick;
 mod tunnel;
+mod virtual_ip;
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -55,6 +56,8 @@ enum Event {
     /// The static Pods that have failed a readiness check.
     Unready(Vec<String>),
     Renewed(Result<Identity, String>),
+    /// The state of the virtual IPs after a reconciliation.
+    VirtualIps(Vec<muster_cluster::virtual_ip::Status>),
 }
 
 /// The reason why a session ended without an error.
@@ -92,6 +95,7 @@ struct Session {
     wants_firmware_key: bool,
     stopping: Option<stop::Stopping>,
     tunnels: tunnel::Tunnels,
+    virtual_ips: virtual_ip::VirtualIps,
 }
 
 /// The session's deadlines and timestamps.
@@ -132,6 +136,7 @@ impl Session {
             wants_firmware_key: false,
             stopping: None,
             tunnels: tunnel::Tunnels::default(),
+            virtual_ips: virtual_ip::VirtualIps::default(),
             clocks: Timers {
                 unreachable_since: Some(Instant::now()),
                 last_error: String::new(),
@@ -263,8 +268,10 @@ impl Session {
                 self.update_removed_servers(&message.removed_servers)?;
                 self.update_firmware_key_request(message.wants_firmware_key);
                 self.reconcile_tunnels(message.wants_tunnel)?;
+                let virtual_ips = message.virtual_ips_json.clone();
                 match wire::instruction(message) {
                     Ok(instruction) => {
+                        self.update_virtual_ips(&virtual_ips, &instruction);
                         self.update_requirements(&instruction);
                         self.show(&instruction);
                         self.step(Input::Instruction(instruction))
@@ -346,6 +353,10 @@ impl Session {
             }
             Event::Unready(failed) => {
                 self.on_readiness(failed);
+                Ok(())
+            }
+            Event::VirtualIps(statuses) => {
+                self.on_virtual_ips(statuses);
                 Ok(())
             }
             Event::KubeletDown(is_down) => {

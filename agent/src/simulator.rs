@@ -14,13 +14,14 @@
 //! - `Runs=v1.37.0` simulates a manual upgrade to that version.
 //! - `EtcdNoQuorum` fails etcd's readiness check.
 //!
-//! The `maintenance` module lists the keywords for upgrades and reboots. The server simulates other
+//! The modules `maintenance` and `restore` list the keywords for their jobs. The server simulates other
 //! faults, such as `Blocks=NODE` and `DnsDown`, so a joined machine reports its keywords to it.
 
 mod certificates;
 mod configuration;
 pub(crate) mod etcd_snapshot;
 mod maintenance;
+mod restore;
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -233,7 +234,8 @@ impl Simulator {
     /// Simulates a job.
     pub(crate) async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
         if job.kind == JobKind::TakeSnapshot {
-            return crate::etcd_backup::take(None, &job, reporter).await;
+            let version = self.api_server_version().unwrap_or_else(|| job.kubernetes_version.clone());
+            return crate::etcd_backup::take(crate::etcd_backup::Source::Simulated(&version), &job, reporter).await;
         }
         if job.mode == Mode::GiveUp {
             let interrupted = Failure::untouched(Cause::Interrupted, "simulated: interrupted and reset");
@@ -257,6 +259,11 @@ impl Simulator {
                     ..Failure::untouched(failure.cause, message)
                 });
             }
+        }
+        match self.restore(&job, reporter).await {
+            Ok(()) => {}
+            Err(_) if job.stop.is_cancelled() => return JobResult::Stopped,
+            Err(failure) => return JobResult::Failed(failure),
         }
         if let Err(failure) = self.create_certificates(&job, reporter).await {
             return JobResult::Failed(failure);
@@ -294,7 +301,7 @@ impl Simulator {
             return JobResult::Failed(failure);
         }
         JobResult::Succeeded(match job.kind {
-            JobKind::JoinEtcd | JobKind::JoinWhole => {
+            JobKind::JoinEtcd | JobKind::JoinWhole | JobKind::Restore => {
                 Observations { members: Some(Box::new(members(&self.options.seed))), ..Observations::default() }
             }
             JobKind::WaitReady => Observations {

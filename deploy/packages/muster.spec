@@ -29,6 +29,7 @@ start creates a fleet.
 Summary: Agent that joins this machine to a Kubernetes cluster
 Group: System Environment/Daemons
 Requires: systemd
+Suggests: keepalived
 
 %description -n muster-agent
 The agent enrols with the servers of a Muster fleet, waits for approval and

@@ -55,6 +55,22 @@ tests:
       - {eval_time: 30m, alertname: MusterClusterDegraded}
       - {eval_time: 30m, alertname: MusterClusterUnknown}
 
+  - name: scheduled backups fail for an hour, and then succeed
+    interval: 1m
+    input_series:
+      - {series: 'muster_backup_overdue{job="muster", instance="a"}', values: '0x59 1x59 0x60'}
+    alert_rule_test:
+      - {eval_time: 70m, alertname: MusterBackupOld}
+      - eval_time: 80m
+        alertname: MusterBackupOld
+        exp_alerts:
+          - exp_labels: {job: muster, severity: warning}
+            exp_annotations:
+              summary: "muster has no recent scheduled backup"
+              action: "Run muster status to see the cause."
+              runbook: "docs/troubleshooting/alerts.md#musterbackupold"
+      - {eval_time: 125m, alertname: MusterBackupOld}
+
   - name: etcd snapshots stop, and the last one is on only 1 server
     interval: 1m
     input_series:

@@ -214,6 +214,15 @@ groups:
           action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
           runbook: "docs/troubleshooting/alerts.md#musteretcdsnapshotunderreplicated"
 
+      - alert: MusterBackupOld
+        expr: max by (job) (muster_backup_overdue) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has no recent scheduled backup"
+          action: "Run muster status to see the cause."
+          runbook: "docs/troubleshooting/alerts.md#musterbackupold"
+
       - alert: MusterMachineLocked
         expr: sum by (job) (max by (job, role) (muster_nodes{phase="Locked"})) > 0
         for: 5m

@@ -1,4 +1,4 @@
-# 3 control planes behind an external load balancer, and workers that reboot at night when updates require it.
+# 3 control planes behind a virtual IP, and workers that reboot at night when updates require it.
 apiVersion: muster/v1
 kind: Cluster
 metadata:
@@ -6,8 +6,10 @@ metadata:
 spec:
   kubernetes:
     version: v1.34.3
-    # The load balancer, which forwards TCP to port 6443 of each control plane.
-    endpoint: k8s.prod.example.org:6443
+    # A free address in the control planes' subnet. Install keepalived on them.
+    virtualIP: 192.0.2.100
+    # Optional: a DNS name of that address. For an external load balancer, set this instead of virtualIP.
+    # endpoint: k8s.prod.example.org:6443
   # manifests: [calico.yaml]
   maintenance: ["Mon-Fri 22:00-04:00"]
   pools:

@@ -352,6 +352,7 @@ impl Running {
         self.spawn(log::run_writer(server.clone()));
         self.spawn(etcd_backup::hourly(server.clone()));
         self.spawn(etcd_backup::keep(server.clone()));
+        self.spawn(background::take_backups(server.clone(), config.backups.clone()));
         self.spawn(controller::run(server.clone()));
         self.spawn(kubernetes::run(server.clone()));
         self.spawn(membership::run(server.clone(), config.server.promote_after.duration()));

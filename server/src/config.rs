@@ -27,6 +27,7 @@ use muster_state::record::ServerUrls;
 use serde::{Deserialize, Serialize};
 
 pub use crate::etcd_backup::config::Snapshots;
+pub use crate::fleet::config::Backups;
 use address::{check_authority, check_host, loopback, outward_address};
 pub use boot::{Boot, BootProfile};
 pub use duration::Span;
@@ -51,6 +52,8 @@ pub struct Config {
     pub boot: Boot,
     /// The disk limits for etcd snapshots.
     pub snapshots: Snapshots,
+    /// The destination and schedule of the fleet's backups.
+    pub backups: Backups,
     /// The source of the seal key.
     pub seal: Seal,
     /// The logging and tracing settings.
@@ -278,6 +281,7 @@ impl Config {
         config.boot.check().map_err(|(key, why)| invalid("boot", key, &why))?;
         config.discovery.check().map_err(|(key, why)| invalid("discovery", key, &why))?;
         config.dashboard.check_with_certificate().map_err(|(key, why)| invalid("dashboard", key, &why))?;
+        config.backups.check(&config.server.data_dir).map_err(|(key, why)| invalid("backups", key, why))?;
         config.check_seal().map_err(|why| invalid("seal", "path", why))?;
         Ok(config)
     }

@@ -5,14 +5,16 @@
 //! - `store` holds the snapshots on this server's disk.
 //! - `reconcile` fetches missing copies and deletes unneeded ones.
 //! - `source` reads a snapshot from the local disk or another server.
-//! - `export` decrypts a snapshot for a user.
+//! - `plaintext` decrypts a snapshot, for a user in `export` and for a restore in `download`.
 //!
 //! The scheduling and retention rules are in [`muster_state::etcd_backup`]. Snapshots are never
 //! stored in plaintext on a server's disk, and their bytes never enter the Raft log.
 
 pub(crate) mod api;
 pub(crate) mod config;
+mod download;
 mod export;
+mod plaintext;
 pub(crate) mod receive;
 mod reconcile;
 mod source;
@@ -21,9 +23,10 @@ mod take;
 mod verify;
 pub mod wire;
 
+pub use download::{Download, check_restorable};
 pub use export::Export;
 pub use receive::{SnapshotChunk, receive};
 pub use reconcile::keep;
 pub use source::{Source, read_for};
 pub use store::Store;
-pub use take::{begin, hourly, now};
+pub use take::{Taken, begin, hourly, now};

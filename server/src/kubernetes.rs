@@ -31,6 +31,7 @@ pub(crate) mod http_calls;
 mod import_survey;
 mod link;
 mod manifests;
+mod node_deletion;
 mod nodes;
 mod rbac_install;
 pub(crate) mod route;
@@ -46,7 +47,7 @@ mod transport;
 mod watcher;
 
 pub use crate::maintenance::kubernetes::preflight::check_upgrade;
-pub use import_survey::{confirm_endpoint, survey};
+pub use import_survey::survey;
 pub use manifests::bind_users;
 use muster_state::{Change, ClusterId};
 pub use settings::restore_renewals;

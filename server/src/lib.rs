@@ -59,6 +59,7 @@ pub mod nodes;
 pub mod offline;
 pub mod peers;
 pub mod releases;
+pub mod restore;
 pub mod server_join;
 pub mod servers;
 pub mod sessions;

@@ -5,6 +5,7 @@ pub mod cluster_version;
 pub(crate) mod controller;
 pub(crate) mod download_check;
 pub(crate) mod encryption;
+mod endpoint;
 pub(crate) mod generations;
 pub(crate) mod kubernetes;
 pub mod rollout_plan;

@@ -73,7 +73,13 @@ fn etcd_report(state: &State, cluster: &Cluster) -> EtcdReport {
         learner: false,
         status: Some(MemberStatus { version: version.to_owned(), has_leader: true, ..MemberStatus::default() }),
     };
-    let own = planes(state, cluster).map(|node| {
+    // A member is gone from the moment that its removal is scheduled.
+    let is_listed = |node: &&Node| {
+        let id = member(&node.label(), "").id;
+        !node.has_left()
+            || cluster.etcd.as_ref().is_some_and(|it| it.member(&id).is_some() && it.removal(&id).is_none())
+    };
+    let own = planes(state, cluster).filter(is_listed).map(|node| {
         let old = faults([node], "OldEtcd=").next().map(|_| "3.6.5");
         member(&node.label(), old.or_else(|| faults([node], "Etcd=").next()).unwrap_or("3.6.11"))
     });
@@ -130,7 +136,7 @@ impl Simulator {
             ["api", _] | ["apis", _, _] => self.discovery(),
             _ => self.0.server.store.read(|state| {
                 let cluster = state.clusters.get(&self.0.id).ok_or(LinkError::Absent)?;
-                let is_up = |node: &&Node| faults([*node], "ApiServerDown").next().is_none();
+                let is_up = |node: &&Node| !node.has_left() && faults([*node], "ApiServerDown").next().is_none();
                 let mut up = planes(state, cluster).filter(is_up);
                 let own = up.find(|node| node_name.is_empty() || node.label() == node_name);
                 let own =
@@ -154,6 +160,14 @@ impl Simulator {
                 (200, json!({ "gitVersion": reported.unwrap_or(&cluster.spec.kubernetes.version) }))
             }
             (_, "v1", "nodes") => self.list_nodes(state, cluster, query),
+            (&Method::DELETE, "nodes", _) => {
+                self.0.patched.lock().remove(name);
+                self.0.deleted.lock().extend(Self::deletion_key(state, cluster, name));
+                (200, json!({}))
+            }
+            (_, "nodes", _) if Self::deletion_key(state, cluster, name).is_some_and(|it| self.0.deleted.lock().contains(&it)) => {
+                status(404, "not found")
+            }
             (method, "nodes", _) => self.serve_node(state, cluster, name, (method == Method::PATCH).then(|| request.body())),
             (_, _, "secrets") | (_, "secrets", _) => self.serve_secret(state, name, request),
             (_, _, "cluster-info") if self.0.is_anonymous && cluster.spec.has_closed_cluster_info() => status(403, "closed"),
@@ -230,6 +244,12 @@ impl Simulator {
             self.0.signatures.lock().insert(token.id().to_owned(), jws::sign_detached(KUBECONFIG, &token));
         }
         (200, json!({ "metadata": { "uid": "simulated" } }))
+    }
+
+    /// Identifies the Node `name` in `deleted`. A later machine with the same name gets another key.
+    fn deletion_key(state: &State, cluster: &Cluster, name: &str) -> Option<String> {
+        let node = state.node_named(&cluster.id, &NodeName::parse(name).ok()?)?;
+        Some(format!("/api/v1/nodes/{name}/{}/{}", node.id, node.attempt))
     }
 
     /// Returns the readiness of each Node by name.

@@ -8,8 +8,9 @@
 #   renewal        The certificates are renewed.
 #   configuration  An API server flag and a kubelet setting are added. The existing ones stay.
 #   upgrade        Both nodes are upgraded to 1.34.3.
+#   endpoint       The cluster gains a controlPlaneEndpoint: a load balancer.
 set -euo pipefail
-SECTIONS=(snapshot renewal configuration upgrade) TO=1.34.3
+SECTIONS=(snapshot renewal configuration upgrade endpoint) TO=1.34.3
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 K8S_LAB=$(dirname "$0")/../../target/lab/1.33.4
@@ -132,11 +133,24 @@ test_upgrade() {
   check_no_drift
 }
 
+test_endpoint() {
+  local endpoint=192.0.2.1:6443
+  check_fails "no control plane can be added yet" muster join-command --cluster lab --role control-plane --node-name n3
+  check_output "has no controlPlaneEndpoint"
+  edit_spec ".kubernetes.endpoint = \"$endpoint\""
+  roll_out
+  check "the ConfigMaps name the load balancer" "$(published_endpoints)" "$endpoint $endpoint $endpoint"
+  check "so do admin.conf and the worker's kubelet.conf" "$(server_in n1 admin) $(server_in n2 kubelet)" "$endpoint $endpoint"
+  check "a control plane can be added" "$(count "$endpoint" muster join-command --cluster lab --role control-plane --node-name n3)" 1
+  check_no_drift
+}
+
 recover() { roll_out; }
 
 section "a cluster that plain kubeadm creates"
 create_cluster
 section "import and adoption"
 adopt
+start_balancer
 run_sections recover
 if is_selected upgrade; then verify_upgraded ''; else verify_cluster 1 1; fi

@@ -22,8 +22,8 @@ list_provided_tests() {
 
 list_default_tests() {
   local version previous='' script
-  for script in ahead conditions "conditions quiet" drain external-etcd https installers machines maintenance power-cut power-cut-after-join \
-    "renew 5m" repair restore "rollout configuration"; do echo "1.34.3 $script"; done
+  for script in ahead conditions "conditions quiet" drain endpoint external-etcd https installers machines maintenance power-cut power-cut-after-join \
+    remove "renew 5m" repair restore "rollout configuration" virtual-ip; do echo "1.34.3 $script"; done
   printf '1.33.4 upgrade %s\n' packages repository faults diskless refused
   printf '1.33.4 %s\n' adopt reconfigure "rollout upgrade" "rollout single" upgrade-blockers upgrade-by-hand
   while read -r version; do

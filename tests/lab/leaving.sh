@@ -36,8 +36,8 @@ install_network_plugin
 
 section "remove the control plane, and undo the removal"
 MADE=$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')
-check "without --force it stays" "$(muster node remove n1 --yes >&2 || echo $?)" 4
-muster node remove n1 --yes --force
+check "without --force it stays" "$(muster node remove n1 --forget --yes >&2 || echo $?)" 4
+muster node remove n1 --forget --yes --force
 for _ in $(seq 300); do NEXT=$(muster get nodes 2>&1 | grep -E '^ +muster node approve') && break; sleep 0.2; done
 $NEXT
 # Two side effects of every upgrade. upgrade-by-hand.sh tests a complete upgrade.

@@ -1,7 +1,7 @@
 #!/bin/bash
-# matrix.sh VERSION [STEP…]: injects each fault at each step of kubeadm, on real Kubernetes. Requires root.
+# matrix.sh VERSION [STEP…]: injects each fault at each step of a join, a removal and a restore, on real Kubernetes. Requires root.
 #
-# A cell passes if the node becomes Ready without a command, the cluster ends with a quorum and every acknowledged write, and no node is
+# A cell passes if the node becomes Ready, or is gone, without a command, the cluster ends with a quorum and every acknowledged write, and no node is
 # locked. Results are in $LAB_RESULTS/matrix/VERSION/STEP.FAULT, by default below target/lab. A cell that has passed is not run again,
 # so delete its file to repeat it. $FAULTS selects faults.
 set -euo pipefail
@@ -19,10 +19,17 @@ declare -A TRIGGER=(
   [join-voter]='\[etcd\] Waiting for the new etcd member'
   [join-finish]='\[mark-control-plane\] Marking'
   [worker]='\[kubelet-start\] Starting the kubelet'
+  [remove-reset]='\[reset\] Stopping the kubelet'
+  # This step runs no kubeadm. It is interrupted when the agent has stopped the kubelet to end the API server.
+  [remove-stop]=-
+  # The steps of a restore are interrupted when this shell condition holds on the machine.
+  [restore-prepare]='ls -d /var/lib/etcd/muster-restore-*'
+  [restore-stop]='[ ! -e /etc/kubernetes/manifests/etcd.yaml ]'
+  [restore-start]='ls /var/lib/muster-restore/*/begun /etc/kubernetes/admin.conf'
 )
 if [ $# -gt 1 ]; then STEPS=("${@:2}")
 elif [[ $VERSION == 1.33.* ]]; then STEPS=(join-prepare join-learner join-voter join-finish)
-else STEPS=(init-start init-configure join-prepare join-learner join-voter join-finish worker); fi
+else STEPS=(init-start init-configure join-prepare join-learner join-voter join-finish worker remove-stop remove-reset restore-prepare restore-stop restore-start); fi
 mkdir -p "$RESULTS"
 RESULTS=$(realpath "$RESULTS")
 has_passed() { grep -qs ^passed "$RESULTS/$1"; } # CELL
@@ -45,22 +52,39 @@ fi
 
 # shellcheck source=tests/lab/lab.sh
 . "$HERE/lab.sh"
+# shellcheck source=tests/lab/restore-helpers.sh
+. "$HERE/restore-helpers.sh"
 
-# Boots MACHINE, and starts its agent as NODE. Returns with kubeadm suspended at the step, so that the fault cannot miss it.
+suspend_kubeadm_at() { # MACHINE STEP
+  # shellcheck disable=SC2016 # for the machine's shell
+  node exec "$1" sh -ec 'mkdir /run/suspend; cd /run/suspend; printf %s "$0" >pattern; install /dev/stdin wrapper; touch kubeadm
+    mount --bind /usr/bin/kubeadm kubeadm; mount --make-private kubeadm; mount --bind wrapper /usr/bin/kubeadm; sync --file-system /' \
+    "${TRIGGER[$2]}" <"$HERE/suspend-kubeadm.sh"
+}
+
+# Boots MACHINE, and starts its agent as NODE. Returns with kubeadm or the agent suspended at the step, so that the fault cannot miss it.
 run_until_step() { # MACHINE POOL NODE STEP
   machine "$1"
   new_token "$1" "$2" "$3"
   agent_arguments "$1" -v run
-  # shellcheck disable=SC2016 # for the machine's shell
-  node exec "$1" sh -ec 'mkdir /run/suspend; cd /run/suspend; printf %s "$0" >pattern; install /dev/stdin wrapper; touch kubeadm
-    mount --bind /usr/bin/kubeadm kubeadm; mount --make-private kubeadm; mount --bind wrapper /usr/bin/kubeadm; sync --file-system /' \
-    "${TRIGGER[$4]}" <"$HERE/suspend-kubeadm.sh"
+  [[ $4 == remove-* ]] || suspend_kubeadm_at "$1" "$4"
   agent "$1"
-  node exec "$1" timeout 300 sh -c 'while [ -s /run/suspend/pattern ]; do sleep 0.1; done' || die "kubeadm did not reach $4"
+  if [[ $4 == remove-* ]]; then
+    muster wait "node/$3" --for phase=Ready --timeout 5m 2>"$WORK/wait.log"
+    [ "$4" = remove-stop ] || suspend_kubeadm_at "$1" "$4"
+    node exec "$1" sync --file-system /
+    muster node remove "$3" --yes --no-wait
+  fi
+  if [ "$4" = remove-stop ]; then
+    node exec "$1" timeout 300 sh -c 'until [ -s /run/muster/kubelet-stopped ]; do sleep 0.02; done; pkill -STOP -x muster-agent' ||
+      die "the agent did not reach $4"
+  else
+    node exec "$1" timeout 300 sh -c 'while [ -s /run/suspend/pattern ]; do sleep 0.1; done' || die "kubeadm did not reach $4"
+  fi
 }
 
 inject() { # MACHINE FAULT
-  resume() { node exec "$1" pkill -CONT -x kubeadm || true; }
+  resume() { node exec "$1" sh -c 'pkill -CONT -x kubeadm; pkill -CONT -x muster-agent' || true; }
   case $2 in
   agent-killed) node exec "$1" systemctl kill --kill-whom main --signal KILL muster-agent; resume "$1" ;;
   agent-restarted) node exec "$1" systemctl restart --no-block muster-agent; resume "$1" ;;
@@ -79,11 +103,36 @@ final_phase() { # NODE
   echo "$phase"
 }
 
+removal_result() { # NODE
+  muster get nodes -o json | jq -r --arg name "$1" '[.items[] | select(.name == $name)][0] | if . then .maintenance.step else "gone" end'
+}
+
 remove_node() { # MACHINE NODE
   node exec "$1" sh -c 'systemctl stop muster-agent; muster-agent reset --yes' >"$WORK/reset.log" 2>&1
   node down "$1"
   retry 60 kubectl delete node "$2" --ignore-not-found
-  muster node remove "$2" --yes --force >/dev/null 2>&1
+  muster node remove "$2" --forget --yes --force >/dev/null 2>&1
+}
+
+restore_stage() { muster get clusters lab -o json | jq -r '.restore | (.stage // "Prepare") + (.message // "")'; }
+
+# Restores the only control plane from a new snapshot, and injects the fault while its agent is suspended at the step.
+run_restore_cell() { # STEP FAULT
+  local since=$EPOCHREALTIME number start
+  node exec n1 sh -c 'rm -rf /var/lib/muster-restore; sync --file-system /'
+  number=$(take_snapshot)
+  kubectl create configmap after-snapshot
+  muster cluster restore lab --snapshot "$number" --yes >"$WORK/restore.log" 2>&1 &
+  node exec n1 timeout 300 sh -c "until ${TRIGGER[$1]} >/dev/null 2>&1; do sleep 0.02; done; pkill -STOP -x muster-agent" || die "the agent did not reach $1"
+  start=$SECONDS
+  inject n1 "$2"
+  check_eventually 420 "the restore ends" Done restore_stage
+  echo "Done $((SECONDS - start)) s after the fault" >"$WORK/result"
+  forget_writes_since "$since"
+  check "the cluster has the snapshot's data" "$(kubectl get configmap after-snapshot --ignore-not-found)" ""
+  check "the replaced data is kept" "$(node exec n1 sh -c 'ls /var/lib/muster-restore/*/replaced/var/lib/etcd/member/snap/db | wc -l')" 1
+  check "no node was locked" "$(count NodeLocked muster events)" 0
+  verify_cluster 1 0
 }
 
 timeouts="timeouts: { $(printf "%s: ${TIMEOUT}s, " controlPlaneComponentHealthCheck kubeletHealthCheck kubernetesAPICall etcdAPICall tlsBootstrap discovery)}"
@@ -106,6 +155,7 @@ for cell in $MATRIX_CELLS; do
   init-*) host=n1 pool=cp size=(1 0) ;;
   join-*) host=n2 pool=cp size=(2 0) ;;
   worker) host=n2 pool=worker size=(1 1) ;;
+  remove-* | restore-*) host=n2 pool=cp size=(1 0) ;;
   esac
   if [ "$host" = n1 ]; then
     [ ! -e /run/muster-lab/n1 ] || break
@@ -116,17 +166,33 @@ for cell in $MATRIX_CELLS; do
   fi
   section "$VERSION $cell"
   echo "failed: see $WORK/logs" >"$RESULTS/$cell"
+  if [[ $step == restore-* ]]; then
+    run_restore_cell "$step" "$fault"
+    [ ! -e "$WORK/failed" ] || exit 1
+    echo "passed: $(<"$WORK/result")" >"$RESULTS/$cell"
+    continue
+  fi
   run_until_step "$host" "$pool" "$name" "$step"
   start=$SECONDS
   inject "$host" "$fault"
-  phase=$(final_phase "$name") duration=$((SECONDS - start))
+  expected=Ready
+  if [[ $step == remove-* ]]; then
+    expected=gone
+    check_eventually 300 "the removal ends" gone removal_result "$name"
+    phase=$(removal_result "$name")
+    # The agent's preflight checks run kubeadm and the kubelet briefly.
+    check_eventually 30 "the machine is clean" "" node exec "$host" sh -c 'find /etc/kubernetes /etc/cni/net.d /var/lib/etcd -type f ! -name .kubelet-keep; pgrep -l "^(etcd|kube-)"; systemctl is-active kubelet | grep -x active'
+  else
+    phase=$(final_phase "$name")
+  fi
+  duration=$((SECONDS - start))
   muster events | grep -E "Warning.*$name" || true
   check "no node was locked" "$(count NodeLocked muster events)" 0
-  check "the node is Ready" "$phase" Ready
+  check "the node is $expected" "$phase" "$expected"
   [ ! -e "$WORK/failed" ] || exit 1
   verify_cluster "${size[@]}"
   [ ! -e "$WORK/failed" ] || exit 1
-  echo "passed: Ready $duration s after the fault" >"$RESULTS/$cell"
+  echo "passed: $expected $duration s after the fault" >"$RESULTS/$cell"
   [ "$host" != n1 ] || break
-  remove_node "$host" "$name"
+  if [ "$expected" = gone ]; then node down "$host"; else remove_node "$host" "$name"; fi
 done

@@ -103,7 +103,7 @@ until_true 120 has_members 2; node down n2
 etcd_members
 boot_empty n2; request_approval n2
 check_eventually 30 "Muster lists the learner" 1 count learner muster etcd list prod
-run_logged muster node remove cp2 --yes
+run_logged muster node remove cp2 --forget --yes
 printed
 run_logged muster wait "node/$ID" --for phase=Ready --timeout 5m
 kubectl get nodes; etcd_members

@@ -4,6 +4,7 @@
 #   debian/           Debian with systemd and containerd
 #   tools/            the registry, CoreDNS and two versions of etcd
 #   grpcurl/          a gRPC client that is independent of Muster
+#   seaweedfs/        an S3 server, which s3.sh runs
 #   registry/         the storage of the lab's container registry
 #   VERSION/bin/      Kubernetes, etcd and containerd binaries
 #   VERSION/apt/      an apt repository with kubeadm, kubelet and kubectl
@@ -25,7 +26,7 @@ LAB=$(realpath "$TOP/target/lab") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
 HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq-base dpkg-dev e2fsprogs iproute2 iptables jq mmdebstrap
   openssl procps python3 python3-yaml skopeo)
 MACHINE_PACKAGES=systemd,systemd-sysv,dbus,procps,iproute2,iptables,conntrack,ethtool,socat,curl,ca-certificates,openssl,sudo
-MACHINE_PACKAGES+=,containerd,runc,containernetworking-plugins,etcd-client,busybox-static,openssh-server
+MACHINE_PACKAGES+=,containerd,runc,containernetworking-plugins,etcd-client,busybox-static,openssh-server,keepalived
 
 die() { echo "error: $*" >&2; exit 1; }
 
@@ -95,6 +96,12 @@ build_tools() {
 build_grpcurl() {
   from_conda_forge "$PWD/conda" grpcurl=1.9.3
   mv "$(find conda -path '*/bin/grpcurl' -type f)" grpcurl
+  rm -r conda
+}
+
+build_seaweedfs() {
+  from_conda_forge "$PWD/conda" seaweedfs=4.18
+  mv "$(find conda -path '*/bin/weed' -type f)" weed
   rm -r conda
 }
 
@@ -172,9 +179,9 @@ build_images() {
       etcd=$LAB/tools/etcd
       if [[ $image == *:3.6* ]]; then # No registry has etcd 3.6. Upgrades to it pass through 3.5.26.
         etcd=$LAB/tools/etcd-newer
-        pack etcd-between.tar "${image%:*}:3.5.26-0" "/usr/local/bin/etcd=$etcd"
+        pack etcd-between.tar "${image%:*}:3.5.26-0" "/usr/local/bin/etcd=$etcd" "/usr/local/bin/etcdutl=$bin/etcdutl"
       fi
-      set -- "/usr/local/bin/etcd=$PARTS/images/etcd" "/usr/local/bin/etcd-of-debian=$etcd" "$shell"
+      set -- "/usr/local/bin/etcd=$PARTS/images/etcd" "/usr/local/bin/etcd-of-debian=$etcd" "/usr/local/bin/etcdutl=$bin/etcdutl" "$shell"
       ;;
     *) set -- "/usr/local/bin/$name=$bin/$name" ;;
     esac
@@ -188,7 +195,7 @@ build_images() {
 # A provided etcd understands kubeadm's flags, so its image has no wrapper.
 build_images_with_provided_etcd() {
   build_images
-  "$PARTS/images/pack.py" etcd.tar "$(grep /etcd: names)" "/usr/local/bin/etcd=$LAB/$VERSION/bin/etcd"
+  "$PARTS/images/pack.py" etcd.tar "$(grep /etcd: names)" "/usr/local/bin/etcd=$LAB/$VERSION/bin/etcd" "/usr/local/bin/etcdutl=$LAB/$VERSION/bin/etcdutl"
   unshare --net --pid --fork --kill-child bash -euc "$(declare -f push_images); push_images"
 }
 
@@ -246,6 +253,7 @@ install_host_packages
 stage debian build_debian "$RELEASE" "$MACHINE_PACKAGES"
 stage tools build_tools "$RELEASE" "$NEXT_RELEASE"
 stage grpcurl build_grpcurl
+stage seaweedfs build_seaweedfs
 for VERSION in "${@#v}"; do
   stage_binaries
   stage "$VERSION/apt" build_apt "$(built "$VERSION/bin")" "$(digest packages)"

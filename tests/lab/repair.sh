@@ -3,7 +3,7 @@
 #
 # 1. A machine is destroyed while its etcd member is a learner that has not started. After `muster node remove`, Muster removes the
 #    learner, and the next control plane joins. The first machine is reinstalled and joins too.
-# 2. A voter is destroyed and reinstalled. It joins again after `muster etcd remove` and `muster node approve --replace`.
+# 2. A voter is destroyed and reinstalled. It joins again after `muster node replace`.
 # 3. The machine that serves the endpoint is destroyed. Muster reaches the API through another control plane.
 set -euo pipefail
 NODES=(n1 n2 n3)
@@ -55,11 +55,11 @@ await "it waits for a user" "muster get nodes 2>&1 | grep 'is not responding'"
 muster get nodes
 ID=$(muster get nodes -o json | python3 -c 'import json,sys
 print(next(n["id"] for n in json.load(sys.stdin)["items"] if n.get("phase")=="PendingApproval"))')
-muster node approve "$ID" --pool cp --name n2 --replace -y 2>&1 | tee "$WORK/refused.txt" || true
-MEMBER=$(grep -o 'muster etcd remove lab [0-9a-f]*' "$WORK/refused.txt" | head -1 | awk '{print $5}')
-muster etcd remove lab "$MEMBER" --reason "its machine was reinstalled" -y
-await "the old member is out" "muster etcd list lab | grep -q $MEMBER || echo gone"
-muster node approve "$ID" --pool cp --name n2 --replace -y
+check_fails "approval alone is refused" muster node approve "$ID" --pool cp --name n2 --replace -y
+check_output 'muster node replace n2'
+# The Node stays Ready for about a minute.
+retry 120 muster node replace n2 --with "$ID" --name n2 --powered-off --dry-run
+muster node replace n2 --with "$ID" --name n2 --powered-off --reason "its machine was reinstalled" -y
 muster wait cluster/lab --for control-planes=3 --timeout 6m
 check "three members vote, and no old one is left" "$(etcdctl member list | awk -F', ' '$2 == "started" && $6 == "false"' | wc -l) $(etcdctl member list | wc -l)" "3 3"
 muster etcd list lab; muster get nodes -o wide

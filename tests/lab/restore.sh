@@ -1,80 +1,154 @@
 #!/bin/bash
-# restore.sh: restores a cluster on another machine after it loses its only control plane and disk. Requires root.
+# restore.sh [SECTION…]: recovers a cluster with 3 control planes, encrypted Secrets and a workload by `muster cluster restore`. Requires root.
 #
-# It runs the commands in docs/clusters/restore-etcd.md verbatim. Only scp is replaced.
+#   refusals       A healthy cluster needs --snapshot, and a damaged snapshot changes nothing.
+#   quorum_lost    Two control planes are destroyed. The survivor's data is newer than the snapshot, and is used.
+#   again          One snapshot is restored twice. Revisions move forward, and a worker that joined later registers again.
+#   old_members    Two control planes are off during the restore, and are then powered on.
+#   all_destroyed  All control planes are destroyed, after their configuration was changed by hand.
+#   site_lost      Muster's server is destroyed too. The bucket and the backup key are enough.
 set -euo pipefail
+SECTIONS=(refusals quorum_lost again old_members all_destroyed site_lost)
+# shellcheck source=tests/lab/sections.sh
+. "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
-mapfile -t steps < <(awk '/^```/{ code = !code; next } code' "$TOP/docs/clusters/restore-etcd.md")
-scp() { node exec "$CONTROL_PLANE" sh -c "umask 077; cat >/root/$1" <"$1"; }
-pod_of_worker() { kubectl get pod stays -o jsonpath='{.status.containerStatuses[0].containerID}'; }
-run_step() { # LINE: a command after its prompt, or a line that the last command has printed
-  case $1 in
-  'here$ '*) (cd "$WORK" && eval "${1#here$ }") >"$WORK/printed" ;;
-  'cp$ echo mst-…'*) grep -F 'muster-agent run' "$WORK/printed" >"$WORK/line-$CONTROL_PLANE"; agent "$CONTROL_PLANE"; : >"$WORK/printed" ;;
-  'cp$ '*) node exec "$CONTROL_PLANE" sh -c "cd /root; ${1#cp$ }" >"$WORK/printed" ;;
-  *) check "it prints that" "$(grep -cE "^$(sed 's/  */ +/g; s/…/.*/g' <<<"$1")" "$WORK/printed")" 1; return ;;
-  esac </dev/null
-  sed 's/mst-\([a-z0-9]*\)-[a-z0-9]*/mst-\1-…/' "$WORK/printed"
+# shellcheck source=tests/lab/upgrade/configuration.sh
+. "$HERE/upgrade/configuration.sh"
+# shellcheck source=tests/lab/virtual-ip-helpers.sh
+. "$HERE/virtual-ip-helpers.sh"
+# shellcheck source=tests/lab/restore-helpers.sh
+. "$HERE/restore-helpers.sh"
+
+# Boots an empty machine, whose agent then waits for approval.
+empty_machine() { machine "$1"; cp "$WORK/line-without-token" "$WORK/line-$1"; agent "$1"; retry 60 pending_id "$1"; }
+pending_id() { muster get nodes -o json | jq -er --arg host "$1" '.items[] | select(.phase == "PendingApproval" and .from != null and (.facts | tostring | contains("\"" + $host + "\""))) | .id'; }
+pending_ids() { local host; for host; do pending_id "$host"; done | paste -sd,; }
+destroy() { node down "$1"; }
+rotate_key_by_hand() { # NODE
+  node exec "$1" sh -c 'cat >/etc/kubernetes/encryption/by-hand.yaml' <"$WORK/encryption.yaml"
+  node exec "$1" sh -c "sed 's|encryption/config.yaml|encryption/by-hand.yaml|' $MANIFESTS/kube-apiserver.yaml >/root/edited && mv /root/edited $MANIFESTS/kube-apiserver.yaml"
+  retry 120 node exec "$1" pgrep -f '^[^ ]*kube-apiserver .*by-hand.yaml'
 }
 
-section "one control plane that encrypts Secrets, and a worker with a Pod"
-machine n1; machine n3
-node exec n1 sh -c 'mkdir -p /etc/kubernetes/providers; cat >/etc/kubernetes/providers/providers.yaml' <<M
-apiVersion: apiserver.config.k8s.io/v1
-kind: EncryptionConfiguration
-resources: [{ resources: [secrets], providers: [{ secretbox: { keys: [{ name: one, secret: "$(openssl rand -base64 32)" }] } }] }]
-M
-serve
-apply "$HERE/restore.yaml" cp1 n3 n4
-mv "$WORK/line-cp1" "$WORK/line-n1"
-agent n1; agent n3
-muster wait cluster/prod --for control-planes=1,workers=1 --timeout 8m
-kubectl run stays --image "$(image pause)"
-kubectl wait pod/stays --for condition=Ready --timeout 2m
-POD=$(pod_of_worker)
-kubectl create secret generic before --from-literal word=written-before
-wait_for_observer
-# A restore loses what was written after the snapshot, so the observer pauses until then.
-kill -STOP "$OBSERVER"
-stale_keys() { muster cluster snapshot take prod 2>&1 | sed -n 's/.*outdated keys for \([^ ]*\)\. .*/\1/p'; }
-node exec n1 cp /etc/kubernetes/pki/sa.pub /root/sa.pub
-openssl ecparam -genkey -name prime256v1 | openssl pkey -pubout | node exec n1 sh -c 'cat >>/etc/kubernetes/pki/sa.pub'
-check "a key that Muster does not have is noticed" "$(stale_keys)" sa.pub
-node exec n1 cp /root/sa.pub /etc/kubernetes/pki/sa.pub
-check "the stored keys are those in use" "$(stale_keys)" ""
-kubectl create configmap after
-REVISION=$(kubectl get configmap after -o jsonpath='{.metadata.resourceVersion}')
-node exec n1 cat /etc/kubernetes/admin.conf >"$WORK/old.conf"
-check "the Secret is encrypted in etcd" "$(node exec n1 grep -rlF written-before /var/lib/etcd || true)" ""
+test_refusals() {
+  local file number etcd
+  etcd=$(node exec n1 pgrep -f -- '--listen-peer-urls=')
+  number=$(take_snapshot)
+  check_fails "a cluster with quorum is not restored by default" muster cluster restore lab --yes
+  check_output 'etcd has quorum'
+  file=$(node exec s1 sh -c 'ls -t /var/lib/muster/etcd-snapshots/* | head -n 1')
+  node exec s1 truncate --size=-4096 "$file"
+  check_fails "a truncated snapshot is refused" muster cluster restore lab --snapshot "$number" --yes
+  check "etcd was not touched" "$(node exec n1 pgrep -f -- '--listen-peer-urls=')" "$etcd"
+}
 
-section "the machine is gone, and an empty one gets its address"
-node down n1
-CONTROL_PLANE=n2
-machine n2 192.0.2.11
-for program in etcd etcdutl; do
-  node exec n2 sh -c "cat >/usr/sbin/$program; chmod +x /usr/sbin/$program" <"$K8S_LAB/bin/$program"
-done
-for step in "${steps[@]}"; do echo "$step"; run_step "$step"; done
-kill -CONT "$OBSERVER"
+test_quorum_lost() {
+  take_snapshot
+  kubectl create configmap after-snapshot
+  destroy n2
+  pause_observer
+  destroy n3
+  for_each empty_machine n2 n3
+  check_fails "--yes does not confirm that machines are off" muster cluster restore lab --on "n1,$(pending_ids n2 n3)" --powered-off n2 --yes
+  check_output 'powered-off n2,n3|n3 .*powered off'
+  check_succeeds "one command restores the cluster" muster cluster restore lab --on "n1,$(pending_ids n2 n3)" --powered-off n2,n3 --yes
+  check_output 'surviving member n1' '^Lost'
+  resume_observer
+  check "a write after the snapshot is kept" "$(kubectl get configmap after-snapshot -o name)" configmap/after-snapshot
+  check "the old data was moved aside" "$(node exec n1 sh -c 'find /var/lib -xdev -path "*/member/snap/db" | wc -l')" 2
+  check_restored 3 1
+}
 
-section "check the cluster"
-check "the encrypted Secret is there" "$(kubectl get secret before -o jsonpath='{.data.word}' | base64 -d)" written-before
-check "what came after the snapshot is not" "$(kubectl get configmap after --ignore-not-found)" ""
-check "revisions have not gone back" "$(( $(kubectl create configmap new -o jsonpath='{.metadata.resourceVersion}') > REVISION + 1000000 ))" 1
-check "the old kubeconfig works" "$(in_lab "$K8S_LAB/bin/kubectl" --kubeconfig "$WORK/old.conf" get secret before -o name)" secret/before
-check "the kubelet's certificate is the one that is renewed" "$(node exec n2 grep -c kubelet-client-current.pem /etc/kubernetes/kubelet.conf)" 2
+test_again() {
+  local number since revision round
+  since=$EPOCHREALTIME number=$(take_snapshot)
+  machine n5; new_token n5 worker; agent n5
+  muster wait node/n5 --for phase=Ready --timeout 3m
+  for round in 1 2; do
+    revision=$(kubectl create configmap "round-$round" -o jsonpath='{.metadata.resourceVersion}')
+    check_succeeds "restore $round of snapshot $number" muster cluster restore lab --snapshot "$number" --yes
+    check_output '^Lost:.*kept as snapshot'
+    forget_writes_since "$since"
+    check "a write after the snapshot is gone" "$(kubectl get configmap "round-$round" --ignore-not-found)" ""
+    check "revisions move forward" "$(($(kubectl create configmap new -o jsonpath='{.metadata.resourceVersion}') > revision))" 1
+    check "an old watch expires" "$(kubectl get --raw "/api/v1/configmaps?watch=1&timeoutSeconds=5&resourceVersion=$revision" | jq -s '.[0].object.code')" 410
+    check_restored 3 2
+  done
+  muster node remove n5 --yes
+  destroy n5
+}
 
-section "another worker joins"
-machine n4
-agent n4
-muster wait cluster/prod --for control-planes=1,workers=2 --timeout 5m
-wait_for_ready_nodes 3
-kubectl run later --image "$(kubectl get pod stays -o jsonpath='{.spec.containers[0].image}')" --overrides '{"spec":{"nodeName":"n3"}}'
-check "the old worker starts a new Pod" "$(kubectl wait pod/later --for condition=Ready --timeout 3m -o name)" pod/later
-check "its old Pod was never restarted" "$(pod_of_worker)" "$POD"
-check_approvals
-muster cluster snapshot list prod
-muster get nodes
-wait_until_healthy 180 prod
-verify_cluster 1 2
+test_old_members() {
+  local host
+  node off n2
+  pause_observer
+  node off n3
+  check_succeeds "one command restores the cluster" muster cluster restore lab --powered-off n2,n3 --yes
+  resume_observer
+  check_restored 1 1
+  node on n2; node on n3
+  for host in n2 n3; do
+    check_eventually 90 "$host has stopped its old control plane" stopped \
+      node exec "$host" sh -c '[ ! -e /etc/kubernetes/manifests/etcd.yaml ] && ! pgrep -f "[-]-(listen-peer-urls|etcd-servers)=" && echo stopped'
+    check "$host never took the virtual IP" "$(count 'Entering MASTER' node exec "$host" journalctl -b --no-pager)" 0
+  done
+  check_consistently 10 "only the restored control plane holds the virtual IP" n1 holders "$VIRTUAL_IP"
+  check_restored 1 1
+  for host in n2 n3; do muster node approve "$(pending_id "$host")" --pool cp --name "$host" --yes; done
+  muster wait cluster/lab --for control-planes=3 --timeout 5m
+  check_restored 3 1
+}
+
+test_all_destroyed() {
+  local since
+  # The cluster file knows nothing of this key, so only the snapshot can make the Secret readable.
+  write_encryption by-hand one
+  for_each rotate_key_by_hand n1 n2 n3
+  retry 120 kubectl create secret generic by-hand --from-literal word=by-hand
+  since=$EPOCHREALTIME
+  take_snapshot
+  for_each destroy n1 n2 n3
+  empty_machine n6
+  check_succeeds "one command restores the cluster" muster cluster restore lab --on "$(pending_id n6)" --powered-off n1,n2,n3 --yes
+  forget_writes_since "$since"
+  CONTROL_PLANE=n6
+  check "a Secret with a key that was added by hand is readable" "$(secret by-hand)" by-hand
+  check_restored 1 1
+}
+
+test_site_lost() {
+  local since bucket='s3://backups/lab?endpoint=http://192.0.2.1:8333' host hosts=()
+  background "$HERE/s3.sh" 192.0.2.1 "$WORK/s3" 2>"$WORK/s3.log"
+  retry 60 in_lab curl -s http://192.0.2.1:8333
+  sed 's/AWS_ACCESS_KEY_ID/aws_access_key_id/; s/AWS_SECRET_ACCESS_KEY/aws_secret_access_key/; 1i[default]' "$WORK/s3/credentials" |
+    node exec s1 install -m 600 -o muster /dev/stdin /etc/muster/s3-credentials
+  printf '[backups]\ndestination = "%s"\nrecipient = "%s"\ns3_credentials_file = "/etc/muster/s3-credentials"\n' \
+    "$bucket" "$(muster backup key "$WORK/backup.key" 2>&1 | grep -om1 'age1[a-z0-9]*')" |
+    node exec s1 sh -c 'cat >>/etc/muster/server.toml && systemctl restart muster'
+  since=$EPOCHREALTIME
+  retry 60 take_snapshot
+  retry 120 muster backup now
+  for host in /run/muster-lab/n[1236]; do hosts+=("${host##*/}"); done
+  for_each destroy s1 "${hosts[@]}"
+  server_host s1
+
+  # The commands of docs/troubleshooting/disaster-recovery.md. Only the bucket and the key file are left.
+  check_succeeds "1: the fleet is restored" \
+    node exec s1 sh -c "set -a; . $WORK/s3/credentials; muster server init --restore '$bucket' --key-file $WORK/backup.key"
+  empty_machine n7
+  CONTROL_PLANE=n7
+  check_succeeds "3: the cluster is restored" \
+    muster cluster restore lab --on "$(pending_id n7)" --powered-off "$(muster get nodes -o json | jq -r '[.items[] | select(.role == "control-plane" and .name != null).name] | join(",")')" --yes
+  forget_writes_since "$since"
+  retry 120 pending_id n4
+  check_succeeds "4: the worker is approved" muster node approve --returned --yes
+  check_succeeds "5: maintenance is resumed" muster cluster resume lab
+  check_restored 1 1
+  muster wait cluster/lab --for control-planes=1,workers=1 --timeout 2m
+}
+
+set_up_cluster n1 n2 n3
+echo "muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash $(muster snippet kernel-args | grep -o 'sha256:[0-9a-f]*' | head -n 1)" >"$WORK/line-without-token"
+run_sections
+touch "$WORK/verified"

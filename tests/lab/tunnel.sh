@@ -88,7 +88,7 @@ repair() {
   retry 30 muster etcd remove lab "$member" --reason "its machine is gone" --yes || muster etcd remove lab "$member" --yes
   check_eventually 60 "etcd has two voters" "n1 n2" members
   retry 60 kubectl --request-timeout 5s delete node n3 --ignore-not-found
-  muster node remove n3 --reason "its machine is gone" --yes
+  muster node remove n3 --forget --reason "its machine is gone" --yes
 
   section "a new machine replaces it"
   machine n3

@@ -118,11 +118,9 @@ on first 'install -d -m 0700 /srv/backup; cd /srv/backup; muster backup fleet.mu
 on first 'cd /srv/backup; muster backup verify fleet.muster --key-file backup.key'
 boot_machine restored 192.0.2.13
 install_server restored
-on restored 'muster server init --no-start'
 run first 'tar -C /srv -c backup | base64 -w0' | base64 -d >"$WORK/backup.tar"
 nsenter --all --target "${PIDS[restored]}" tar -C /srv -x <"$WORK/backup.tar"
-on restored "chown -R muster: /srv/backup; cd /srv/backup; muster-on-disk restore fleet.muster --key-file backup.key --ca $pin"
-on restored 'muster server init && muster get clusters'
+on restored 'cd /srv/backup; muster server init --restore fleet.muster --key-file backup.key && muster get clusters'
 
 on first '[ -z "$(find /run/muster-user /var/lib/muster /var/lib/muster-seal ! -user muster)" ]'
 

@@ -21,17 +21,40 @@ use crate::report::Failure;
 
 /// The timeout of a request, including the connection.
 const TIMEOUT: Duration = Duration::from_secs(15);
+/// A name that kubeadm puts into the certificate of every API server.
+const SERVICE_NAME: &str = "kubernetes";
 /// The maximum response size in bytes. By default, etcd stores no object larger than 1.5 MiB.
 pub(super) const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
 /// Sends a request to the Kubernetes API, implementing [`Host::api_request`]. Rereads `kubeconfig`
 /// on every call, because its certificates may have been renewed.
 pub(crate) async fn send(host: &dyn Host, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
+    send_with(host, kubeconfig, None, request).await
+}
+
+/// Sends a request with the credentials of `kubeconfig` to the API server at `address`
+/// (`HOST:PORT`), instead of the kubeconfig's server.
+pub(crate) async fn send_to(
+    host: &dyn Host,
+    kubeconfig: &str,
+    address: &str,
+    request: &Request,
+) -> Result<Response, Failure> {
+    send_with(host, kubeconfig, Some(address), request).await
+}
+
+async fn send_with(
+    host: &dyn Host,
+    kubeconfig: &str,
+    address: Option<&str>,
+    request: &Request,
+) -> Result<Response, Failure> {
     let invalid = |why: String| Failure::untouched(Cause::InvalidConfiguration, why);
     let config = Kubeconfig::read(host, kubeconfig).map_err(invalid)?;
-    let name = ServerName::try_from(config.server_name().to_owned());
+    let name = ServerName::try_from(address.map_or(config.server_name(), |_| SERVICE_NAME).to_owned());
     let name = name.map_err(|_| invalid(format!("{kubeconfig} has an invalid server name")))?;
-    let (address, tls) = (config.address(), Arc::new(config.tls_config().map_err(invalid)?));
+    let address = address.map_or_else(|| config.address(), str::to_owned);
+    let tls = Arc::new(config.tls_config().map_err(invalid)?);
     let attempt = async {
         let channel = client::connect(&address, name, tls).await.map_err(|error| error.to_string())?;
         exchange(channel, request).await.map_err(|error| {

@@ -95,6 +95,16 @@ pub(crate) fn certificates(
     Ok((cas, client))
 }
 
+/// Returns the content of the kubeconfig at `path`, with `endpoint` (`HOST:PORT`) as its server.
+///
+/// # Errors
+/// If the file cannot be read, or names no HTTPS server.
+pub(crate) fn with_server(host: &dyn Host, path: &str, endpoint: &str) -> Result<Zeroizing<String>, String> {
+    let server = super::text(&Kubeconfig::read(host, path)?.cluster["server"]);
+    let content = Zeroizing::new(host.read(path).map_err(|error| format!("cannot read {path}: {error}"))?);
+    Ok(Zeroizing::new(String::from_utf8_lossy(&content).replace(&server, &format!("https://{endpoint}"))))
+}
+
 /// Returns `HOST:PORT` of the server in the kubeconfig at `path`.
 ///
 /// # Errors

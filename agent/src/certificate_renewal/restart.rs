@@ -132,6 +132,9 @@ async fn restart(
         return Ok(false);
     };
     reporter.progress(Progress::Phase("restart".to_owned()));
+    if pod == API {
+        crate::virtual_ip::release(host, reporter).await;
+    }
     reporter.line(format!("[restart] stopping {name}, process {}; the kubelet starts it again", old.pid));
     let end = |kill| {
         host.end_pod_process(&old, kill)

@@ -152,6 +152,17 @@ pub(super) fn configured(dirs: &DirectoryArgs) -> ExitCode {
     }
 }
 
+/// Runs a hook of keepalived's systemd unit.
+pub(super) async fn virtual_ip(hook: super::VirtualIpHook) -> ExitCode {
+    let host = Machine::new("/".into(), "", String::new());
+    let outcome = match hook {
+        super::VirtualIpHook::Check if crate::virtual_ip::hooks::check(&host).await => Ok(()),
+        super::VirtualIpHook::Check => Err("this node's API server is not ready".to_owned()),
+        super::VirtualIpHook::Wait => crate::virtual_ip::hooks::wait(&host).await,
+    };
+    outcome.map_or_else(|message| exit_with_message(1, &message), |()| ExitCode::SUCCESS)
+}
+
 pub(super) async fn plan(args: RunArgs) -> ExitCode {
     if args.once || args.connect_timeout.is_some() || args.tpm.is_some() || args.told.token_file.is_some() {
         return exit_with_message(

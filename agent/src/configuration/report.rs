@@ -19,6 +19,7 @@ use crate::kubeadm::control_plane::API;
 use crate::kubeadm::{Kubeadm, Scrubber};
 use crate::maintenance::update::certificates::configured_sans;
 use crate::maintenance::update::checkpoint::read;
+use crate::maintenance::update::kubeconfigs;
 use crate::maintenance::update::render::{ConfigMaps, Renderer};
 use crate::maintenance::update::transaction::{TRANSACTION, Transaction};
 use crate::preflight::{JoinProgress, Preflight};
@@ -89,6 +90,7 @@ impl Kubeadm {
         }
         report.generation = node.control_plane.generation.max(node.kubelet.generation);
         (report.control_plane_digest, report.kubelet_digest) = (node.control_plane.digest, node.kubelet.digest);
+        report.api_endpoints = kubeconfigs::endpoints(host);
         let api_server = manifest::parse(&read(host, &API.manifest()));
         report.has_encryption_config = manifest::flag(&api_server, encryption::FLAG).is_some();
         if let Ok(_files) = self.drift.files.try_lock() {
@@ -160,12 +162,13 @@ impl Kubeadm {
         reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
     }
 
-    /// Returns a fingerprint that changes when the applied configuration, a managed file or a patch
-    /// changes, and when a failed drift check is due for a retry.
+    /// Returns a fingerprint that changes when the applied configuration, a kubeconfig, a managed
+    /// file or a patch changes, and when a failed drift check is due for a retry.
     pub(crate) fn configuration_stamp(&self) -> u64 {
         let host = self.host.as_ref();
         let own = [APPLIED_PATH, BASELINE, TRANSACTION].map(str::to_owned).to_vec();
-        let paths = [own, delivered_files(host), patch_files(host)].concat();
+        let paths =
+            [own, kubeconfigs::paths().map(str::to_owned).collect(), delivered_files(host), patch_files(host)].concat();
         let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();
         let state = self.drift.state();
         // The sum stays the same when a retry fails, so each retry causes only one check.

@@ -2,8 +2,8 @@
 //! database's page tree as well as the checksum, because a snapshot of a corrupt database still has
 //! a valid checksum.
 //!
-//! The layout is bbolt's format 2 (go.etcd.io/bbolt, internal/common), in native byte order. Values
-//! are not loaded into memory.
+//! The layout is bbolt's format 2 (go.etcd.io/bbolt, internal/common), in native byte order. Only
+//! the few values that [`Database`] describes are loaded into memory.
 
 use std::fs::File;
 use std::io;
@@ -25,31 +25,64 @@ const KEY_BYTES_MAX: u32 = 32_768;
 /// The maximum tree depth, far above that of any real database.
 const DEPTH_MAX: u32 = 32;
 
-/// Verifies the etcd snapshot in `file` and returns the revision of its last change.
+/// The start of the `mvccpb.KeyValue` of the ConfigMap `kubeadm-config`: field 1, the length of the
+/// key, and the key.
+const KUBEADM_CONFIG: &[u8] = b"\x0a\x2f/registry/configmaps/kube-system/kubeadm-config";
+/// The maximum size in bytes of a value that is loaded. etcd's default request limit is 1.5 MiB.
+const VALUE_BYTES_MAX: u32 = 2 << 20;
+
+/// What an etcd database records about itself.
+#[derive(Debug, Default)]
+pub(super) struct Database {
+    /// The size of the snapshot in bytes, including its checksum.
+    pub(super) bytes: u64,
+    /// The revision of the last change or compaction.
+    pub(super) revision: u64,
+    /// The higher of etcd's cluster version and storage version, such as `3.6.0`. Empty if neither
+    /// is recorded.
+    pub(super) version: String,
+    /// The last `mvccpb.KeyValue` of the ConfigMap `kubeadm-config`, or empty if there is none.
+    pub(super) kubeadm_config: Vec<u8>,
+}
+
+/// Verifies the etcd snapshot in `file` and describes it.
 ///
 /// # Errors
 /// Returns `InvalidData` with a description of the corruption, or any I/O error.
-pub(super) fn check(file: &File) -> io::Result<u64> {
+pub(super) fn check(file: &File) -> io::Result<Database> {
     let bytes = file.metadata()?.len().checked_sub(32).ok_or_else(|| damaged("the file is too short"))?;
-    let (mut hash, mut buffer, mut at) = (Sha256::new(), vec![0; 64 * 1024], 0);
-    while at < bytes {
-        let length = usize::try_from(bytes - at).map_or(buffer.len(), |left| left.min(buffer.len()));
-        file.read_exact_at(&mut buffer[..length], at)?;
-        hash.update(&buffer[..length]);
-        at += length as u64;
-    }
+    let mut hash = Sha256::new();
+    for_each_chunk(file, bytes, |_, chunk| {
+        hash.update(chunk);
+        Ok(())
+    })?;
     if read(file, bytes, 32)? != hash.finalize().as_slice() {
         return Err(damaged("the trailing SHA-256 does not match the content"));
     }
-    let first = Meta::read(file, 0)?;
-    let second = Meta::read(file, first.page_bytes)?;
-    let meta = if second.transaction > first.transaction { second } else { first };
-    if meta.pages.checked_mul(meta.page_bytes).is_none_or(|needed| needed > bytes) {
+    let meta = Meta::newest(file)?;
+    if meta.bytes() > bytes {
         return Err(damaged("the file has fewer pages than its meta page declares"));
     }
-    let mut walk = Walk { file, meta, pages_left: meta.pages, revision: None };
+    let database = Database { bytes: bytes + 32, ..Database::default() };
+    let mut walk = Walk { file, meta, pages_left: meta.pages, has_keys: false, database };
     walk.page(meta.root, Bucket::Root, 0, &mut Vec::new())?;
-    walk.revision.ok_or_else(|| damaged("the database contains no etcd keys"))
+    if walk.has_keys { Ok(walk.database) } else { Err(damaged("the database contains no etcd keys")) }
+}
+
+/// Passes the first `bytes` bytes of `file` to `each`, in chunks with their offsets.
+pub(super) fn for_each_chunk(
+    file: &File,
+    bytes: u64,
+    mut each: impl FnMut(u64, &[u8]) -> io::Result<()>,
+) -> io::Result<()> {
+    let (mut buffer, mut at) = (vec![0; 64 * 1024], 0);
+    while at < bytes {
+        let length = usize::try_from(bytes - at).map_or(buffer.len(), |left| left.min(buffer.len()));
+        file.read_exact_at(&mut buffer[..length], at)?;
+        each(at, &buffer[..length])?;
+        at += length as u64;
+    }
+    Ok(())
 }
 
 fn damaged(what: &str) -> io::Error {
@@ -71,8 +104,9 @@ pub(crate) fn checksum(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
-#[derive(Clone, Copy)]
-struct Meta {
+/// A bbolt meta page, which describes one committed transaction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Meta {
     page_bytes: u64,
     root: u64,
     pages: u64,
@@ -80,6 +114,18 @@ struct Meta {
 }
 
 impl Meta {
+    /// Reads both meta pages of a database, and returns that of the last transaction.
+    pub(super) fn newest(file: &File) -> io::Result<Self> {
+        let first = Self::read(file, 0)?;
+        let second = Self::read(file, first.page_bytes)?;
+        Ok(if second.transaction > first.transaction { second } else { first })
+    }
+
+    /// Returns the size in bytes of the pages in use. The file may be longer.
+    pub(super) const fn bytes(self) -> u64 {
+        self.pages.saturating_mul(self.page_bytes)
+    }
+
     fn read(file: &File, at: u64) -> io::Result<Self> {
         let fields = read(file, at + HEADER as u64, META_FIELDS + 8)?;
         let [magic, version, page_bytes] = [0, 4, 8].map(|at| u32::from_ne_bytes(field(&fields, at)));
@@ -95,6 +141,8 @@ impl Meta {
 enum Bucket {
     Root,
     Keys,
+    /// The buckets `meta` and `cluster`, which hold etcd's versions and compaction revisions.
+    Metadata,
     Other,
 }
 
@@ -104,7 +152,8 @@ struct Walk<'a> {
     /// How many more database pages may be visited. This limit stops the traversal if corrupt pages
     /// form a cycle.
     pages_left: u64,
-    revision: Option<u64>,
+    has_keys: bool,
+    database: Database,
 }
 
 impl Walk<'_> {
@@ -152,15 +201,48 @@ impl Walk<'_> {
                 return Err(wrong());
             }
             if flags & 1 == 1 {
-                let inner = if bucket == Bucket::Root && key == KEY_BUCKET { Bucket::Keys } else { Bucket::Other };
+                let inner = match (bucket, key.as_slice()) {
+                    (Bucket::Root, KEY_BUCKET) => Bucket::Keys,
+                    (Bucket::Root, b"meta" | b"cluster") => Bucket::Metadata,
+                    _ => Bucket::Other,
+                };
                 match u64::from_ne_bytes(field(&read(self.file, value_at, HEADER)?, 0)) {
                     0 => self.elements((value_at + HEADER as u64, value_end), inner, depth + 1, &mut Vec::new())?,
                     root => self.page(root, inner, depth + 1, &mut Vec::new())?,
                 }
-            } else if bucket == Bucket::Keys {
-                self.revision = Some(u64::from_be_bytes(field(&key, 0)));
+            } else {
+                self.record(bucket, &key, (value_at, value_bytes))?;
             }
             *last = key;
+        }
+        Ok(())
+    }
+
+    /// Updates the database's description from one entry, whose value has `bytes` bytes at `at`.
+    fn record(&mut self, bucket: Bucket, key: &[u8], (at, bytes): (u64, u32)) -> io::Result<()> {
+        let (file, database) = (self.file, &mut self.database);
+        let value = |length: usize| read(file, at, length.min(bytes as usize));
+        match (bucket, key) {
+            (Bucket::Keys, _) => {
+                self.has_keys = true;
+                database.revision = database.revision.max(u64::from_be_bytes(field(key, 0)));
+                // Entries are sorted by revision, so the last match is the current version.
+                if value(KUBEADM_CONFIG.len())? == KUBEADM_CONFIG {
+                    database.kubeadm_config = value(VALUE_BYTES_MAX as usize)?;
+                }
+            }
+            // A compaction can remove the last change, if that was a deletion.
+            (Bucket::Metadata, b"finishedCompactRev" | b"scheduledCompactRev") => {
+                database.revision = database.revision.max(u64::from_be_bytes(field(&value(8)?, 0)));
+            }
+            (Bucket::Metadata, b"clusterVersion" | b"storageVersion") => {
+                let numbers = |version: &str| version.split('.').map_while(|it| it.parse().ok()).collect::<Vec<u32>>();
+                let version = String::from_utf8_lossy(&value(32)?).into_owned();
+                if numbers(&version) > numbers(&database.version) {
+                    database.version = version;
+                }
+            }
+            _ => {}
         }
         Ok(())
     }
@@ -176,7 +258,7 @@ mod tests {
     fn checked(bytes: &[u8]) -> Result<u64, String> {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(bytes).unwrap();
-        check(&file).map_err(|error| error.to_string())
+        check(&file).map(|database| database.revision).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use muster_proto::join::v1::SnapshotChunk;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
-use muster_trust::sealing::SealingPublicKey;
+use muster_trust::sealing::{SealingPrivateKey, SealingPublicKey};
 use muster_trust::snapshot::{CHUNK_BYTES, encrypt_chunk, encrypted_bytes};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::time::timeout;
@@ -14,10 +14,12 @@ use zeroize::Zeroizing;
 /// The timeout for uploading one chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A server connection for snapshot uploads and kubelet certificate requests.
+/// A server connection for snapshot transfers and kubelet certificate requests.
 #[derive(Debug)]
 pub(crate) struct Upload {
     pub(crate) channel: Channel,
+    /// The node's key, which decrypts a downloaded snapshot.
+    pub(crate) sealing: SealingPrivateKey,
 }
 
 /// The metadata of an etcd snapshot to upload.
@@ -25,7 +27,6 @@ pub(crate) struct Upload {
 pub(crate) struct SnapshotMetadata {
     /// The plaintext size in bytes.
     pub(crate) bytes: u64,
-    pub(crate) revision: u64,
     pub(crate) simulated: bool,
 }
 
@@ -38,7 +39,7 @@ impl Upload {
         it: SnapshotMetadata,
         mut plain: impl AsyncRead + Unpin,
     ) -> Result<(), String> {
-        let SnapshotMetadata { bytes: mut left, revision, simulated } = it;
+        let SnapshotMetadata { bytes: mut left, simulated } = it;
         let public = hex::decode(id).ok().and_then(|key| SealingPublicKey::from_bytes(&key).ok());
         let public = public.ok_or("the server sent no valid encryption key for the snapshot")?;
         let mut client = JoinServiceClient::new(self.channel.clone());
@@ -52,7 +53,7 @@ impl Upload {
             left -= read.len() as u64;
             let data = encrypt_chunk(&public, (offset, total_bytes), &read).map_err(|error| error.to_string())?;
             let next = offset + data.len() as u64;
-            let chunk = SnapshotChunk { id: id.to_owned(), offset, total_bytes, data, revision, simulated };
+            let chunk = SnapshotChunk { id: id.to_owned(), offset, total_bytes, data, simulated };
             let answer = timeout(CHUNK_TIMEOUT, client.put_snapshot(chunk)).await;
             let answer = answer.map_err(|_| "timed out uploading a snapshot chunk")?;
             answer.map_err(|status| format!("the server rejected the snapshot: {}", status.message()))?;

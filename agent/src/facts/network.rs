@@ -13,8 +13,8 @@ use super::ports::is_virtual;
 const UNSTABLE_FLAGS: u32 = 0x01 | 0x08 | 0x20;
 
 /// Returns the machine's global IP addresses, starting with the source addresses of the default
-/// routes.
-pub(super) fn addresses(proc: &Path) -> Vec<String> {
+/// routes. Omits `virtual_ips`, which move between machines.
+pub(super) fn addresses(proc: &Path, virtual_ips: &[IpAddr]) -> Vec<String> {
     let trie = fs::read_to_string(proc.join("net/fib_trie")).unwrap_or_default();
     let table = fs::read_to_string(proc.join("net/if_inet6")).unwrap_or_default();
     let of_routes = [source_v4(), source_v6().map(|source| stable_address(source, &table))];
@@ -23,7 +23,7 @@ pub(super) fn addresses(proc: &Path) -> Vec<String> {
     others.extend(local_v6(&table).map(|(address, _)| IpAddr::from(address)));
     found.extend(others);
     let mut seen = BTreeSet::new();
-    found.retain(|address| is_global(address) && seen.insert(*address));
+    found.retain(|address| is_global(address) && !virtual_ips.contains(address) && seen.insert(*address));
     found.into_iter().take(LIST_MAX).map(|address| address.to_string()).collect()
 }
 

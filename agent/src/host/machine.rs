@@ -142,6 +142,12 @@ impl Host for Machine {
         fs::read(self.resolve(path))
     }
 
+    fn open_regular(&self, path: &str) -> io::Result<fs::File> {
+        // Check first, because opening a FIFO would block.
+        let path = self.resolve(path);
+        if fs::metadata(&path)?.is_file() { fs::File::open(path) } else { Err(io::ErrorKind::NotFound.into()) }
+    }
+
     fn exists(&self, path: &str) -> bool {
         fs::symlink_metadata(self.resolve(path)).is_ok()
     }
@@ -206,6 +212,10 @@ impl Host for Machine {
         let (from, to) = (self.resolve(from), self.resolve_for_write(to)?);
         fs::rename(&from, &to)?;
         [to, from].iter().try_for_each(|path| files::sync_directory(files::parent_dir(path)))
+    }
+
+    fn real_path(&self, path: &str) -> PathBuf {
+        self.resolve(path)
     }
 
     fn link_target(&self, path: &str) -> Option<String> {
@@ -281,6 +291,18 @@ impl Host for Machine {
 
     async fn pull_image(&self, socket: &str, image: &str) -> io::Result<()> {
         sockets::pull_image(&self.resolve(socket), image).await
+    }
+
+    async fn stop_pod_sandboxes(&self, socket: &str) -> io::Result<()> {
+        sockets::stop_pod_sandboxes(&self.resolve(socket)).await
+    }
+
+    async fn etcd_revision(&self) -> Result<u64, EtcdError> {
+        etcd::revision(self).await
+    }
+
+    async fn clear_etcd_no_space(&self) -> Result<(), EtcdError> {
+        etcd::clear_no_space(self).await
     }
 
     async fn silent_etcd_members(&self) -> Result<Vec<String>, EtcdError> {
@@ -389,6 +411,10 @@ impl Host for Machine {
 
     async fn etcd_members_at(&self, endpoint: &str) -> Result<EtcdMembers, EtcdError> {
         etcd::list_members_at(self, endpoint).await
+    }
+
+    async fn move_etcd_leader(&self) -> Result<Option<String>, EtcdError> {
+        etcd::move_leader(self).await
     }
 
     async fn remove_etcd_member(&self, endpoint: &str, id: &str) -> Result<(), EtcdError> {

@@ -24,6 +24,8 @@ const IMAGE_STATUS_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for an image pull. Kubernetes images are at most 100 MB, but a whole fleet may pull
 /// at once.
 const PULL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+/// The timeout for stopping a Pod, which includes a call to its network plugin.
+const SANDBOX_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns the inode of the socket that listens on this TCP port. Reads procfs instead of trying to
 /// bind, which could take the port from an API server that is starting.
@@ -170,6 +172,29 @@ pub(super) async fn pull_image(socket: &Path, name: &str) -> io::Result<()> {
     call_image_service(socket, "/runtime.v1.ImageService/PullImage", (name, false), PULL_TIMEOUT).await.map(drop)
 }
 
+/// The fields of `ListPodSandboxResponse` that the agent uses.
+#[derive(prost::Message)]
+struct SandboxList {
+    #[prost(message, repeated, tag = "1")]
+    items: Vec<Sandbox>,
+}
+
+/// The CRI's `PodSandbox`, reduced to its ID. It is wire-compatible with `StopPodSandboxRequest`.
+#[derive(prost::Message)]
+struct Sandbox {
+    #[prost(string, tag = "1")]
+    id: String,
+}
+
+pub(super) async fn stop_pod_sandboxes(socket: &Path) -> io::Result<()> {
+    let failed = |status: Status| io::Error::other(status.message());
+    let listed =
+        call_cri::<SandboxList>(socket, "/runtime.v1.RuntimeService/ListPodSandbox", (), SANDBOX_TIMEOUT).await;
+    let stop = |sandbox| call_cri::<()>(socket, "/runtime.v1.RuntimeService/StopPodSandbox", sandbox, SANDBOX_TIMEOUT);
+    let stopped = futures_util::future::join_all(listed.map_err(failed)?.items.into_iter().map(stop)).await;
+    stopped.into_iter().collect::<Result<(), _>>().map_err(failed)
+}
+
 async fn call_image_service(
     socket: &Path,
     call: &'static str,
@@ -180,7 +205,12 @@ async fn call_image_service(
     call_cri(socket, call, request, limit).await.map_err(|status| io::Error::other(status.message()))
 }
 
-async fn call_cri<T>(socket: &Path, call: &'static str, request: ImageRequest, limit: Duration) -> Result<T, Status>
+async fn call_cri<T>(
+    socket: &Path,
+    call: &'static str,
+    request: impl prost::Message + 'static,
+    limit: Duration,
+) -> Result<T, Status>
 where
     T: prost::Message + Default + 'static,
 {

@@ -21,7 +21,7 @@ use crate::report::{Failure, JobResult, Observations};
 
 /// The path of the cluster's CA certificate. The server sends its copy only so that the agent can
 /// compare it with this file.
-const CA_FILE: &str = "/etc/kubernetes/pki/ca.crt";
+pub(crate) const CA_FILE: &str = "/etc/kubernetes/pki/ca.crt";
 /// The path of the API server's manifest. A node that has this file is a control-plane node.
 const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
 
@@ -63,15 +63,15 @@ impl Member {
     }
 }
 
-fn pins(certificates: &[CertificateDer<'_>]) -> Vec<String> {
+pub(crate) fn pins(certificates: &[CertificateDer<'_>]) -> Vec<String> {
     certificates.iter().filter_map(|der| Pin::of_certificate(der).ok()).map(|pin| pin.to_string()).collect()
 }
 
-fn pins_of_pem(pem: &[u8]) -> Vec<String> {
+pub(crate) fn pins_of_pem(pem: &[u8]) -> Vec<String> {
     pins(&CertificateDer::pem_slice_iter(pem).flatten().collect::<Vec<_>>())
 }
 
-fn have_common_pin(some: &[String], others: &[String]) -> bool {
+pub(crate) fn have_common_pin(some: &[String], others: &[String]) -> bool {
     some.iter().any(|pin| others.contains(pin))
 }
 

@@ -56,12 +56,26 @@ impl Kubeadm {
         *self.requirements.lock().unwrap_or_else(PoisonError::into_inner) = requirements;
     }
 
-    pub(super) fn requirements(&self) -> Option<Requirements> {
+    pub(crate) fn requirements(&self) -> Option<Requirements> {
         self.requirements.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Executes `job`, reporting progress to `reporter`. Cleans up after a partially failed join.
     pub async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
+        let (host, kind) = (self.host.as_ref(), job.kind);
+        if kind.begins_join() || kind == JobKind::Restore {
+            crate::virtual_ip::allow(host);
+        }
+        let outcome = Box::pin(self.dispatch(job, reporter)).await;
+        // A snapshot runs beside other jobs. A reboot job is stopped when the machine shuts down.
+        let is_concurrent = kind.is_read_only() || kind == JobKind::TakeSnapshot;
+        if !(is_concurrent || (kind == JobKind::Reboot && outcome == JobResult::Stopped)) {
+            crate::virtual_ip::resume(host);
+        }
+        outcome
+    }
+
+    async fn dispatch(&self, job: Job, reporter: &JobReporter) -> JobResult {
         match job.kind {
             JobKind::Init
             | JobKind::JoinPrepare
@@ -74,15 +88,26 @@ impl Kubeadm {
             JobKind::ReconcileControlPlane | JobKind::ReconcileWorker => {
                 Box::pin(self.run_drift_correction(&job, reporter)).await
             }
+            JobKind::LeaveControlPlane => Box::pin(self.leave_control_plane(&job, reporter)).await,
+            JobKind::Decommission => Box::pin(self.decommission(&job, reporter)).await,
+            JobKind::CheckVirtualIp => crate::virtual_ip::preflight::run_job(self.host.as_ref(), &job).await,
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => self.renew_certificates(&job, reporter).await,
-            JobKind::TakeSnapshot => crate::etcd_backup::take(Some(self.host.as_ref()), &job, reporter).await,
+            JobKind::TakeSnapshot => {
+                crate::etcd_backup::take(crate::etcd_backup::Source::Host(self.host.as_ref()), &job, reporter).await
+            }
             JobKind::Adopt => Box::pin(self.adopt(&job, reporter)).await,
+            JobKind::PrepareRestore | JobKind::StopControlPlane | JobKind::Restore => {
+                self.restore(&job, reporter).await
+            }
+            JobKind::DiscardRestore => Box::pin(self.discard_restore(&job, reporter)).await,
+            JobKind::RestartKubelet => self.register_again(&job).await,
             JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
             JobKind::CheckUpdate
             | JobKind::PrepareUpdate
             | JobKind::UpgradeEtcd
             | JobKind::UpdateControlPlane
+            | JobKind::UpdateKubeconfigs
             | JobKind::UpdateKubelet => Box::pin(self.upgrade(&job, reporter)).await,
         }
     }
@@ -91,6 +116,7 @@ impl Kubeadm {
     /// a power loss.
     pub async fn take_over(&self) {
         self.host.end_orphans().await;
+        crate::virtual_ip::resume(self.host.as_ref());
         match kubelet_certificate::repair(self.host.as_ref()) {
             Ok(None) => {}
             Ok(Some(repaired)) => {

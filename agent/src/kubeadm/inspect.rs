@@ -8,7 +8,7 @@ use crate::report::{JobResult, Observations};
 
 impl Kubeadm {
     /// Runs the preflight checks and sends the report to `reporter`.
-    pub(super) async fn inspect(&self, reporter: &JobReporter) -> JobResult {
+    pub(crate) async fn inspect(&self, reporter: &JobReporter) -> JobResult {
         let report = self.preflight(JoinProgress { joined: true, begun: true }).await;
         let (kubelet, kubeadm, findings) = (&report.kubelet_version, &report.kubeadm_version, report.findings.len());
         let summary = format!("kubelet {kubelet}, kubeadm {kubeadm}, findings: {findings}");

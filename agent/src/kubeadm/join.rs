@@ -123,7 +123,8 @@ impl Kubeadm {
             let message = format!("cannot delete the configuration of an earlier join: {error}");
             Failure::untouched(Cause::FilesNotWritten, message)
         })?;
-        preserved_files::before_join(self.host.as_ref()).map_err(|error| {
+        let recorded = super::pod_network::before_join(self.host.as_ref());
+        recorded.and_then(|()| preserved_files::before_join(self.host.as_ref())).map_err(|error| {
             let message = format!("cannot back up the files that a reset would delete: {error}");
             Failure::untouched(Cause::FilesNotWritten, message)
         })
@@ -334,6 +335,7 @@ impl Kubeadm {
         configuration::remove(self.host.as_ref())?;
         preserved_files::restore(self.host.as_ref())?;
         preserved_files::delete_backup(self.host.as_ref());
+        super::pod_network::delete_record(self.host.as_ref());
         Ok(())
     }
 }

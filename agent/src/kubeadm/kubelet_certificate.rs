@@ -29,7 +29,7 @@ const ROTATED_PREFIX: &str = "kubelet-client-2";
 pub(super) const WRITTEN: &str = "/var/lib/kubelet/pki/kubelet-client-muster.pem";
 
 /// The self-signed serving certificate and key that the kubelet generates at its first start.
-pub(super) const SERVING: [&str; 2] = ["/var/lib/kubelet/pki/kubelet.crt", "/var/lib/kubelet/pki/kubelet.key"];
+pub(crate) const SERVING: [&str; 2] = ["/var/lib/kubelet/pki/kubelet.crt", "/var/lib/kubelet/pki/kubelet.key"];
 
 /// The kubeconfig that the kubelet uses to request its first certificate.
 pub(super) const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";

@@ -48,7 +48,7 @@ fn is_kubeadms(name: &str, content: &[u8]) -> bool {
 
 /// Returns the paths of all manifests that define one of kubeadm's Pods, including copies.
 /// Unreadable files are included too.
-pub(super) fn kubeadm_manifests(host: &dyn Host) -> Vec<String> {
+pub(crate) fn kubeadm_manifests(host: &dyn Host) -> Vec<String> {
     let Ok(mut names) = host.files(MANIFESTS) else { return vec![MANIFESTS.to_owned()] };
     names.sort_unstable();
     let path = |name: &String| format!("{MANIFESTS}/{name}");
@@ -65,7 +65,7 @@ pub(super) fn copies(paths: &[String]) -> Vec<String> {
 
 /// Returns the values of the flag `--{name}` in `manifest`. A comma-separated list yields one value
 /// per item.
-pub(super) fn flag_values<'a>(manifest: &'a str, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+pub(crate) fn flag_values<'a>(manifest: &'a str, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let prefix = format!("--{name}=");
     let words = manifest.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\''));
     words.filter_map(move |word| word.strip_prefix(&prefix)).flat_map(|value| value.split(','))

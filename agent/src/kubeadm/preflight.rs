@@ -2,7 +2,7 @@
 
 mod kubeadm_checks;
 mod machine;
-mod network;
+pub(super) mod network;
 mod reachability;
 mod runtime;
 mod system;
@@ -18,7 +18,7 @@ use crate::kubeadm::{Kubeadm, Scrubber, ca_bundles, kubelet_certificate, logs, m
 use crate::preflight::{Finding, JoinProgress, NOT_CHECKED, Preflight, Requirements, kubelet_down};
 use crate::{certificate_renewal::certificates, maintenance::reboot};
 
-pub(super) use machine::ETCD_DIR;
+pub(crate) use machine::ETCD_DIR;
 pub(super) use runtime::listening_sockets;
 
 /// The default ports of the control plane and the kubelet.
@@ -102,6 +102,7 @@ impl Kubeadm {
             down.message += &logs::last_kubelet_error(host).await;
             report.findings.push(down);
         }
+        report.virtual_ips = Box::pin(crate::virtual_ip::observe(host)).await;
         // Set last, because the server compares it with its own clock.
         report.agent_unix_ms = host.unix_ms();
         report
@@ -263,7 +264,7 @@ fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
         let advice = if holds_etcd(host) {
             "it is a control plane: give it a new kubelet.conf, as described in docs/clusters/replace-control-plane.md"
         } else {
-            "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve the \
+            "remove its node with `muster node remove`, then approve the \
              machine to rejoin it"
         };
         let message = format!(
@@ -276,7 +277,7 @@ fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
             (false, true) => "Muster renews it with the other certificates of this control plane",
             (false, false) => "give it a new kubelet.conf, as described in docs/clusters/certificates.md",
             (true, _) => {
-                "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve \
+                "remove its node with `muster node remove`, then approve \
                  the machine to rejoin it"
             }
         };

@@ -73,7 +73,7 @@ pub(super) fn before_reset(host: &dyn Host, installed: &[String]) -> io::Result<
 
 /// Checks whether `path` is one of kubeadm's certificates or keys, or a copy such as `ca.key.old`.
 /// Such files must not survive a reset. `path` is relative to the PKI directory.
-fn is_kubeadm_pki_file(path: &str) -> bool {
+pub(crate) fn is_kubeadm_pki_file(path: &str) -> bool {
     let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
     let stem = name.trim_start_matches('.').split('.').next().unwrap_or_default();
     let is_named_so = KUBEADM_PKI_STEMS.contains(&stem) && (matches!(directory, "" | "etcd") || name.contains(".key"));

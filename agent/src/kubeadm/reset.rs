@@ -43,6 +43,8 @@ pub(super) enum ResetError {
     Kubeadm,
     #[error("files remain after `kubeadm reset`: {0}")]
     Leftovers(String),
+    #[error("the machine was not reset, because it may still hold the virtual IP: {0}")]
+    VirtualIp(String),
 }
 
 impl From<Unproven> for ResetError {
@@ -53,7 +55,7 @@ impl From<Unproven> for ResetError {
 
 impl Kubeadm {
     /// Returns the paths of all kubeadm files and etcd data on the machine.
-    pub(super) fn traces(&self) -> Vec<String> {
+    pub(crate) fn traces(&self) -> Vec<String> {
         let mut traces: Vec<String> = TRACES.iter().map(|path| (*path).to_owned()).collect();
         traces.extend(self.custom_etcd_data_dir());
         traces.retain(|path| self.host.exists(path));
@@ -106,6 +108,7 @@ impl Kubeadm {
         let (host, local) = (self.host.as_ref(), self.local_member());
         let mut written = configuration::delivered_files(host);
         written.extend(job.payload.files.iter().map(|file| file.path.clone()));
+        Box::pin(crate::virtual_ip::remove(host)).await.map_err(ResetError::VirtualIp)?;
         preserved_files::before_reset(host, &written)?;
         etcd_data::detach(host, &local, proof)?;
         let end = call::kubeadm(host, self.reset_arguments().await, RESET_LIMIT, &job.stop, scrubber, reporter).await;
@@ -120,6 +123,9 @@ impl Kubeadm {
             return Err(ResetError::Leftovers(left.join(", ")));
         }
         preserved_files::delete_backup(host);
+        if job.kind.is_join_call() {
+            super::pod_network::delete_record(host);
+        }
         Ok(())
     }
 
@@ -132,6 +138,48 @@ impl Kubeadm {
         let chosen = named.or_else(|| found.first().filter(|_| found.len() > 1).map(|socket| (*socket).to_owned()));
         arguments.extend(chosen.map(|socket| format!("--cri-socket=unix://{socket}")));
         arguments
+    }
+
+    /// Removes this machine's etcd member, and verifies with another member that it is gone.
+    pub(crate) async fn remove_own_member(&self, job: &Job, reporter: &JobReporter) -> Result<(), String> {
+        self.prove_reset_safe(job, reporter).await.map(drop).map_err(|unproven| unproven.to_string())
+    }
+
+    /// Fails if the cluster's etcd is external and this machine runs one of its members. Muster
+    /// cannot check that etcd's quorum.
+    pub(crate) fn check_no_external_member(&self, job: &Job) -> Result<(), JobResult> {
+        if job.argument != muster_cluster::job::EXTERNAL_ETCD || !self.local_member().exists() {
+            return Ok(());
+        }
+        let message = "this machine has a member of the cluster's external etcd: remove that member and its data \
+                       directory with your etcd tooling, then repeat the removal";
+        Err(JobResult::Failed(Failure::untouched(Cause::EtcdUnhealthy, message)))
+    }
+
+    /// Resets a machine that is removed from its cluster, and deletes its Pod network's state.
+    pub(super) async fn decommission(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        if let Err(outcome) = self.check_no_external_member(job) {
+            return outcome;
+        }
+        let _files = self.drift.files.lock().await;
+        // The runtime needs the plugin's configuration to remove the Pods, so the reset comes first.
+        let reset = Box::pin(self.reset_on_demand(job, reporter)).await;
+        let JobResult::Succeeded(mut seen) = reset else { return reset };
+        // A kubelet that was restarted during the reset still has its credentials, and would register again.
+        super::preflight::output(self.host.as_ref(), "systemctl", &["stop", "kubelet"]).await;
+        reporter.progress(Progress::Phase("network".to_owned()));
+        let left = Box::pin(self.clean_pod_network(reporter)).await;
+        seen.summary = [seen.summary, left].into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join("; ");
+        // A power cut must not bring back the files of a cluster that no longer knows the machine.
+        match self.host.sync_dirs(&["/etc/kubernetes", "/etc/cni", "/var/lib/kubelet", "/var/lib/cni", ETCD_DIR]) {
+            Ok(()) => {
+                super::pod_network::delete_record(self.host.as_ref());
+                JobResult::Succeeded(seen)
+            }
+            Err(error) => {
+                JobResult::Failed(Failure::unclean(Cause::ResetFailed, format!("cannot flush the disks: {error}")))
+            }
+        }
     }
 
     pub(super) async fn reset_on_demand(&self, job: &Job, reporter: &JobReporter) -> JobResult {

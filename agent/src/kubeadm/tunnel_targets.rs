@@ -88,7 +88,7 @@ fn dial_address(mut listener: SocketAddr) -> SocketAddr {
 
 /// Returns `HOST:PORT` of the local API server, from its manifest or the controller manager's
 /// kubeconfig.
-fn api_server_address(host: &dyn Host) -> Option<String> {
+pub(crate) fn api_server_address(host: &dyn Host) -> Option<String> {
     let Some(manifest) = manifest(host, API) else {
         // The process may outlive its manifest. A custom kubeconfig may point to a load balancer,
         // so accept only a local address.

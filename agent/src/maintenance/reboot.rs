@@ -143,6 +143,7 @@ async fn trigger_reboot(host: &dyn Host, job: &Job, reporter: &JobReporter) -> J
     }
     let (program, arguments) =
         if host.has_program("systemctl") { ("systemctl", vec!["reboot".to_owned()]) } else { ("reboot", Vec::new()) };
+    crate::virtual_ip::release(host, reporter).await;
     reporter.line("rebooting".to_owned());
     let call = Call { program, arguments, stdin: None, limit: CALL_LIMIT, stop: job.stop.clone() };
     let detail = match host.run(call, &mut |_| {}).await {

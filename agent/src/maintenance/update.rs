@@ -16,9 +16,11 @@ mod encryption;
 mod etcd;
 mod health;
 mod images;
+pub(crate) mod kubeconfigs;
 mod kubelet;
 mod kubelet_flags;
 mod leases;
+mod leave;
 mod packages;
 mod plan;
 pub(crate) mod render;
@@ -82,7 +84,7 @@ struct Upgrade<'a> {
     started_at_ms: u64,
 }
 
-fn failed(cause: Cause, message: impl Into<String>) -> JobResult {
+pub(crate) fn failed(cause: Cause, message: impl Into<String>) -> JobResult {
     JobResult::Failed(Failure::untouched(cause, message))
 }
 
@@ -102,7 +104,7 @@ fn map_failure_message(outcome: JobResult, words: impl FnOnce(String) -> String)
     }
 }
 
-fn done(summary: String) -> Observations {
+pub(crate) fn done(summary: String) -> Observations {
     Observations { summary, ..Observations::default() }
 }
 
@@ -132,7 +134,7 @@ fn parse(argument: &str) -> Result<Target, String> {
 
 /// Runs `call` and returns its stdout. On failure only the error line is reported, because other
 /// output may contain secrets from patches or a mirror's URL.
-async fn run(host: &dyn Host, call: Call, scrubber: &Scrubber) -> Result<Vec<String>, JobResult> {
+pub(crate) async fn run(host: &dyn Host, call: Call, scrubber: &Scrubber) -> Result<Vec<String>, JobResult> {
     let program = call.program;
     let output = host.run(call, &mut |_| {}).await;
     let output = output.map_err(|error| failed(Cause::Unknown, format!("{program} could not be run: {error}")))?;
@@ -226,6 +228,7 @@ impl Upgrade<'_> {
             JobKind::PrepareUpdate | JobKind::UpdateControlPlane | JobKind::UpdateKubelet if !self.is_upgrade() => {
                 Box::pin(self.reconfigure()).await
             }
+            JobKind::UpdateKubeconfigs => Box::pin(self.update_kubeconfigs()).await,
             JobKind::PrepareUpdate => Box::pin(self.fetch()).await,
             JobKind::UpgradeEtcd => Box::pin(self.upgrade_etcd()).await,
             JobKind::UpdateControlPlane => Box::pin(self.upgrade_control_plane()).await,
@@ -251,6 +254,7 @@ impl Upgrade<'_> {
             JobKind::UpdateControlPlane => Scope::ControlPlane,
             JobKind::UpdateKubelet => Scope::Kubelet,
             _ => {
+                Box::pin(self.plan_kubeconfigs()).await?;
                 for scope in Scope::of_node(self.target.control_plane) {
                     Box::pin(self.plan_configuration(*scope)).await?;
                 }
@@ -258,9 +262,7 @@ impl Upgrade<'_> {
             }
         };
         let change = Box::pin(self.plan_configuration(scope)).await?;
-        let mut restarted: Vec<&str> = change.pods.iter().map(|pod| pod.name).collect();
-        restarted.extend(change.restarts_kubelet.then_some("kubelet"));
-        let restarted = if restarted.is_empty() { "nothing".to_owned() } else { restarted.join(", ") };
+        let restarted = change.describe_restarts();
         Box::pin(self.apply(change)).await?;
         if scope == Scope::Kubelet {
             self.delete_old_settings()?;

@@ -7,6 +7,7 @@ use crate::report::{EtcdMember, EtcdMembers, NodeObservation};
 mod on_demand_jobs;
 mod properties;
 mod reporting;
+mod restore;
 
 fn mk_step(id: &str, kind: JobKind) -> Step {
     Step {

@@ -100,7 +100,8 @@ impl Session {
     }
 
     fn upload(&self) -> Option<Upload> {
-        Some(Upload { channel: self.link.as_ref()?.channel.clone() })
+        let sealing = muster_trust::sealing::SealingPrivateKey::from_bytes(self.sealing.to_bytes().as_slice()).ok()?;
+        Some(Upload { channel: self.link.as_ref()?.channel.clone(), sealing })
     }
 
     fn spawn_job(&mut self, key: Key, kind: JobKind, mode: Mode) {
@@ -125,7 +126,8 @@ impl Session {
             stop,
         };
         let (executor, reporter) = (self.agent.executor.clone(), JobReporter::new(key, self.job_events.0.clone()));
-        let reporter = reporter.with_upload((kind == JobKind::TakeSnapshot).then(|| self.upload()).flatten());
+        let has_snapshot = matches!(kind, JobKind::TakeSnapshot | JobKind::PrepareRestore | JobKind::Restore);
+        let reporter = reporter.with_upload(has_snapshot.then(|| self.upload()).flatten());
         let signer = job.payload.needs_kubelet_certificate.then(|| self.upload()).flatten();
         let reporter = reporter.with_signer(signer.map(|signer| Arc::new(signer) as _));
         let work = async move {

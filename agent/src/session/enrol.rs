@@ -120,6 +120,19 @@ impl<'a> EnrolmentClient<'a> {
         self.key.fingerprint()
     }
 
+    /// Asks each server in turn, starting at index `first`, and returns the first answer without
+    /// waiting for approval. After a restore of the fleet, only one of the known servers exists.
+    pub(super) async fn request_from_any(&self, first: usize) -> Result<EnrolmentOutcome, LinkError> {
+        let mut asked = 0;
+        loop {
+            let outcome = self.request_enrolment(first.wrapping_add(asked), WaitPolicy::None).await;
+            asked += 1;
+            if outcome.is_ok() || asked >= self.servers.len() {
+                return outcome;
+            }
+        }
+    }
+
     /// Retries enrolment across all servers until a certificate is issued.
     ///
     /// Rejections are retried too, because an administrator may fix the cause. A rejected token is
@@ -268,6 +281,13 @@ impl<'a> EnrolmentClient<'a> {
                     return self
                         .accept(issued, &challenged_fleet)
                         .map(|identity| EnrolmentOutcome::Issued(Box::new(identity)));
+                }
+                // With a wrong clock, the server's certificate may have expired.
+                Some(ResponseMessage::Superseded(_)) if wrong_clock.is_some() => {}
+                Some(ResponseMessage::Superseded(superseded)) => {
+                    // After a failure, the next enrolment request brings the message again.
+                    let stopped = Box::pin(self.agent.stop_superseded(&superseded.node_id, superseded.removed_ms));
+                    stopped.await.map_err(|why| protocol_error(&why))?;
                 }
                 Some(ResponseMessage::Challenge(_)) => return Err(protocol_error("received 2 enrolment challenges")),
                 // An unknown message from a newer server is ignored.

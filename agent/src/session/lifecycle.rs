@@ -123,6 +123,22 @@ impl Agent {
         Ok(JournalFile::in_dir(&self.settings.state_dir).load()?.node)
     }
 
+    /// Stops the control plane that this machine ran as the node `id`, which a restore superseded at
+    /// `removed_ms`. Does nothing if the machine has joined a cluster since.
+    pub(super) async fn stop_superseded(&self, id: &str, removed_ms: u64) -> Result<(), String> {
+        let file = JournalFile::in_dir(&self.settings.state_dir);
+        let mut journal = file.load().map_err(|error| error.to_string())?;
+        if journal.node != id || self.executor.has_joined_since(removed_ms) {
+            return Ok(());
+        }
+        let stopped = self.executor.stop_superseded(id, &self.settings.state_dir).await;
+        let summary =
+            stopped.map_err(|why| format!("cannot stop the control plane that a restore superseded: {why}"))?;
+        tracing::warn!("the cluster was restored without this node: {summary}. Approve this machine to join it again");
+        journal.mark_clean();
+        file.save(&journal).map_err(|error| error.to_string())
+    }
+
     /// Loads the journal for this node. Starts a new journal if the stored one belongs to a
     /// different node ID.
     pub(super) fn load_journal(&self, file: &JournalFile, identity: &Identity) -> Result<Journal, Error> {

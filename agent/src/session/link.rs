@@ -31,7 +31,7 @@ use crate::preflight::{JoinProgress, Preflight};
 use crate::report::{Report, clip};
 use crate::session::Session;
 use crate::session::backoff::{backoff_delay, random_byte};
-use crate::session::enrol::{EnrolmentClient, EnrolmentOutcome, WaitPolicy};
+use crate::session::enrol::{EnrolmentClient, EnrolmentOutcome};
 use crate::session::lifecycle::Agent;
 use crate::settings::Settings;
 use crate::state_lock::StateLock;
@@ -187,7 +187,7 @@ pub(super) type Dialling = Pin<Box<dyn Future<Output = Result<Dialled, Error>> +
 /// Chooses which server to dial, and when.
 pub(super) struct Dialler {
     order: ServerOrder,
-    /// The index of the server address to use if the machine has to enrol again.
+    /// The index of the server address to try first if the machine has to enrol again.
     offset: usize,
     tries: u32,
     rejections: u32,
@@ -213,7 +213,6 @@ impl Dialler {
     /// Records a failed connection attempt or a lost connection.
     pub(super) fn record_failure(&mut self, error: &LinkError) {
         self.tries = self.tries.saturating_add(1);
-        self.offset = self.offset.wrapping_add(1);
         self.rejections = self.rejections.saturating_add(u32::from(error.is_rejection()));
         self.was_taken_over = error.has_reason("TakenOver");
         tracing::debug!(%error, tries = self.tries, "connection attempt failed");
@@ -228,6 +227,7 @@ impl Dialler {
         let needs_enrolment = is_lost || session.clocks.renew.has_expired() || self.rejections >= REJECTIONS_MAX;
         if needs_enrolment {
             self.rejections = 0;
+            self.offset = self.offset.wrapping_add(1);
         }
         let call = Dial {
             wait: backoff_delay(self.tries, urls.len(), random_byte())
@@ -271,7 +271,7 @@ impl Dial {
                     return Ok(Dialled { link: Err(error), identity });
                 }
                 // A node listener may still be reachable.
-                Err(error) => tracing::warn!(%error, "this enrolment listener does not answer"),
+                Err(error) => tracing::warn!(%error, "no enrolment listener answers"),
             }
         }
         self.identity = identity.as_ref().unwrap_or(&self.identity).clone();
@@ -298,7 +298,7 @@ impl Dial {
     async fn re_enrol(&self) -> Result<Result<Identity, LinkError>, Error> {
         tracing::info!("asking an enrolment listener for a certificate and the current server addresses");
         let applicant = EnrolmentClient::new(&self.agent, Some(&self.identity), None)?;
-        Ok(match applicant.request_enrolment(self.offset, WaitPolicy::None).await {
+        Ok(match applicant.request_from_any(self.offset).await {
             Ok(EnrolmentOutcome::Issued(identity)) if identity.node_id == self.identity.node_id => Ok(*identity),
             Ok(EnrolmentOutcome::Issued(_) | EnrolmentOutcome::Pending) => Err(LinkError::NotThisNode),
             Ok(EnrolmentOutcome::Refused(refused)) => {

@@ -59,10 +59,13 @@ impl Session {
         }
     }
 
-    /// Adds the unready static Pods to the preflight `report`, and sends the report to the server
-    /// if it differs from the last one sent.
+    /// Adds the unready static Pods and the virtual IPs to the preflight `report`, and sends the
+    /// report to the server if it differs from the last one sent.
     pub(super) fn send_preflight(&mut self, report: Preflight) {
-        let report = Preflight { unready_pods: self.readiness.unready.clone(), ..report };
+        let mut report = Preflight { unready_pods: self.readiness.unready.clone(), ..report };
+        if let Some(statuses) = &self.virtual_ips.statuses {
+            report.virtual_ips.clone_from(statuses);
+        }
         if report.differs_from(&self.preflight) && self.link.as_ref().is_some_and(|link| link.send_preflight(&report)) {
             self.preflight = report;
         }

@@ -52,6 +52,7 @@ impl Session {
         }
         self.check_node(now);
         self.check_readiness(now);
+        self.reconcile_virtual_ips(now);
         self.report_simulated_faults();
         self.report_clock(now);
         if self.clocks.renew.is_due()

@@ -49,7 +49,8 @@ impl Simulator {
     }
 
     pub(super) fn add_configuration_to(&self, report: &mut Preflight) {
-        let NodeConfiguration { control_plane, kubelet, .. } = self.applied().clone().unwrap_or_default();
+        let NodeConfiguration { control_plane, kubelet, endpoint, .. } = self.applied().clone().unwrap_or_default();
+        report.api_endpoints = Vec::from_iter((!endpoint.is_empty()).then_some(endpoint));
         report.generation = control_plane.generation.max(kubelet.generation);
         (report.control_plane_digest, report.kubelet_digest) = (control_plane.digest, kubelet.digest);
     }
@@ -65,6 +66,9 @@ impl Simulator {
             }
             (JobKind::UpdateKubelet, Some(NodeConfiguration { kubelet, .. })) => {
                 (Some(NodeConfiguration { kubelet, ..current.clone().unwrap_or_default() }), true)
+            }
+            (JobKind::UpdateKubeconfigs, Some(NodeConfiguration { endpoint, .. })) => {
+                (Some(NodeConfiguration { endpoint, ..current.clone().unwrap_or_default() }), true)
             }
             (_, Some(_)) => return Ok(()),
             (_, None) => (from_payload(job, APPLIED_PATH).or_else(|| current.clone()), false),

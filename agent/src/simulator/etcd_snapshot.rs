@@ -5,6 +5,8 @@ use sha2::{Digest as _, Sha256};
 
 use crate::etcd_backup::bolt::{HEADER, KEY_BUCKET, LEAF, MAGIC, checksum};
 
+/// The etcd version that a simulated machine reports for its snapshots.
+pub(crate) const VERSION: &str = "3.6.5";
 pub(crate) const PAGE: usize = 4096;
 const META: u16 = 4;
 const FREE_LIST: u16 = 16;

@@ -38,6 +38,11 @@ impl Simulator {
         faults.split_whitespace().filter(applies).collect::<Vec<_>>().join(" ")
     }
 
+    /// Returns the API server's version, or `None` before the first simulated upgrade.
+    pub(super) fn api_server_version(&self) -> Option<String> {
+        Some(self.versions().api_server).filter(|version| !version.is_empty())
+    }
+
     pub(super) fn delete_versions(&self) {
         if let Some(Err(error)) = self.options.versions.as_deref().map(files::remove) {
             tracing::warn!(%error, "cannot delete the simulated versions");

@@ -44,12 +44,15 @@ fn logged(dir: &Path) -> String {
 #[tokio::test]
 async fn every_job_kind_succeeds_and_logs_one_line() {
     // Snapshots need a server, so the scenario tests cover them.
-    for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::TakeSnapshot) {
+    for kind in
+        JobKind::ALL.iter().copied().filter(|kind| !matches!(kind, JobKind::TakeSnapshot | JobKind::PrepareRestore))
+    {
         let dir = tempfile::tempdir().unwrap();
         let (outcome, progress) = play(Options::default(), mk_job(dir.path(), 1, "step", kind, Mode::Fresh)).await;
         assert!(matches!(outcome, JobResult::Succeeded(_)), "{kind:?}: {outcome:?}");
         assert!(!progress.is_empty(), "{kind:?}");
-        assert_eq!(logged(dir.path()), "1 step\n", "{kind:?}");
+        let cleaned = if kind == JobKind::StopControlPlane { "reset\n" } else { "" };
+        assert_eq!(logged(dir.path()), format!("{cleaned}1 step\n"), "{kind:?}");
     }
 }
 

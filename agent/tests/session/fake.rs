@@ -68,6 +68,8 @@ pub(crate) struct World {
     pub(crate) urls: Vec<String>,
     /// The number of times that all nodes were removed.
     pub(crate) removals: u32,
+    /// The node that every enrolling machine is told is superseded.
+    pub(crate) superseded: Option<String>,
     pub(crate) wants_tunnel: bool,
     /// The index of a server that closes and rejects `Attach` streams.
     pub(crate) drops_streams: Option<usize>,
@@ -152,6 +154,7 @@ impl Fleet {
             stranger: false,
             urls: Vec::new(),
             removals: 0,
+            superseded: None,
             wants_tunnel: false,
             drops_streams: None,
             removed_servers: Vec::new(),

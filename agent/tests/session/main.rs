@@ -302,6 +302,23 @@ fn files(dir: &Path) -> Vec<std::path::PathBuf> {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
+async fn superseded_machine_stops_but_not_after_it_has_joined_again() {
+    let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
+    let agent = fleet.agent(Settings { once: false, ..fleet.settings(dir.path(), "n1") }, quick("n1"));
+    fleet.until("joined", |world| world.ended("ready")).await;
+    fleet.change(|world| world.superseded = world.nodes.keys().next().cloned());
+    // The simulator logs one reset for each new node ID, and one for each stop.
+    for resets in [2, 3] {
+        fleet.change(fake::World::remove_nodes);
+        fleet.until("joined again", |world| world.ended("ready")).await;
+        assert_eq!(log(dir.path(), "n1").iter().filter(|line| *line == "reset").count(), resets);
+    }
+    agent.shutdown.cancel();
+    agent.end().await.unwrap();
+}
+
+#[tokio::test]
+#[ignore = "e2e: slow"]
 async fn removed_and_reapproved_machine_must_reset_and_rejoin() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let machine = Arc::new(MachineInMemory::default());

@@ -64,6 +64,7 @@ impl ClusterSpec {
         if let Some(repository) = &kubernetes.package_repository {
             faults.check("spec.kubernetes.packageRepository", repository.check());
         }
+        self.check_virtual_ip(&mut faults);
         let (mut pools, mut nodes, mut addresses) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for (at, pool) in self.pools.iter().enumerate() {
             let field = format!("spec.pools[{at}]");

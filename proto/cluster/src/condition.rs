@@ -60,6 +60,10 @@ pub enum ClusterCondition {
     /// Muster's leader can reach and use the cluster's Kubernetes API.
     #[strum(serialize = "APIAccess")]
     ApiAccess,
+    /// Every control plane runs keepalived, and exactly one holds the virtual IP. Omitted if the
+    /// cluster has no virtual IP.
+    #[strum(serialize = "VirtualIPReady")]
+    VirtualIpReady,
     /// The control plane endpoint routes to a ready API server.
     EndpointReady,
     /// A kube-controller-manager instance is renewing its leader election Lease.
@@ -89,6 +93,7 @@ impl ClusterCondition {
             self,
             Self::CertificatesValid
                 | Self::ApiAccess
+                | Self::VirtualIpReady
                 | Self::SnapshotRecent
                 | Self::ConfigurationApplied
                 | Self::Drifted

@@ -8,9 +8,10 @@
 pub mod config_map;
 pub mod difference;
 pub mod encryption;
+pub mod endpoint;
 pub mod files;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -44,6 +45,15 @@ pub const REGISTRATION_FLAGS: [&str; 6] =
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Settings {
+    /// The control plane endpoint as `HOST:PORT`, which kubeconfigs and kubeadm's ConfigMaps name.
+    pub endpoint: String,
+    /// The endpoints that the cluster used earlier. Their hosts stay in the API servers'
+    /// certificates, and a node's kubeconfig that names one of them is outdated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub former_endpoints: BTreeSet<String>,
+    /// The virtual IP behind `endpoint`. Empty if there is none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub virtual_ip: String,
     /// The mutable `ClusterConfiguration` fields: an object, or null if there are none.
     #[serde(skip_serializing_if = "is_default")]
     pub cluster: Value,
@@ -99,6 +109,8 @@ pub struct FileVersion {
 pub struct NodeConfiguration {
     /// The Kubernetes node name.
     pub node_name: String,
+    /// The control plane endpoint as `HOST:PORT`.
+    pub endpoint: String,
     /// The static Pods and certificates. It is the default value on a worker.
     pub control_plane: Part,
     /// The kubelet.
@@ -129,6 +141,8 @@ pub struct Part {
 pub struct ConfigurationChange {
     /// The configuration that the node must reach.
     pub node: NodeConfiguration,
+    /// The endpoints that must be replaced with `node.endpoint` in the node's kubeconfigs.
+    pub former_endpoints: BTreeSet<String>,
     /// The change to `kubeadm-config`. Muster's leader makes it after all nodes are updated.
     pub cluster: ConfigMapChange,
     /// The change to `kubelet-config`. Muster's leader makes it after all nodes are updated.
@@ -178,6 +192,9 @@ impl Settings {
         files.sort_by(|one, other| one.path.cmp(&other.path));
         let pools = spec.pools.iter().filter(|pool| !pool.kubelet.is_null());
         Self {
+            endpoint: spec.kubernetes.endpoint.clone(),
+            former_endpoints: BTreeSet::new(),
+            virtual_ip: spec.kubernetes.virtual_ip.clone(),
             cluster: config_map::normalize(cluster),
             kubelet: spec.kubeadm.kubelet.clone(),
             proxy: spec.kubeadm.proxy.clone(),
@@ -241,7 +258,7 @@ impl Settings {
             Role::ControlPlane => part(select(&self.cluster, &CONTROL_PLANE_FIELDS), &of_pods),
             Role::Worker => Part::default(),
         };
-        NodeConfiguration { node_name: String::new(), control_plane, kubelet }
+        NodeConfiguration { node_name: String::new(), endpoint: self.endpoint.clone(), control_plane, kubelet }
     }
 }
 

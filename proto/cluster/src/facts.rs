@@ -150,12 +150,17 @@ fields! {
         control_plane_digest: String = ("", No),
         /// The digest of the kubelet configuration that the node has applied.
         kubelet_digest: String = ("", No),
+        /// The API servers that the node's kubeconfigs name, each as `HOST:PORT`. Omits the node's
+        /// own API server, unless an administrator's kubeconfig names it.
+        api_endpoints: Vec<String> = ("", No),
         /// The local changes: differences between the node's files and what Muster rendered.
         drift: Vec<Difference> = ("", No),
         /// The reason why the agent cannot determine `drift`. Empty if it can.
         drift_error: String = ("", No),
         /// Control plane only: whether the API server runs with `--encryption-provider-config`.
         has_encryption_config: bool = ("", No),
+        /// Control plane only: the state of each virtual IP that the node is configured for.
+        virtual_ips: Vec<crate::virtual_ip::Status> = ("Virtual IP", As("mac")),
         /// The space-separated names of the faults injected into a simulated cluster, such as
         /// `DnsDown`. Reported only by simulated machines.
         simulated_faults: String = ("", No),

@@ -55,7 +55,36 @@ pub enum JobKind {
     /// Reports the problems that `PrepareUpdate` would have, without downloading binaries or images.
     /// Changes only the caches of package lists.
     CheckUpdate,
+    /// Downloads and verifies an etcd snapshot, and restores it into a staging directory, without
+    /// changing running components.
+    PrepareRestore,
+    /// Stops a control plane that a restore supersedes, and moves its etcd data and files aside.
+    StopControlPlane,
+    /// Starts a control plane on the data that `PrepareRestore` staged. Runs instead of a join.
+    Restore,
+    /// Restarts the kubelet, so that it registers its Node again. Containers keep running.
+    RestartKubelet,
+    /// Deletes what `PrepareRestore` staged for a restore that was abandoned.
+    DiscardRestore,
+    /// Switches the node's kubeconfigs to a new control plane endpoint, and restarts the components
+    /// that use them. Other containers keep running.
+    UpdateKubeconfigs,
+    /// Checks that a control plane node can hold a virtual IP, without changing the node.
+    CheckVirtualIp,
+    /// Takes a control plane node out of service: hands over etcd's leadership and the virtual IP,
+    /// and stops the API server, the controller manager and the scheduler. etcd keeps running,
+    /// unless the argument is [`REMOVE_MEMBER`].
+    LeaveControlPlane,
+    /// Resets a machine that is removed from its cluster, and deletes its Pod network's state.
+    Decommission,
 }
+
+/// The argument with which [`JobKind::LeaveControlPlane`] also removes the node's etcd member.
+pub const REMOVE_MEMBER: &str = "remove-member";
+
+/// The argument of a removal's jobs if the cluster's etcd is external. The job then fails on a
+/// machine that runs an etcd member.
+pub const EXTERNAL_ETCD: &str = "external-etcd";
 
 /// The path of the kubeadm configuration file used to resume an interrupted control plane join
 /// ([`JobKind::JoinWhole`]). The file uses `admin.conf` for cluster discovery, because the
@@ -107,11 +136,12 @@ impl JobKind {
     /// minutes for a worker and 23 minutes for a control plane node.
     const fn scope_and_timeout(self) -> (JobScope, u64) {
         match self {
-            Self::Init | Self::JoinPrepare | Self::JoinFinish | Self::JoinWhole => (JobScope::Join, 30),
+            Self::Init | Self::JoinPrepare | Self::JoinFinish | Self::JoinWhole | Self::Restore => (JobScope::Join, 30),
             Self::JoinEtcd | Self::JoinWorker => (JobScope::Join, 20),
             Self::Reset | Self::Adopt => (JobScope::Join, 5),
             // Allows several GB over a slow link, and still ends before the next snapshot is due.
-            Self::TakeSnapshot => (JobScope::Cluster, 50),
+            Self::TakeSnapshot | Self::PrepareRestore => (JobScope::Cluster, 50),
+            Self::StopControlPlane | Self::RestartKubelet | Self::DiscardRestore => (JobScope::Cluster, 10),
             // A Node is not Ready until a network plugin is installed, which can take arbitrarily
             // long.
             Self::WaitReady => (JobScope::Join, 24 * 60),
@@ -119,10 +149,12 @@ impl JobKind {
             // Hundreds of machines may each download hundreds of MB from the same source.
             Self::PrepareUpdate => (JobScope::Cluster, 60),
             // A user waits for the plan that needs the result.
-            Self::CheckUpdate => (JobScope::Cluster, 1),
+            Self::CheckUpdate | Self::CheckVirtualIp => (JobScope::Cluster, 1),
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
             Self::UpgradeEtcd | Self::UpdateControlPlane => (JobScope::Cluster, 45),
-            Self::UpdateKubelet | Self::Reboot => (JobScope::Cluster, 15),
+            Self::UpdateKubelet | Self::UpdateKubeconfigs | Self::Reboot => (JobScope::Cluster, 15),
+            // `kubeadm reset` may take 5 minutes, and is tried twice.
+            Self::LeaveControlPlane | Self::Decommission => (JobScope::Cluster, 15),
             Self::Inspect => (JobScope::Node(SubmissionRules { needs_administrator: false, argument: None }), 5),
             // The kubelet's container restart backoff is up to 5 minutes.
             Self::RenewCertificates => {
@@ -153,8 +185,11 @@ impl JobKind {
         match self {
             Self::Init => Some(LockKind::Init),
             Self::JoinEtcd | Self::JoinWhole => Some(LockKind::EtcdJoin),
-            Self::RenewCertificates | Self::ReconcileControlPlane => Some(LockKind::ControlPlane),
-            // Workers need no lock for `UpdateKubelet` and `Reboot`.
+            Self::RenewCertificates | Self::ReconcileControlPlane | Self::UpdateKubeconfigs => {
+                Some(LockKind::ControlPlane)
+            }
+            Self::LeaveControlPlane => Some(LockKind::ControlPlane),
+            // Workers need no lock for `UpdateKubeconfigs`, `UpdateKubelet` and `Reboot`.
             Self::UpgradeEtcd | Self::UpdateControlPlane | Self::UpdateKubelet | Self::Reboot => {
                 Some(LockKind::ControlPlane)
             }
@@ -193,7 +228,7 @@ impl JobKind {
 
     /// Returns whether the machine is a cluster member once the job succeeds.
     pub const fn ends_join(self) -> bool {
-        matches!(self, Self::Init | Self::JoinFinish | Self::JoinWhole | Self::JoinWorker | Self::Adopt)
+        matches!(self, Self::Init | Self::JoinFinish | Self::JoinWhole | Self::JoinWorker | Self::Adopt | Self::Restore)
     }
 
     /// Returns whether the job is a join step that runs after the machine has become a cluster
@@ -206,7 +241,12 @@ impl JobKind {
     /// machine has not been reset. This is true for steps during which the machine may already be a
     /// voting etcd member.
     pub const fn is_resumable(self) -> bool {
-        matches!(self, Self::Init | Self::JoinEtcd | Self::JoinFinish | Self::JoinWhole)
+        matches!(self, Self::Init | Self::JoinEtcd | Self::JoinFinish | Self::JoinWhole | Self::Restore)
+    }
+
+    /// Returns whether the job is part of a node's removal from its cluster.
+    pub const fn removes_node(self) -> bool {
+        matches!(self, Self::LeaveControlPlane | Self::Decommission)
     }
 
     /// Returns whether the job changes nothing on the machine. The agent can run one other job at

@@ -49,7 +49,9 @@ pub mod names;
 pub mod naming;
 pub mod release;
 pub mod requirements;
+pub mod restore;
 pub mod selector;
+pub mod virtual_ip;
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -117,6 +119,10 @@ pub struct Kubernetes {
     /// node fails.
     #[serde(skip_serializing_if = "is_default")]
     pub endpoint: String,
+    /// An IPv4 or IPv6 address that one control plane node at a time holds; see [`virtual_ip`]. It
+    /// is the default host of `endpoint`. Empty if the cluster has none.
+    #[serde(rename = "virtualIP", skip_serializing_if = "is_default")]
+    pub virtual_ip: String,
     /// The Pod CIDR, or two comma-separated CIDRs for dual-stack. The server sets a default when it
     /// creates a cluster. If the field is still empty, kubeadm gets no Pod CIDR.
     #[serde(skip_serializing_if = "is_default")]
@@ -276,6 +282,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 impl ClusterSpec {
     /// Fills in defaults, so that equivalent specs compare equal.
     pub fn complete(&mut self) {
+        self.complete_virtual_ip();
         let Kubernetes { csr_approval, cluster_info, .. } = &mut self.kubernetes;
         csr_approval.get_or_insert_default();
         cluster_info.get_or_insert_default();
@@ -343,9 +350,7 @@ impl ClusterSpec {
     /// Returns the host part of the endpoint, without the brackets of an IPv6 address.
     #[must_use]
     pub fn endpoint_host(&self) -> &str {
-        let endpoint = &self.kubernetes.endpoint;
-        let host = endpoint.rsplit_once(':').map_or(endpoint.as_str(), |(host, _)| host);
-        host.trim_start_matches('[').trim_end_matches(']')
+        configuration::endpoint::host(&self.kubernetes.endpoint)
     }
 }
 

@@ -166,9 +166,13 @@ impl ClusterSpec {
     pub fn is_api_server_name(&self, name: &NodeName) -> bool {
         let more = self.kubeadm.cluster["apiServer"]["certSANs"].as_array().into_iter().flatten();
         let mut all = more.filter_map(serde_json::Value::as_str).chain([self.endpoint_host()]);
-        let name = name.as_str();
-        host_label(name) == "kubernetes"
-            || all.any(|host| host.eq_ignore_ascii_case(name) || host_label(host).eq_ignore_ascii_case(name))
+        host_label(name.as_str()) == "kubernetes" || all.any(|host| Self::is_name_of(host, name))
+    }
+
+    /// Returns whether the node name `name` is `host` or its first label.
+    #[must_use]
+    pub fn is_name_of(host: &str, name: &NodeName) -> bool {
+        host.eq_ignore_ascii_case(name.as_str()) || host_label(host).eq_ignore_ascii_case(name.as_str())
     }
 
     /// Checks that a worker's node name is not one of the API server's host names. A control plane

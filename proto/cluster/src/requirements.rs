@@ -86,6 +86,9 @@ pub struct Requirements {
     /// already a member of the cluster.
     #[serde(skip_serializing_if = "is_default")]
     pub ca_pins: Vec<String>,
+    /// The virtual IP that this control plane must be able to hold, if the cluster has one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub virtual_ip: Option<crate::virtual_ip::Requirement>,
 }
 
 /// The bootstrap stage of the cluster at the time a machine joins.

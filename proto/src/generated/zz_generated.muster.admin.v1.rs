@@ -171,6 +171,51 @@ pub struct Status {
     /// waiting for approval.
     #[prost(string, repeated, tag = "32")]
     pub full_networks: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Absent if no voter has a backup destination.
+    #[prost(message, optional, tag = "40")]
+    pub backups: ::core::option::Option<ScheduledBackups>,
+}
+/// The state of the backups that the leader writes to a directory or to S3.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScheduledBackups {
+    /// The last backup that was read back intact. Absent if there is none.
+    #[prost(message, optional, tag = "1")]
+    pub last: ::core::option::Option<StoredBackup>,
+    /// The error of the last attempt. Empty if it had none.
+    #[prost(string, tag = "2")]
+    pub error: ::prost::alloc::string::String,
+    /// Whether no backup has succeeded for 3 intervals.
+    #[prost(bool, tag = "3")]
+    pub overdue: bool,
+    /// The voters that have no destination. No backup is taken while one of them leads.
+    #[prost(uint64, repeated, tag = "4")]
+    pub unconfigured_servers: ::prost::alloc::vec::Vec<u64>,
+    /// Whether the other voters differ in destination, recipient, interval or retention.
+    #[prost(bool, tag = "5")]
+    pub settings_differ: bool,
+}
+/// A backup at a destination.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StoredBackup {
+    /// The directory or S3 URL.
+    #[prost(string, tag = "1")]
+    pub destination: ::prost::alloc::string::String,
+    /// The name of the backup at the destination.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "3")]
+    pub taken: ::core::option::Option<crate::Timestamp>,
+    /// The size of the encrypted backup.
+    #[prost(uint64, tag = "4")]
+    pub bytes: u64,
+    /// The SHA-256 of the encrypted backup, as 64 hexadecimal digits.
+    #[prost(string, tag = "5")]
+    pub sha256: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RunScheduledBackupRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
 }
 /// The network boot files included in the called server's package.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -715,6 +760,9 @@ pub struct Cluster {
     /// Absent until the cluster is initialised.
     #[prost(message, optional, tag = "140")]
     pub configuration: ::core::option::Option<ClusterConfiguration>,
+    /// The running restore from an etcd snapshot, or else the last one.
+    #[prost(message, optional, tag = "170")]
+    pub restore: ::core::option::Option<ClusterRestore>,
 }
 /// The certificates of one control plane node, as last reported by its agent.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -878,6 +926,13 @@ pub struct ClusterConfiguration {
     /// The cluster file lines, in YAML, that would keep those changes.
     #[prost(string, tag = "4")]
     pub keep: ::prost::alloc::string::String,
+    /// The control plane endpoint that the cluster uses now, as HOST:PORT. The endpoint in `spec` is
+    /// only the desired one.
+    #[prost(string, tag = "5")]
+    pub endpoint: ::prost::alloc::string::String,
+    /// The earlier endpoints, whose hosts are still in the API servers' certificates.
+    #[prost(string, repeated, tag = "6")]
+    pub former_endpoints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// One target version of an upgrade.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1042,10 +1097,151 @@ pub struct ClusterMaintenance {
     #[prost(message, repeated, tag = "60")]
     pub safety_pauses: ::prost::alloc::vec::Vec<SafetyPause>,
 }
-/// A pause that Muster started because its records or its clock may be wrong.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RestoreClusterRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The snapshot's number. 0 selects that of the running restore, or else the newest. It must be
+    /// set while etcd has quorum. To restore a surviving member's data, first call TakeEtcdSnapshot
+    /// with `without_quorum`.
+    #[prost(uint64, tag = "3")]
+    pub snapshot: u64,
+    /// The first machine receives the data, and the others join it. If empty, a connected control
+    /// plane node is chosen.
+    #[prost(message, repeated, tag = "4")]
+    pub machines: ::prost::alloc::vec::Vec<restore_cluster_request::Machine>,
+    /// The names of the unreachable control planes, which confirms that they are powered off.
+    #[prost(string, repeated, tag = "5")]
+    pub powered_off: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Return the plan without changing anything. Confirmations may then be missing.
+    #[prost(bool, tag = "6")]
+    pub dry_run: bool,
+    /// Fail if etcd has quorum, even though `snapshot` is set. Use this to start a plan that was made
+    /// without a snapshot number.
+    #[prost(bool, tag = "7")]
+    pub unless_quorum: bool,
+}
+/// Nested message and enum types in `RestoreClusterRequest`.
+pub mod restore_cluster_request {
+    /// A control plane node of the cluster, or a pending machine that is approved as one.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct Machine {
+        #[prost(string, tag = "1")]
+        pub node: ::prost::alloc::string::String,
+        /// For a pending machine, the fingerprint and facts revision that the user reviewed.
+        #[prost(string, tag = "2")]
+        pub key_fingerprint: ::prost::alloc::string::String,
+        #[prost(uint64, tag = "3")]
+        pub facts_revision: u64,
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestorePlan {
+    /// The ID of the restore. 0 for a dry run.
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(message, optional, tag = "2")]
+    pub snapshot: ::core::option::Option<EtcdSnapshot>,
+    /// The name of the node that receives the data.
+    #[prost(string, tag = "3")]
+    pub node_name: ::prost::alloc::string::String,
+    /// The control planes that are stopped. Their data is moved aside.
+    #[prost(string, repeated, tag = "4")]
+    pub stopped: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The control planes that must be confirmed to be powered off. Their records are removed.
+    #[prost(string, repeated, tag = "5")]
+    pub unreachable: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The control planes that join the restored one.
+    #[prost(string, repeated, tag = "6")]
+    pub joining: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Consequences other than the loss of later writes, such as an earlier configuration.
+    #[prost(string, repeated, tag = "7")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ClusterRestore {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    /// The snapshot's number.
+    #[prost(uint64, tag = "2")]
+    pub snapshot: u64,
+    /// The name of the node that receives the data.
+    #[prost(string, tag = "3")]
+    pub node_name: ::prost::alloc::string::String,
+    #[prost(enumeration = "cluster_restore::Stage", tag = "4")]
+    pub stage: i32,
+    /// When the stage began.
+    #[prost(message, optional, tag = "5")]
+    pub since: ::core::option::Option<crate::Timestamp>,
+    /// What the restore waits for, why it was aborted, or what a finished one left undone.
+    #[prost(string, tag = "6")]
+    pub message: ::prost::alloc::string::String,
+    /// Whether the restore cannot continue until a user or a disconnected machine acts.
+    #[prost(bool, tag = "7")]
+    pub blocked: bool,
+}
+/// Nested message and enum types in `ClusterRestore`.
+pub mod cluster_restore {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Stage {
+        /// The snapshot is being verified. Nothing that runs has changed.
+        Prepare = 0,
+        /// The old control planes are being stopped.
+        Stop = 1,
+        /// The restored control plane is being started.
+        Start = 2,
+        /// The API is up, and the other control planes are joining.
+        Rejoin = 3,
+        Done = 4,
+        Aborted = 5,
+    }
+    impl Stage {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Prepare => "Prepare",
+                Self::Stop => "Stop",
+                Self::Start => "Start",
+                Self::Rejoin => "Rejoin",
+                Self::Done => "Done",
+                Self::Aborted => "Aborted",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Prepare" => Some(Self::Prepare),
+                "Stop" => Some(Self::Stop),
+                "Start" => Some(Self::Start),
+                "Rejoin" => Some(Self::Rejoin),
+                "Done" => Some(Self::Done),
+                "Aborted" => Some(Self::Aborted),
+                _ => None,
+            }
+        }
+    }
+}
+/// A pause that Muster started because of a restore, or because its records or its clock may be
+/// wrong.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SafetyPause {
-    /// MayExist, RolledBack, Restored, ClockMismatch or ClockMovedBackwards.
+    /// Restoring, MayExist, RolledBack, Restored, ClockMismatch or ClockMovedBackwards.
     #[prost(string, tag = "1")]
     pub reason: ::prost::alloc::string::String,
     /// A description of the cause and of what is paused.
@@ -1101,7 +1297,7 @@ pub mod rollout {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeMaintenance {
-    /// One of update, reboot or drain.
+    /// One of update, reboot, drain or remove.
     #[prost(string, tag = "1")]
     pub purpose: ::prost::alloc::string::String,
     #[prost(enumeration = "node_maintenance::Step", tag = "2")]
@@ -1120,6 +1316,9 @@ pub struct NodeMaintenance {
     /// During a reboot, the time by which the agent is expected to reconnect.
     #[prost(message, optional, tag = "7")]
     pub reconnect_deadline: ::core::option::Option<crate::Timestamp>,
+    /// The stage of the node's removal: drain, stop, etcd, reset or delete. Empty if there is none.
+    #[prost(string, tag = "8")]
+    pub removal_stage: ::prost::alloc::string::String,
 }
 /// Nested message and enum types in `NodeMaintenance`.
 pub mod node_maintenance {
@@ -1708,9 +1907,48 @@ pub struct NodeRequest {
     pub node: ::prost::alloc::string::String,
     #[prost(string, tag = "3")]
     pub reason: ::prost::alloc::string::String,
-    /// For RemoveNode, allow the removal of a cluster's only control plane node.
+    /// For ForgetNode, allow the removal of a cluster's only control plane node.
     #[prost(bool, tag = "4")]
     pub force: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemoveNodesRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// The names, IDs or unique ID prefixes of the nodes.
+    #[prost(string, repeated, tag = "2")]
+    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Those of `nodes` whose machines the user has confirmed to be powered off.
+    #[prost(string, repeated, tag = "3")]
+    pub powered_off: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, tag = "4")]
+    pub reason: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "5")]
+    pub drain: ::core::option::Option<DrainOptions>,
+    /// Start the drains regardless of the pools' budgets, a pause or the failure of another machine.
+    #[prost(bool, tag = "6")]
+    pub now: bool,
+    /// The waiting machine that joins in the place of the only node in `nodes`. Only `node`,
+    /// `key_fingerprint`, `facts_revision` and `name` are read.
+    #[prost(message, optional, tag = "7")]
+    pub replacement: ::core::option::Option<ApproveNodeRequest>,
+    /// Check the request and return its plan, without changing any node.
+    #[prost(bool, tag = "8")]
+    pub dry_run: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RemoveNodesResponse {
+    /// For a dry run, a description of each step and of its effect on etcd's quorum.
+    #[prost(string, repeated, tag = "1")]
+    pub steps: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, repeated, tag = "2")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// For a dry run, the IDs of the nodes that belong to a cluster. Others are removed immediately.
+    #[prost(string, repeated, tag = "3")]
+    pub members: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The nodes after the request. A node that is already gone is shown as it was before.
+    #[prost(message, repeated, tag = "4")]
+    pub nodes: ::prost::alloc::vec::Vec<Node>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RemovePendingNodesRequest {
@@ -2305,6 +2543,9 @@ pub mod event {
         RolloutStarted = 390,
         RolloutAdvanced = 391,
         RolloutEnded = 392,
+        RestoreStarted = 450,
+        RestoreAdvanced = 451,
+        RestoreEnded = 452,
         MaintenancePaused = 393,
         MaintenanceResumed = 394,
         MaintenanceRequested = 395,
@@ -2412,6 +2653,9 @@ pub mod event {
                 Self::RolloutStarted => "RolloutStarted",
                 Self::RolloutAdvanced => "RolloutAdvanced",
                 Self::RolloutEnded => "RolloutEnded",
+                Self::RestoreStarted => "RestoreStarted",
+                Self::RestoreAdvanced => "RestoreAdvanced",
+                Self::RestoreEnded => "RestoreEnded",
                 Self::MaintenancePaused => "MaintenancePaused",
                 Self::MaintenanceResumed => "MaintenanceResumed",
                 Self::MaintenanceRequested => "MaintenanceRequested",
@@ -2516,6 +2760,9 @@ pub mod event {
                 "RolloutStarted" => Some(Self::RolloutStarted),
                 "RolloutAdvanced" => Some(Self::RolloutAdvanced),
                 "RolloutEnded" => Some(Self::RolloutEnded),
+                "RestoreStarted" => Some(Self::RestoreStarted),
+                "RestoreAdvanced" => Some(Self::RestoreAdvanced),
+                "RestoreEnded" => Some(Self::RestoreEnded),
                 "MaintenancePaused" => Some(Self::MaintenancePaused),
                 "MaintenanceResumed" => Some(Self::MaintenanceResumed),
                 "MaintenanceRequested" => Some(Self::MaintenanceRequested),
@@ -2830,7 +3077,8 @@ pub struct EtcdSnapshots {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EtcdSnapshot {
-    /// The snapshot's sequence number within its cluster.
+    /// The snapshot's sequence number within its cluster. 0 in the response to TakeEtcdSnapshot if a
+    /// snapshot without quorum was not kept, because its revision is below the newest snapshot's.
     #[prost(uint64, tag = "1")]
     pub number: u64,
     #[prost(message, optional, tag = "2")]
@@ -2850,8 +3098,19 @@ pub struct EtcdSnapshot {
     /// Whether the snapshot comes from a simulated machine and cannot be restored.
     #[prost(bool, tag = "7")]
     pub simulated: bool,
-    /// The stored PKI files, such as "ca.crt", whose keys the control plane node no longer had. An
-    /// export contains the stored files, so a restore needs the current ones from another source.
+    /// The version of the API server on the node that took the snapshot, such as "v1.36.2".
+    #[prost(string, tag = "8")]
+    pub kubernetes_version: ::prost::alloc::string::String,
+    /// The etcd version of the data, such as "3.6.5".
+    #[prost(string, tag = "9")]
+    pub etcd_version: ::prost::alloc::string::String,
+    /// The configuration generation that was fully rolled out at the time.
+    #[prost(uint64, tag = "10")]
+    pub generation: u64,
+    /// Whether the snapshot was taken without requiring quorum. It may lack writes from before `taken`.
+    #[prost(bool, tag = "11")]
+    pub without_quorum: bool,
+    /// The PKI files, such as "ca.crt", for which Muster stores other keys than the snapshot contains.
     #[prost(string, repeated, tag = "80")]
     pub stale_pki: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -2860,6 +3119,13 @@ pub struct TakeEtcdSnapshotRequest {
     /// The cluster's name or ID.
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
+    /// The name or ID of the control plane node that takes the snapshot. Empty lets Muster choose.
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+    /// Copies the data of the node's etcd member even if it has no quorum or is not running. Requires
+    /// `node`.
+    #[prost(bool, tag = "3")]
+    pub without_quorum: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ExportEtcdSnapshotRequest {
@@ -3548,6 +3814,36 @@ pub mod admin_service_client {
                 );
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Starts to restore a cluster from an etcd snapshot. The server verifies the snapshot first, so
+        /// the stream's single message can take minutes. Cluster.restore reports the progress, and
+        /// CancelRollout cancels a restore that has stopped nothing yet. Served by voters only. See
+        /// docs/clusters/restore-etcd.md.
+        pub async fn restore_cluster(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RestoreClusterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::RestorePlan>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.AdminService/RestoreCluster",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.AdminService", "RestoreCluster"),
+                );
+            self.inner.server_streaming(req, path, codec).await
+        }
         /// Streams an unencrypted tar archive with an etcd snapshot and the cluster's keys. Each call
         /// writes an audit record. Served by voters only. See docs/clusters/etcd-snapshots.md.
         pub async fn export_etcd_snapshot(
@@ -3660,7 +3956,34 @@ pub mod admin_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.AdminService", "RetryNode"));
             self.inner.unary(req, path, codec).await
         }
-        pub async fn remove_node(
+        /// Starts to remove nodes from their clusters, or to replace a control plane. Returns immediately;
+        /// a node's record disappears once its removal has finished. See docs/clusters/remove-node.md.
+        pub async fn remove_nodes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RemoveNodesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveNodesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.AdminService/RemoveNodes",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "RemoveNodes"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Drops a node's record, without changing its machine, its Node or its etcd member.
+        pub async fn forget_node(
             &mut self,
             request: impl tonic::IntoRequest<super::NodeRequest>,
         ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status> {
@@ -3674,11 +3997,11 @@ pub mod admin_service_client {
                 })?;
             let codec = crate::codec::SmallBuffers::default();
             let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.AdminService/RemoveNode",
+                "/muster.admin.v1.AdminService/ForgetNode",
             );
             let mut req = request.into_request();
             req.extensions_mut()
-                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "RemoveNode"));
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "ForgetNode"));
             self.inner.unary(req, path, codec).await
         }
         /// Removes machines from the approval queue. Skips machines that are no longer waiting.
@@ -4467,6 +4790,34 @@ pub mod admin_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.AdminService", "TakeBackup"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Makes the leader write a backup to its configured destination now. Sends 1 message, when the
+        /// attempt has finished. Served by voters only.
+        pub async fn run_scheduled_backup(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RunScheduledBackupRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ScheduledBackups>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.AdminService/RunScheduledBackup",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.AdminService", "RunScheduledBackup"),
+                );
+            self.inner.server_streaming(req, path, codec).await
+        }
         /// Streams the audit log of user actions and released secrets. The last line is signed by the
         /// responding voter. Served by voters only.
         pub async fn export_audit(
@@ -4823,6 +5174,23 @@ pub mod admin_service_server {
             tonic::Response<Self::TakeEtcdSnapshotStream>,
             tonic::Status,
         >;
+        /// Server streaming response type for the RestoreCluster method.
+        type RestoreClusterStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::RestorePlan, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Starts to restore a cluster from an etcd snapshot. The server verifies the snapshot first, so
+        /// the stream's single message can take minutes. Cluster.restore reports the progress, and
+        /// CancelRollout cancels a restore that has stopped nothing yet. Served by voters only. See
+        /// docs/clusters/restore-etcd.md.
+        async fn restore_cluster(
+            &self,
+            request: tonic::Request<super::RestoreClusterRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::RestoreClusterStream>,
+            tonic::Status,
+        >;
         /// Server streaming response type for the ExportEtcdSnapshot method.
         type ExportEtcdSnapshotStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::EtcdSnapshotPart, tonic::Status>,
@@ -4854,7 +5222,17 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<super::NodeRequest>,
         ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status>;
-        async fn remove_node(
+        /// Starts to remove nodes from their clusters, or to replace a control plane. Returns immediately;
+        /// a node's record disappears once its removal has finished. See docs/clusters/remove-node.md.
+        async fn remove_nodes(
+            &self,
+            request: tonic::Request<super::RemoveNodesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveNodesResponse>,
+            tonic::Status,
+        >;
+        /// Drops a node's record, without changing its machine, its Node or its etcd member.
+        async fn forget_node(
             &self,
             request: tonic::Request<super::NodeRequest>,
         ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status>;
@@ -5070,6 +5448,21 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<super::TakeBackupRequest>,
         ) -> std::result::Result<tonic::Response<Self::TakeBackupStream>, tonic::Status>;
+        /// Server streaming response type for the RunScheduledBackup method.
+        type RunScheduledBackupStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::ScheduledBackups, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Makes the leader write a backup to its configured destination now. Sends 1 message, when the
+        /// attempt has finished. Served by voters only.
+        async fn run_scheduled_backup(
+            &self,
+            request: tonic::Request<super::RunScheduledBackupRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::RunScheduledBackupStream>,
+            tonic::Status,
+        >;
         /// Server streaming response type for the ExportAudit method.
         type ExportAuditStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::AuditLine, tonic::Status>,
@@ -5727,6 +6120,52 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
+                "/muster.admin.v1.AdminService/RestoreCluster" => {
+                    #[allow(non_camel_case_types)]
+                    struct RestoreClusterSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::ServerStreamingService<super::RestoreClusterRequest>
+                    for RestoreClusterSvc<T> {
+                        type Response = super::RestorePlan;
+                        type ResponseStream = T::RestoreClusterStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RestoreClusterRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::restore_cluster(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RestoreClusterSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/muster.admin.v1.AdminService/ExportEtcdSnapshot" => {
                     #[allow(non_camel_case_types)]
                     struct ExportEtcdSnapshotSvc<T: AdminService>(pub Arc<T>);
@@ -5951,11 +6390,56 @@ pub mod admin_service_server {
                     };
                     Box::pin(fut)
                 }
-                "/muster.admin.v1.AdminService/RemoveNode" => {
+                "/muster.admin.v1.AdminService/RemoveNodes" => {
                     #[allow(non_camel_case_types)]
-                    struct RemoveNodeSvc<T: AdminService>(pub Arc<T>);
+                    struct RemoveNodesSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::UnaryService<super::RemoveNodesRequest>
+                    for RemoveNodesSvc<T> {
+                        type Response = super::RemoveNodesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemoveNodesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::remove_nodes(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RemoveNodesSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.AdminService/ForgetNode" => {
+                    #[allow(non_camel_case_types)]
+                    struct ForgetNodeSvc<T: AdminService>(pub Arc<T>);
                     impl<T: AdminService> tonic::server::UnaryService<super::NodeRequest>
-                    for RemoveNodeSvc<T> {
+                    for ForgetNodeSvc<T> {
                         type Response = super::Node;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
@@ -5967,7 +6451,7 @@ pub mod admin_service_server {
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as AdminService>::remove_node(&inner, request).await
+                                <T as AdminService>::forget_node(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -5978,7 +6462,7 @@ pub mod admin_service_server {
                     let max_encoding_message_size = self.max_encoding_message_size;
                     let inner = self.inner.clone();
                     let fut = async move {
-                        let method = RemoveNodeSvc(inner);
+                        let method = ForgetNodeSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -7470,6 +7954,54 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TakeBackupSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.AdminService/RunScheduledBackup" => {
+                    #[allow(non_camel_case_types)]
+                    struct RunScheduledBackupSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::ServerStreamingService<
+                        super::RunScheduledBackupRequest,
+                    > for RunScheduledBackupSvc<T> {
+                        type Response = super::ScheduledBackups;
+                        type ResponseStream = T::RunScheduledBackupStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RunScheduledBackupRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::run_scheduled_backup(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RunScheduledBackupSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

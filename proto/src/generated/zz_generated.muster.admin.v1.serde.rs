@@ -1939,6 +1939,9 @@ impl serde::Serialize for Cluster {
         if self.configuration.is_some() {
             len += 1;
         }
+        if self.restore.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Cluster", len)?;
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
@@ -2038,6 +2041,9 @@ impl serde::Serialize for Cluster {
         if let Some(v) = self.configuration.as_ref() {
             struct_ser.serialize_field("configuration", v)?;
         }
+        if let Some(v) = self.restore.as_ref() {
+            struct_ser.serialize_field("restore", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -2097,6 +2103,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "snapshots",
             "maintenance",
             "configuration",
+            "restore",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2133,6 +2140,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             Snapshots,
             Maintenance,
             Configuration,
+            Restore,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2186,6 +2194,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "snapshots" => Ok(GeneratedField::Snapshots),
                             "maintenance" => Ok(GeneratedField::Maintenance),
                             "configuration" => Ok(GeneratedField::Configuration),
+                            "restore" => Ok(GeneratedField::Restore),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2237,6 +2246,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut snapshots__ = None;
                 let mut maintenance__ = None;
                 let mut configuration__ = None;
+                let mut restore__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -2447,6 +2457,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             configuration__ = map_.next_value()?;
                         }
+                        GeneratedField::Restore => {
+                            if restore__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("restore"));
+                            }
+                            restore__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(Cluster {
@@ -2482,6 +2498,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     snapshots: snapshots__,
                     maintenance: maintenance__,
                     configuration: configuration__,
+                    restore: restore__,
                 })
             }
         }
@@ -2706,6 +2723,12 @@ impl serde::Serialize for ClusterConfiguration {
         if !self.keep.is_empty() {
             len += 1;
         }
+        if !self.endpoint.is_empty() {
+            len += 1;
+        }
+        if !self.former_endpoints.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterConfiguration", len)?;
         if self.generation != 0 {
             #[allow(clippy::needless_borrow)]
@@ -2723,6 +2746,12 @@ impl serde::Serialize for ClusterConfiguration {
         if !self.keep.is_empty() {
             struct_ser.serialize_field("keep", &self.keep)?;
         }
+        if !self.endpoint.is_empty() {
+            struct_ser.serialize_field("endpoint", &self.endpoint)?;
+        }
+        if !self.former_endpoints.is_empty() {
+            struct_ser.serialize_field("formerEndpoints", &self.former_endpoints)?;
+        }
         struct_ser.end()
     }
 }
@@ -2738,6 +2767,9 @@ impl<'de> serde::Deserialize<'de> for ClusterConfiguration {
             "publishedGeneration",
             "drift",
             "keep",
+            "endpoint",
+            "former_endpoints",
+            "formerEndpoints",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2746,6 +2778,8 @@ impl<'de> serde::Deserialize<'de> for ClusterConfiguration {
             PublishedGeneration,
             Drift,
             Keep,
+            Endpoint,
+            FormerEndpoints,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2771,6 +2805,8 @@ impl<'de> serde::Deserialize<'de> for ClusterConfiguration {
                             "publishedGeneration" | "published_generation" => Ok(GeneratedField::PublishedGeneration),
                             "drift" => Ok(GeneratedField::Drift),
                             "keep" => Ok(GeneratedField::Keep),
+                            "endpoint" => Ok(GeneratedField::Endpoint),
+                            "formerEndpoints" | "former_endpoints" => Ok(GeneratedField::FormerEndpoints),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2794,6 +2830,8 @@ impl<'de> serde::Deserialize<'de> for ClusterConfiguration {
                 let mut published_generation__ = None;
                 let mut drift__ = None;
                 let mut keep__ = None;
+                let mut endpoint__ = None;
+                let mut former_endpoints__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Generation => {
@@ -2824,6 +2862,18 @@ impl<'de> serde::Deserialize<'de> for ClusterConfiguration {
                             }
                             keep__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Endpoint => {
+                            if endpoint__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("endpoint"));
+                            }
+                            endpoint__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::FormerEndpoints => {
+                            if former_endpoints__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("formerEndpoints"));
+                            }
+                            former_endpoints__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ClusterConfiguration {
@@ -2831,6 +2881,8 @@ impl<'de> serde::Deserialize<'de> for ClusterConfiguration {
                     published_generation: published_generation__.unwrap_or_default(),
                     drift: drift__.unwrap_or_default(),
                     keep: keep__.unwrap_or_default(),
+                    endpoint: endpoint__.unwrap_or_default(),
+                    former_endpoints: former_endpoints__.unwrap_or_default(),
                 })
             }
         }
@@ -3463,6 +3515,293 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.ClusterMaintenance", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ClusterRestore {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.id != 0 {
+            len += 1;
+        }
+        if self.snapshot != 0 {
+            len += 1;
+        }
+        if !self.node_name.is_empty() {
+            len += 1;
+        }
+        if self.stage != 0 {
+            len += 1;
+        }
+        if self.since.is_some() {
+            len += 1;
+        }
+        if !self.message.is_empty() {
+            len += 1;
+        }
+        if self.blocked {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterRestore", len)?;
+        if self.id != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("id", ToString::to_string(&self.id).as_str())?;
+        }
+        if self.snapshot != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("snapshot", ToString::to_string(&self.snapshot).as_str())?;
+        }
+        if !self.node_name.is_empty() {
+            struct_ser.serialize_field("nodeName", &self.node_name)?;
+        }
+        if self.stage != 0 {
+            let v = cluster_restore::Stage::try_from(self.stage)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.stage)))?;
+            struct_ser.serialize_field("stage", &v)?;
+        }
+        if let Some(v) = self.since.as_ref() {
+            struct_ser.serialize_field("since", v)?;
+        }
+        if !self.message.is_empty() {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        if self.blocked {
+            struct_ser.serialize_field("blocked", &self.blocked)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ClusterRestore {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "id",
+            "snapshot",
+            "node_name",
+            "nodeName",
+            "stage",
+            "since",
+            "message",
+            "blocked",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Id,
+            Snapshot,
+            NodeName,
+            Stage,
+            Since,
+            Message,
+            Blocked,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "id" => Ok(GeneratedField::Id),
+                            "snapshot" => Ok(GeneratedField::Snapshot),
+                            "nodeName" | "node_name" => Ok(GeneratedField::NodeName),
+                            "stage" => Ok(GeneratedField::Stage),
+                            "since" => Ok(GeneratedField::Since),
+                            "message" => Ok(GeneratedField::Message),
+                            "blocked" => Ok(GeneratedField::Blocked),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ClusterRestore;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ClusterRestore")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ClusterRestore, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut id__ = None;
+                let mut snapshot__ = None;
+                let mut node_name__ = None;
+                let mut stage__ = None;
+                let mut since__ = None;
+                let mut message__ = None;
+                let mut blocked__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Id => {
+                            if id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("id"));
+                            }
+                            id__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Snapshot => {
+                            if snapshot__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("snapshot"));
+                            }
+                            snapshot__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::NodeName => {
+                            if node_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeName"));
+                            }
+                            node_name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Stage => {
+                            if stage__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("stage"));
+                            }
+                            stage__ = Some(map_.next_value::<cluster_restore::Stage>()? as i32);
+                        }
+                        GeneratedField::Since => {
+                            if since__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("since"));
+                            }
+                            since__ = map_.next_value()?;
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Blocked => {
+                            if blocked__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("blocked"));
+                            }
+                            blocked__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ClusterRestore {
+                    id: id__.unwrap_or_default(),
+                    snapshot: snapshot__.unwrap_or_default(),
+                    node_name: node_name__.unwrap_or_default(),
+                    stage: stage__.unwrap_or_default(),
+                    since: since__,
+                    message: message__.unwrap_or_default(),
+                    blocked: blocked__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ClusterRestore", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for cluster_restore::Stage {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Prepare => "Prepare",
+            Self::Stop => "Stop",
+            Self::Start => "Start",
+            Self::Rejoin => "Rejoin",
+            Self::Done => "Done",
+            Self::Aborted => "Aborted",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for cluster_restore::Stage {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Prepare",
+            "Stop",
+            "Start",
+            "Rejoin",
+            "Done",
+            "Aborted",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = cluster_restore::Stage;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Prepare" => Ok(cluster_restore::Stage::Prepare),
+                    "Stop" => Ok(cluster_restore::Stage::Stop),
+                    "Start" => Ok(cluster_restore::Stage::Start),
+                    "Rejoin" => Ok(cluster_restore::Stage::Rejoin),
+                    "Done" => Ok(cluster_restore::Stage::Done),
+                    "Aborted" => Ok(cluster_restore::Stage::Aborted),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for Condition {
@@ -6216,6 +6555,18 @@ impl serde::Serialize for EtcdSnapshot {
         if self.simulated {
             len += 1;
         }
+        if !self.kubernetes_version.is_empty() {
+            len += 1;
+        }
+        if !self.etcd_version.is_empty() {
+            len += 1;
+        }
+        if self.generation != 0 {
+            len += 1;
+        }
+        if self.without_quorum {
+            len += 1;
+        }
         if !self.stale_pki.is_empty() {
             len += 1;
         }
@@ -6247,6 +6598,20 @@ impl serde::Serialize for EtcdSnapshot {
         if self.simulated {
             struct_ser.serialize_field("simulated", &self.simulated)?;
         }
+        if !self.kubernetes_version.is_empty() {
+            struct_ser.serialize_field("kubernetesVersion", &self.kubernetes_version)?;
+        }
+        if !self.etcd_version.is_empty() {
+            struct_ser.serialize_field("etcdVersion", &self.etcd_version)?;
+        }
+        if self.generation != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
+        }
+        if self.without_quorum {
+            struct_ser.serialize_field("withoutQuorum", &self.without_quorum)?;
+        }
         if !self.stale_pki.is_empty() {
             struct_ser.serialize_field("stalePki", &self.stale_pki)?;
         }
@@ -6268,6 +6633,13 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             "bytes",
             "servers",
             "simulated",
+            "kubernetes_version",
+            "kubernetesVersion",
+            "etcd_version",
+            "etcdVersion",
+            "generation",
+            "without_quorum",
+            "withoutQuorum",
             "stale_pki",
             "stalePki",
         ];
@@ -6281,6 +6653,10 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             Bytes,
             Servers,
             Simulated,
+            KubernetesVersion,
+            EtcdVersion,
+            Generation,
+            WithoutQuorum,
             StalePki,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -6310,6 +6686,10 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                             "bytes" => Ok(GeneratedField::Bytes),
                             "servers" => Ok(GeneratedField::Servers),
                             "simulated" => Ok(GeneratedField::Simulated),
+                            "kubernetesVersion" | "kubernetes_version" => Ok(GeneratedField::KubernetesVersion),
+                            "etcdVersion" | "etcd_version" => Ok(GeneratedField::EtcdVersion),
+                            "generation" => Ok(GeneratedField::Generation),
+                            "withoutQuorum" | "without_quorum" => Ok(GeneratedField::WithoutQuorum),
                             "stalePki" | "stale_pki" => Ok(GeneratedField::StalePki),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -6337,6 +6717,10 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                 let mut bytes__ = None;
                 let mut servers__ = None;
                 let mut simulated__ = None;
+                let mut kubernetes_version__ = None;
+                let mut etcd_version__ = None;
+                let mut generation__ = None;
+                let mut without_quorum__ = None;
                 let mut stale_pki__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -6391,6 +6775,32 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                             }
                             simulated__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::KubernetesVersion => {
+                            if kubernetes_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kubernetesVersion"));
+                            }
+                            kubernetes_version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::EtcdVersion => {
+                            if etcd_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("etcdVersion"));
+                            }
+                            etcd_version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Generation => {
+                            if generation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("generation"));
+                            }
+                            generation__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::WithoutQuorum => {
+                            if without_quorum__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("withoutQuorum"));
+                            }
+                            without_quorum__ = Some(map_.next_value()?);
+                        }
                         GeneratedField::StalePki => {
                             if stale_pki__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("stalePki"));
@@ -6407,6 +6817,10 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                     bytes: bytes__.unwrap_or_default(),
                     servers: servers__.unwrap_or_default(),
                     simulated: simulated__.unwrap_or_default(),
+                    kubernetes_version: kubernetes_version__.unwrap_or_default(),
+                    etcd_version: etcd_version__.unwrap_or_default(),
+                    generation: generation__.unwrap_or_default(),
+                    without_quorum: without_quorum__.unwrap_or_default(),
                     stale_pki: stale_pki__.unwrap_or_default(),
                 })
             }
@@ -7008,6 +7422,9 @@ impl serde::Serialize for event::Reason {
             Self::RolloutStarted => "RolloutStarted",
             Self::RolloutAdvanced => "RolloutAdvanced",
             Self::RolloutEnded => "RolloutEnded",
+            Self::RestoreStarted => "RestoreStarted",
+            Self::RestoreAdvanced => "RestoreAdvanced",
+            Self::RestoreEnded => "RestoreEnded",
             Self::MaintenancePaused => "MaintenancePaused",
             Self::MaintenanceResumed => "MaintenanceResumed",
             Self::MaintenanceRequested => "MaintenanceRequested",
@@ -7118,6 +7535,9 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
             "RolloutStarted",
             "RolloutAdvanced",
             "RolloutEnded",
+            "RestoreStarted",
+            "RestoreAdvanced",
+            "RestoreEnded",
             "MaintenancePaused",
             "MaintenanceResumed",
             "MaintenanceRequested",
@@ -7257,6 +7677,9 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
                     "RolloutStarted" => Ok(event::Reason::RolloutStarted),
                     "RolloutAdvanced" => Ok(event::Reason::RolloutAdvanced),
                     "RolloutEnded" => Ok(event::Reason::RolloutEnded),
+                    "RestoreStarted" => Ok(event::Reason::RestoreStarted),
+                    "RestoreAdvanced" => Ok(event::Reason::RestoreAdvanced),
+                    "RestoreEnded" => Ok(event::Reason::RestoreEnded),
                     "MaintenancePaused" => Ok(event::Reason::MaintenancePaused),
                     "MaintenanceResumed" => Ok(event::Reason::MaintenanceResumed),
                     "MaintenanceRequested" => Ok(event::Reason::MaintenanceRequested),
@@ -13135,6 +13558,9 @@ impl serde::Serialize for NodeMaintenance {
         if self.reconnect_deadline.is_some() {
             len += 1;
         }
+        if !self.removal_stage.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NodeMaintenance", len)?;
         if !self.purpose.is_empty() {
             struct_ser.serialize_field("purpose", &self.purpose)?;
@@ -13159,6 +13585,9 @@ impl serde::Serialize for NodeMaintenance {
         if let Some(v) = self.reconnect_deadline.as_ref() {
             struct_ser.serialize_field("reconnectDeadline", v)?;
         }
+        if !self.removal_stage.is_empty() {
+            struct_ser.serialize_field("removalStage", &self.removal_stage)?;
+        }
         struct_ser.end()
     }
 }
@@ -13177,6 +13606,8 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
             "drained",
             "reconnect_deadline",
             "reconnectDeadline",
+            "removal_stage",
+            "removalStage",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -13188,6 +13619,7 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
             Ended,
             Drained,
             ReconnectDeadline,
+            RemovalStage,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -13216,6 +13648,7 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
                             "ended" => Ok(GeneratedField::Ended),
                             "drained" => Ok(GeneratedField::Drained),
                             "reconnectDeadline" | "reconnect_deadline" => Ok(GeneratedField::ReconnectDeadline),
+                            "removalStage" | "removal_stage" => Ok(GeneratedField::RemovalStage),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -13242,6 +13675,7 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
                 let mut ended__ = None;
                 let mut drained__ = None;
                 let mut reconnect_deadline__ = None;
+                let mut removal_stage__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Purpose => {
@@ -13286,6 +13720,12 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
                             }
                             reconnect_deadline__ = map_.next_value()?;
                         }
+                        GeneratedField::RemovalStage => {
+                            if removal_stage__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("removalStage"));
+                            }
+                            removal_stage__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(NodeMaintenance {
@@ -13296,6 +13736,7 @@ impl<'de> serde::Deserialize<'de> for NodeMaintenance {
                     ended: ended__,
                     drained: drained__,
                     reconnect_deadline: reconnect_deadline__,
+                    removal_stage: removal_stage__.unwrap_or_default(),
                 })
             }
         }
@@ -14701,6 +15142,361 @@ impl<'de> serde::Deserialize<'de> for RemoveEtcdMemberRequest {
         deserializer.deserialize_struct("muster.admin.v1.RemoveEtcdMemberRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for RemoveNodesRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.request_id.is_empty() {
+            len += 1;
+        }
+        if !self.nodes.is_empty() {
+            len += 1;
+        }
+        if !self.powered_off.is_empty() {
+            len += 1;
+        }
+        if !self.reason.is_empty() {
+            len += 1;
+        }
+        if self.drain.is_some() {
+            len += 1;
+        }
+        if self.now {
+            len += 1;
+        }
+        if self.replacement.is_some() {
+            len += 1;
+        }
+        if self.dry_run {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveNodesRequest", len)?;
+        if !self.request_id.is_empty() {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if !self.nodes.is_empty() {
+            struct_ser.serialize_field("nodes", &self.nodes)?;
+        }
+        if !self.powered_off.is_empty() {
+            struct_ser.serialize_field("poweredOff", &self.powered_off)?;
+        }
+        if !self.reason.is_empty() {
+            struct_ser.serialize_field("reason", &self.reason)?;
+        }
+        if let Some(v) = self.drain.as_ref() {
+            struct_ser.serialize_field("drain", v)?;
+        }
+        if self.now {
+            struct_ser.serialize_field("now", &self.now)?;
+        }
+        if let Some(v) = self.replacement.as_ref() {
+            struct_ser.serialize_field("replacement", v)?;
+        }
+        if self.dry_run {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RemoveNodesRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "nodes",
+            "powered_off",
+            "poweredOff",
+            "reason",
+            "drain",
+            "now",
+            "replacement",
+            "dry_run",
+            "dryRun",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Nodes,
+            PoweredOff,
+            Reason,
+            Drain,
+            Now,
+            Replacement,
+            DryRun,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "nodes" => Ok(GeneratedField::Nodes),
+                            "poweredOff" | "powered_off" => Ok(GeneratedField::PoweredOff),
+                            "reason" => Ok(GeneratedField::Reason),
+                            "drain" => Ok(GeneratedField::Drain),
+                            "now" => Ok(GeneratedField::Now),
+                            "replacement" => Ok(GeneratedField::Replacement),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RemoveNodesRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RemoveNodesRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RemoveNodesRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut nodes__ = None;
+                let mut powered_off__ = None;
+                let mut reason__ = None;
+                let mut drain__ = None;
+                let mut now__ = None;
+                let mut replacement__ = None;
+                let mut dry_run__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Nodes => {
+                            if nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodes"));
+                            }
+                            nodes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PoweredOff => {
+                            if powered_off__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("poweredOff"));
+                            }
+                            powered_off__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Reason => {
+                            if reason__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("reason"));
+                            }
+                            reason__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Drain => {
+                            if drain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("drain"));
+                            }
+                            drain__ = map_.next_value()?;
+                        }
+                        GeneratedField::Now => {
+                            if now__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("now"));
+                            }
+                            now__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Replacement => {
+                            if replacement__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("replacement"));
+                            }
+                            replacement__ = map_.next_value()?;
+                        }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RemoveNodesRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    nodes: nodes__.unwrap_or_default(),
+                    powered_off: powered_off__.unwrap_or_default(),
+                    reason: reason__.unwrap_or_default(),
+                    drain: drain__,
+                    now: now__.unwrap_or_default(),
+                    replacement: replacement__,
+                    dry_run: dry_run__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RemoveNodesRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for RemoveNodesResponse {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.steps.is_empty() {
+            len += 1;
+        }
+        if !self.warnings.is_empty() {
+            len += 1;
+        }
+        if !self.members.is_empty() {
+            len += 1;
+        }
+        if !self.nodes.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveNodesResponse", len)?;
+        if !self.steps.is_empty() {
+            struct_ser.serialize_field("steps", &self.steps)?;
+        }
+        if !self.warnings.is_empty() {
+            struct_ser.serialize_field("warnings", &self.warnings)?;
+        }
+        if !self.members.is_empty() {
+            struct_ser.serialize_field("members", &self.members)?;
+        }
+        if !self.nodes.is_empty() {
+            struct_ser.serialize_field("nodes", &self.nodes)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RemoveNodesResponse {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "steps",
+            "warnings",
+            "members",
+            "nodes",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Steps,
+            Warnings,
+            Members,
+            Nodes,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "steps" => Ok(GeneratedField::Steps),
+                            "warnings" => Ok(GeneratedField::Warnings),
+                            "members" => Ok(GeneratedField::Members),
+                            "nodes" => Ok(GeneratedField::Nodes),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RemoveNodesResponse;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RemoveNodesResponse")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RemoveNodesResponse, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut steps__ = None;
+                let mut warnings__ = None;
+                let mut members__ = None;
+                let mut nodes__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Steps => {
+                            if steps__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("steps"));
+                            }
+                            steps__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Warnings => {
+                            if warnings__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("warnings"));
+                            }
+                            warnings__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Members => {
+                            if members__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("members"));
+                            }
+                            members__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Nodes => {
+                            if nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodes"));
+                            }
+                            nodes__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RemoveNodesResponse {
+                    steps: steps__.unwrap_or_default(),
+                    warnings: warnings__.unwrap_or_default(),
+                    members: members__.unwrap_or_default(),
+                    nodes: nodes__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RemoveNodesResponse", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for RemovePendingNodesRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -15621,6 +16417,536 @@ impl<'de> serde::Deserialize<'de> for Reset {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.Reset", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for RestoreClusterRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.request_id.is_empty() {
+            len += 1;
+        }
+        if !self.cluster.is_empty() {
+            len += 1;
+        }
+        if self.snapshot != 0 {
+            len += 1;
+        }
+        if !self.machines.is_empty() {
+            len += 1;
+        }
+        if !self.powered_off.is_empty() {
+            len += 1;
+        }
+        if self.dry_run {
+            len += 1;
+        }
+        if self.unless_quorum {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RestoreClusterRequest", len)?;
+        if !self.request_id.is_empty() {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if !self.cluster.is_empty() {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if self.snapshot != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("snapshot", ToString::to_string(&self.snapshot).as_str())?;
+        }
+        if !self.machines.is_empty() {
+            struct_ser.serialize_field("machines", &self.machines)?;
+        }
+        if !self.powered_off.is_empty() {
+            struct_ser.serialize_field("poweredOff", &self.powered_off)?;
+        }
+        if self.dry_run {
+            struct_ser.serialize_field("dryRun", &self.dry_run)?;
+        }
+        if self.unless_quorum {
+            struct_ser.serialize_field("unlessQuorum", &self.unless_quorum)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RestoreClusterRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "snapshot",
+            "machines",
+            "powered_off",
+            "poweredOff",
+            "dry_run",
+            "dryRun",
+            "unless_quorum",
+            "unlessQuorum",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            Snapshot,
+            Machines,
+            PoweredOff,
+            DryRun,
+            UnlessQuorum,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "snapshot" => Ok(GeneratedField::Snapshot),
+                            "machines" => Ok(GeneratedField::Machines),
+                            "poweredOff" | "powered_off" => Ok(GeneratedField::PoweredOff),
+                            "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
+                            "unlessQuorum" | "unless_quorum" => Ok(GeneratedField::UnlessQuorum),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RestoreClusterRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RestoreClusterRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RestoreClusterRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut snapshot__ = None;
+                let mut machines__ = None;
+                let mut powered_off__ = None;
+                let mut dry_run__ = None;
+                let mut unless_quorum__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Snapshot => {
+                            if snapshot__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("snapshot"));
+                            }
+                            snapshot__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Machines => {
+                            if machines__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("machines"));
+                            }
+                            machines__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PoweredOff => {
+                            if powered_off__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("poweredOff"));
+                            }
+                            powered_off__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::DryRun => {
+                            if dry_run__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dryRun"));
+                            }
+                            dry_run__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::UnlessQuorum => {
+                            if unless_quorum__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("unlessQuorum"));
+                            }
+                            unless_quorum__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RestoreClusterRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    snapshot: snapshot__.unwrap_or_default(),
+                    machines: machines__.unwrap_or_default(),
+                    powered_off: powered_off__.unwrap_or_default(),
+                    dry_run: dry_run__.unwrap_or_default(),
+                    unless_quorum: unless_quorum__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RestoreClusterRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for restore_cluster_request::Machine {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.node.is_empty() {
+            len += 1;
+        }
+        if !self.key_fingerprint.is_empty() {
+            len += 1;
+        }
+        if self.facts_revision != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RestoreClusterRequest.Machine", len)?;
+        if !self.node.is_empty() {
+            struct_ser.serialize_field("node", &self.node)?;
+        }
+        if !self.key_fingerprint.is_empty() {
+            struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
+        }
+        if self.facts_revision != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("factsRevision", ToString::to_string(&self.facts_revision).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for restore_cluster_request::Machine {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "node",
+            "key_fingerprint",
+            "keyFingerprint",
+            "facts_revision",
+            "factsRevision",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Node,
+            KeyFingerprint,
+            FactsRevision,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "node" => Ok(GeneratedField::Node),
+                            "keyFingerprint" | "key_fingerprint" => Ok(GeneratedField::KeyFingerprint),
+                            "factsRevision" | "facts_revision" => Ok(GeneratedField::FactsRevision),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = restore_cluster_request::Machine;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RestoreClusterRequest.Machine")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<restore_cluster_request::Machine, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut node__ = None;
+                let mut key_fingerprint__ = None;
+                let mut facts_revision__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Node => {
+                            if node__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("node"));
+                            }
+                            node__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::KeyFingerprint => {
+                            if key_fingerprint__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keyFingerprint"));
+                            }
+                            key_fingerprint__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::FactsRevision => {
+                            if facts_revision__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("factsRevision"));
+                            }
+                            facts_revision__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(restore_cluster_request::Machine {
+                    node: node__.unwrap_or_default(),
+                    key_fingerprint: key_fingerprint__.unwrap_or_default(),
+                    facts_revision: facts_revision__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RestoreClusterRequest.Machine", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for RestorePlan {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.id != 0 {
+            len += 1;
+        }
+        if self.snapshot.is_some() {
+            len += 1;
+        }
+        if !self.node_name.is_empty() {
+            len += 1;
+        }
+        if !self.stopped.is_empty() {
+            len += 1;
+        }
+        if !self.unreachable.is_empty() {
+            len += 1;
+        }
+        if !self.joining.is_empty() {
+            len += 1;
+        }
+        if !self.warnings.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RestorePlan", len)?;
+        if self.id != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("id", ToString::to_string(&self.id).as_str())?;
+        }
+        if let Some(v) = self.snapshot.as_ref() {
+            struct_ser.serialize_field("snapshot", v)?;
+        }
+        if !self.node_name.is_empty() {
+            struct_ser.serialize_field("nodeName", &self.node_name)?;
+        }
+        if !self.stopped.is_empty() {
+            struct_ser.serialize_field("stopped", &self.stopped)?;
+        }
+        if !self.unreachable.is_empty() {
+            struct_ser.serialize_field("unreachable", &self.unreachable)?;
+        }
+        if !self.joining.is_empty() {
+            struct_ser.serialize_field("joining", &self.joining)?;
+        }
+        if !self.warnings.is_empty() {
+            struct_ser.serialize_field("warnings", &self.warnings)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RestorePlan {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "id",
+            "snapshot",
+            "node_name",
+            "nodeName",
+            "stopped",
+            "unreachable",
+            "joining",
+            "warnings",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Id,
+            Snapshot,
+            NodeName,
+            Stopped,
+            Unreachable,
+            Joining,
+            Warnings,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "id" => Ok(GeneratedField::Id),
+                            "snapshot" => Ok(GeneratedField::Snapshot),
+                            "nodeName" | "node_name" => Ok(GeneratedField::NodeName),
+                            "stopped" => Ok(GeneratedField::Stopped),
+                            "unreachable" => Ok(GeneratedField::Unreachable),
+                            "joining" => Ok(GeneratedField::Joining),
+                            "warnings" => Ok(GeneratedField::Warnings),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RestorePlan;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RestorePlan")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RestorePlan, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut id__ = None;
+                let mut snapshot__ = None;
+                let mut node_name__ = None;
+                let mut stopped__ = None;
+                let mut unreachable__ = None;
+                let mut joining__ = None;
+                let mut warnings__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Id => {
+                            if id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("id"));
+                            }
+                            id__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Snapshot => {
+                            if snapshot__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("snapshot"));
+                            }
+                            snapshot__ = map_.next_value()?;
+                        }
+                        GeneratedField::NodeName => {
+                            if node_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeName"));
+                            }
+                            node_name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Stopped => {
+                            if stopped__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("stopped"));
+                            }
+                            stopped__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Unreachable => {
+                            if unreachable__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("unreachable"));
+                            }
+                            unreachable__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Joining => {
+                            if joining__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("joining"));
+                            }
+                            joining__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Warnings => {
+                            if warnings__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("warnings"));
+                            }
+                            warnings__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RestorePlan {
+                    id: id__.unwrap_or_default(),
+                    snapshot: snapshot__,
+                    node_name: node_name__.unwrap_or_default(),
+                    stopped: stopped__.unwrap_or_default(),
+                    unreachable: unreachable__.unwrap_or_default(),
+                    joining: joining__.unwrap_or_default(),
+                    warnings: warnings__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RestorePlan", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for RevokeTokenRequest {
@@ -16999,6 +18325,98 @@ impl<'de> serde::Deserialize<'de> for RotateDataKeyRequest {
         deserializer.deserialize_struct("muster.admin.v1.RotateDataKeyRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for RunScheduledBackupRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.request_id.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RunScheduledBackupRequest", len)?;
+        if !self.request_id.is_empty() {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RunScheduledBackupRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RunScheduledBackupRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RunScheduledBackupRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RunScheduledBackupRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RunScheduledBackupRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RunScheduledBackupRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for SafetyPause {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -17122,6 +18540,170 @@ impl<'de> serde::Deserialize<'de> for SafetyPause {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.SafetyPause", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ScheduledBackups {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.last.is_some() {
+            len += 1;
+        }
+        if !self.error.is_empty() {
+            len += 1;
+        }
+        if self.overdue {
+            len += 1;
+        }
+        if !self.unconfigured_servers.is_empty() {
+            len += 1;
+        }
+        if self.settings_differ {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ScheduledBackups", len)?;
+        if let Some(v) = self.last.as_ref() {
+            struct_ser.serialize_field("last", v)?;
+        }
+        if !self.error.is_empty() {
+            struct_ser.serialize_field("error", &self.error)?;
+        }
+        if self.overdue {
+            struct_ser.serialize_field("overdue", &self.overdue)?;
+        }
+        if !self.unconfigured_servers.is_empty() {
+            struct_ser.serialize_field("unconfiguredServers", &self.unconfigured_servers.iter().map(ToString::to_string).collect::<Vec<_>>())?;
+        }
+        if self.settings_differ {
+            struct_ser.serialize_field("settingsDiffer", &self.settings_differ)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ScheduledBackups {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "last",
+            "error",
+            "overdue",
+            "unconfigured_servers",
+            "unconfiguredServers",
+            "settings_differ",
+            "settingsDiffer",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Last,
+            Error,
+            Overdue,
+            UnconfiguredServers,
+            SettingsDiffer,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "last" => Ok(GeneratedField::Last),
+                            "error" => Ok(GeneratedField::Error),
+                            "overdue" => Ok(GeneratedField::Overdue),
+                            "unconfiguredServers" | "unconfigured_servers" => Ok(GeneratedField::UnconfiguredServers),
+                            "settingsDiffer" | "settings_differ" => Ok(GeneratedField::SettingsDiffer),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ScheduledBackups;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ScheduledBackups")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ScheduledBackups, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut last__ = None;
+                let mut error__ = None;
+                let mut overdue__ = None;
+                let mut unconfigured_servers__ = None;
+                let mut settings_differ__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Last => {
+                            if last__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("last"));
+                            }
+                            last__ = map_.next_value()?;
+                        }
+                        GeneratedField::Error => {
+                            if error__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("error"));
+                            }
+                            error__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Overdue => {
+                            if overdue__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("overdue"));
+                            }
+                            overdue__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::UnconfiguredServers => {
+                            if unconfigured_servers__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("unconfiguredServers"));
+                            }
+                            unconfigured_servers__ = 
+                                Some(map_.next_value::<Vec<::pbjson::private::NumberDeserialize<_>>>()?
+                                    .into_iter().map(|x| x.0).collect())
+                            ;
+                        }
+                        GeneratedField::SettingsDiffer => {
+                            if settings_differ__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("settingsDiffer"));
+                            }
+                            settings_differ__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ScheduledBackups {
+                    last: last__,
+                    error: error__.unwrap_or_default(),
+                    overdue: overdue__.unwrap_or_default(),
+                    unconfigured_servers: unconfigured_servers__.unwrap_or_default(),
+                    settings_differ: settings_differ__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ScheduledBackups", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Seal {
@@ -18434,6 +20016,9 @@ impl serde::Serialize for Status {
         if !self.full_networks.is_empty() {
             len += 1;
         }
+        if self.backups.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Status", len)?;
         if !self.fleet.is_empty() {
             struct_ser.serialize_field("fleet", &self.fleet)?;
@@ -18520,6 +20105,9 @@ impl serde::Serialize for Status {
         if !self.full_networks.is_empty() {
             struct_ser.serialize_field("fullNetworks", &self.full_networks)?;
         }
+        if let Some(v) = self.backups.as_ref() {
+            struct_ser.serialize_field("backups", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -18569,6 +20157,7 @@ impl<'de> serde::Deserialize<'de> for Status {
             "rollback",
             "full_networks",
             "fullNetworks",
+            "backups",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -18598,6 +20187,7 @@ impl<'de> serde::Deserialize<'de> for Status {
             Role,
             Rollback,
             FullNetworks,
+            Backups,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -18644,6 +20234,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                             "role" => Ok(GeneratedField::Role),
                             "rollback" => Ok(GeneratedField::Rollback),
                             "fullNetworks" | "full_networks" => Ok(GeneratedField::FullNetworks),
+                            "backups" => Ok(GeneratedField::Backups),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -18688,6 +20279,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                 let mut role__ = None;
                 let mut rollback__ = None;
                 let mut full_networks__ = None;
+                let mut backups__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Fleet => {
@@ -18854,6 +20446,12 @@ impl<'de> serde::Deserialize<'de> for Status {
                             }
                             full_networks__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Backups => {
+                            if backups__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("backups"));
+                            }
+                            backups__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(Status {
@@ -18882,6 +20480,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                     role: role__.unwrap_or_default(),
                     rollback: rollback__.unwrap_or_default(),
                     full_networks: full_networks__.unwrap_or_default(),
+                    backups: backups__,
                 })
             }
         }
@@ -19152,6 +20751,169 @@ impl<'de> serde::Deserialize<'de> for step_status::State {
             }
         }
         deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for StoredBackup {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.destination.is_empty() {
+            len += 1;
+        }
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if self.taken.is_some() {
+            len += 1;
+        }
+        if self.bytes != 0 {
+            len += 1;
+        }
+        if !self.sha256.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.StoredBackup", len)?;
+        if !self.destination.is_empty() {
+            struct_ser.serialize_field("destination", &self.destination)?;
+        }
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if let Some(v) = self.taken.as_ref() {
+            struct_ser.serialize_field("taken", v)?;
+        }
+        if self.bytes != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("bytes", ToString::to_string(&self.bytes).as_str())?;
+        }
+        if !self.sha256.is_empty() {
+            struct_ser.serialize_field("sha256", &self.sha256)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for StoredBackup {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "destination",
+            "name",
+            "taken",
+            "bytes",
+            "sha256",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Destination,
+            Name,
+            Taken,
+            Bytes,
+            Sha256,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "destination" => Ok(GeneratedField::Destination),
+                            "name" => Ok(GeneratedField::Name),
+                            "taken" => Ok(GeneratedField::Taken),
+                            "bytes" => Ok(GeneratedField::Bytes),
+                            "sha256" => Ok(GeneratedField::Sha256),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = StoredBackup;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.StoredBackup")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<StoredBackup, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut destination__ = None;
+                let mut name__ = None;
+                let mut taken__ = None;
+                let mut bytes__ = None;
+                let mut sha256__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Destination => {
+                            if destination__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("destination"));
+                            }
+                            destination__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Taken => {
+                            if taken__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("taken"));
+                            }
+                            taken__ = map_.next_value()?;
+                        }
+                        GeneratedField::Bytes => {
+                            if bytes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("bytes"));
+                            }
+                            bytes__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Sha256 => {
+                            if sha256__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sha256"));
+                            }
+                            sha256__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(StoredBackup {
+                    destination: destination__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    taken: taken__,
+                    bytes: bytes__.unwrap_or_default(),
+                    sha256: sha256__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.StoredBackup", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for SubmitJobRequest {
@@ -19560,9 +21322,21 @@ impl serde::Serialize for TakeEtcdSnapshotRequest {
         if !self.cluster.is_empty() {
             len += 1;
         }
+        if !self.node.is_empty() {
+            len += 1;
+        }
+        if self.without_quorum {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TakeEtcdSnapshotRequest", len)?;
         if !self.cluster.is_empty() {
             struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if !self.node.is_empty() {
+            struct_ser.serialize_field("node", &self.node)?;
+        }
+        if self.without_quorum {
+            struct_ser.serialize_field("withoutQuorum", &self.without_quorum)?;
         }
         struct_ser.end()
     }
@@ -19575,11 +21349,16 @@ impl<'de> serde::Deserialize<'de> for TakeEtcdSnapshotRequest {
     {
         const FIELDS: &[&str] = &[
             "cluster",
+            "node",
+            "without_quorum",
+            "withoutQuorum",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Cluster,
+            Node,
+            WithoutQuorum,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -19602,6 +21381,8 @@ impl<'de> serde::Deserialize<'de> for TakeEtcdSnapshotRequest {
                     {
                         match value {
                             "cluster" => Ok(GeneratedField::Cluster),
+                            "node" => Ok(GeneratedField::Node),
+                            "withoutQuorum" | "without_quorum" => Ok(GeneratedField::WithoutQuorum),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -19622,6 +21403,8 @@ impl<'de> serde::Deserialize<'de> for TakeEtcdSnapshotRequest {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut cluster__ = None;
+                let mut node__ = None;
+                let mut without_quorum__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Cluster => {
@@ -19630,10 +21413,24 @@ impl<'de> serde::Deserialize<'de> for TakeEtcdSnapshotRequest {
                             }
                             cluster__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Node => {
+                            if node__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("node"));
+                            }
+                            node__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::WithoutQuorum => {
+                            if without_quorum__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("withoutQuorum"));
+                            }
+                            without_quorum__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(TakeEtcdSnapshotRequest {
                     cluster: cluster__.unwrap_or_default(),
+                    node: node__.unwrap_or_default(),
+                    without_quorum: without_quorum__.unwrap_or_default(),
                 })
             }
         }

@@ -16,7 +16,7 @@ pub mod enrol_request {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EnrolResponse {
-    #[prost(oneof = "enrol_response::Message", tags = "1, 2, 3, 4")]
+    #[prost(oneof = "enrol_response::Message", tags = "1, 2, 3, 4, 5")]
     pub message: ::core::option::Option<enrol_response::Message>,
 }
 /// Nested message and enum types in `EnrolResponse`.
@@ -31,6 +31,8 @@ pub mod enrol_response {
         Issued(super::Issued),
         #[prost(message, tag = "4")]
         Refused(super::Refused),
+        #[prost(message, tag = "5")]
+        Superseded(super::Superseded),
     }
 }
 /// The agent's first message.
@@ -119,6 +121,18 @@ pub struct DeviceKeyProof {
     /// Whether the key is stored in a firmware variable instead of a TPM. This is unverified.
     #[prost(bool, tag = "3")]
     pub in_firmware: bool,
+}
+/// The machine has proved the key of a control plane node that was unreachable when its cluster was
+/// restored from an etcd snapshot. It must stop its control plane. The enrolment then continues.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Superseded {
+    /// The ID of the removed node. The agent ignores the message if it has had another ID since.
+    #[prost(string, tag = "1")]
+    pub node_id: ::prost::alloc::string::String,
+    /// When the node was removed, in Unix milliseconds. The agent ignores the message if the machine
+    /// was joined manually after that.
+    #[prost(uint64, tag = "2")]
+    pub removed_ms: u64,
 }
 /// The machine is waiting for a user's approval.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -380,6 +380,9 @@ impl serde::Serialize for EnrolResponse {
                 enrol_response::Message::Refused(v) => {
                     struct_ser.serialize_field("refused", v)?;
                 }
+                enrol_response::Message::Superseded(v) => {
+                    struct_ser.serialize_field("superseded", v)?;
+                }
             }
         }
         struct_ser.end()
@@ -396,6 +399,7 @@ impl<'de> serde::Deserialize<'de> for EnrolResponse {
             "pending",
             "issued",
             "refused",
+            "superseded",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -404,6 +408,7 @@ impl<'de> serde::Deserialize<'de> for EnrolResponse {
             Pending,
             Issued,
             Refused,
+            Superseded,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -429,6 +434,7 @@ impl<'de> serde::Deserialize<'de> for EnrolResponse {
                             "pending" => Ok(GeneratedField::Pending),
                             "issued" => Ok(GeneratedField::Issued),
                             "refused" => Ok(GeneratedField::Refused),
+                            "superseded" => Ok(GeneratedField::Superseded),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -477,6 +483,13 @@ impl<'de> serde::Deserialize<'de> for EnrolResponse {
                                 return Err(serde::de::Error::duplicate_field("refused"));
                             }
                             message__ = map_.next_value::<::std::option::Option<_>>()?.map(enrol_response::Message::Refused)
+;
+                        }
+                        GeneratedField::Superseded => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("superseded"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(enrol_response::Message::Superseded)
 ;
                         }
                     }
@@ -2533,6 +2546,120 @@ impl<'de> serde::Deserialize<'de> for Statement {
             }
         }
         deserializer.deserialize_struct("muster.enrolment.v1.Statement", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Superseded {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.node_id.is_empty() {
+            len += 1;
+        }
+        if self.removed_ms != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Superseded", len)?;
+        if !self.node_id.is_empty() {
+            struct_ser.serialize_field("nodeId", &self.node_id)?;
+        }
+        if self.removed_ms != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("removedMs", ToString::to_string(&self.removed_ms).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Superseded {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "node_id",
+            "nodeId",
+            "removed_ms",
+            "removedMs",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            NodeId,
+            RemovedMs,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nodeId" | "node_id" => Ok(GeneratedField::NodeId),
+                            "removedMs" | "removed_ms" => Ok(GeneratedField::RemovedMs),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Superseded;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.Superseded")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Superseded, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut node_id__ = None;
+                let mut removed_ms__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::NodeId => {
+                            if node_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeId"));
+                            }
+                            node_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::RemovedMs => {
+                            if removed_ms__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("removedMs"));
+                            }
+                            removed_ms__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(Superseded {
+                    node_id: node_id__.unwrap_or_default(),
+                    removed_ms: removed_ms__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.Superseded", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for TokenProof {

@@ -183,6 +183,10 @@ pub struct Instruction {
     /// Whether the agent should keep one idle Tunnel call open. Set for joined control plane nodes.
     #[prost(bool, tag = "39")]
     pub wants_tunnel: bool,
+    /// The virtual IPs that this node must run keepalived for: a JSON array of `Instance` in
+    /// proto/cluster/src/virtual_ip.rs. Empty if there are none.
+    #[prost(string, tag = "45")]
+    pub virtual_ips_json: ::prost::alloc::string::String,
 }
 /// One job: a join step, a task started by a server, or a job requested by a user.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -401,7 +405,7 @@ pub struct IssueKubeletCertificateResponse {
 /// be sent in order.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotChunk {
-    /// The upload ID, which is the job's argument.
+    /// The snapshot's ID, from the job's argument.
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
     /// The total size of all earlier chunks in bytes. 0 restarts the upload.
@@ -412,15 +416,24 @@ pub struct SnapshotChunk {
     pub total_bytes: u64,
     #[prost(bytes = "vec", tag = "4")]
     pub data: ::prost::alloc::vec::Vec<u8>,
-    /// The etcd revision in the snapshot.
-    #[prost(uint64, tag = "5")]
-    pub revision: u64,
     /// Whether the snapshot comes from a simulated machine.
     #[prost(bool, tag = "6")]
     pub simulated: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutSnapshotResponse {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetSnapshotRequest {}
+/// The next chunk of a snapshot archive, encrypted to the node's sealing key as described in
+/// proto/trust/src/snapshot.rs.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SnapshotPart {
+    /// The HPKE encapsulated key.
+    #[prost(bytes = "vec", tag = "1")]
+    pub enc: ::prost::alloc::vec::Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub ciphertext: ::prost::alloc::vec::Vec<u8>,
+}
 /// The destination of a tunnel. The agent reads the address from its local files, so a server cannot
 /// choose an arbitrary address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -663,6 +676,32 @@ pub mod join_service_client {
                 .insert(GrpcMethod::new("muster.join.v1.JoinService", "PutSnapshot"));
             self.inner.unary(req, path, codec).await
         }
+        /// Downloads the etcd snapshot of the cluster's running restore. Only the restore's target may
+        /// call it, while it has an open prepare-restore or restore job.
+        pub async fn get_snapshot(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetSnapshotRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::SnapshotPart>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.join.v1.JoinService/GetSnapshot",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.join.v1.JoinService", "GetSnapshot"));
+            self.inner.server_streaming(req, path, codec).await
+        }
         /// Issues the kubelet's client certificate, if the payload of the first step of a join asks for
         /// one. Fails with ALREADY_EXISTS while the cluster has a Ready Node of this node's name.
         pub async fn issue_kubelet_certificate(
@@ -761,6 +800,21 @@ pub mod join_service_server {
             request: tonic::Request<super::SnapshotChunk>,
         ) -> std::result::Result<
             tonic::Response<super::PutSnapshotResponse>,
+            tonic::Status,
+        >;
+        /// Server streaming response type for the GetSnapshot method.
+        type GetSnapshotStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::SnapshotPart, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Downloads the etcd snapshot of the cluster's running restore. Only the restore's target may
+        /// call it, while it has an open prepare-restore or restore job.
+        async fn get_snapshot(
+            &self,
+            request: tonic::Request<super::GetSnapshotRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::GetSnapshotStream>,
             tonic::Status,
         >;
         /// Issues the kubelet's client certificate, if the payload of the first step of a join asks for
@@ -995,6 +1049,52 @@ pub mod join_service_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.join.v1.JoinService/GetSnapshot" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetSnapshotSvc<T: JoinService>(pub Arc<T>);
+                    impl<
+                        T: JoinService,
+                    > tonic::server::ServerStreamingService<super::GetSnapshotRequest>
+                    for GetSnapshotSvc<T> {
+                        type Response = super::SnapshotPart;
+                        type ResponseStream = T::GetSnapshotStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetSnapshotRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as JoinService>::get_snapshot(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetSnapshotSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

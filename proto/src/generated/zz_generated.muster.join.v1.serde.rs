@@ -716,6 +716,77 @@ impl<'de> serde::Deserialize<'de> for File {
         deserializer.deserialize_struct("muster.join.v1.File", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for GetSnapshotRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let len = 0;
+        let struct_ser = serializer.serialize_struct("muster.join.v1.GetSnapshotRequest", len)?;
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for GetSnapshotRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                            Err(serde::de::Error::unknown_field(value, FIELDS))
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = GetSnapshotRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.join.v1.GetSnapshotRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<GetSnapshotRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                while map_.next_key::<GeneratedField>()?.is_some() {
+                    let _ = map_.next_value::<serde::de::IgnoredAny>()?;
+                }
+                Ok(GetSnapshotRequest {
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.join.v1.GetSnapshotRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Goodbye {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -1100,6 +1171,9 @@ impl serde::Serialize for Instruction {
         if self.wants_tunnel {
             len += 1;
         }
+        if !self.virtual_ips_json.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Instruction", len)?;
         if self.revision != 0 {
             #[allow(clippy::needless_borrow)]
@@ -1147,6 +1221,9 @@ impl serde::Serialize for Instruction {
         if self.wants_tunnel {
             struct_ser.serialize_field("wantsTunnel", &self.wants_tunnel)?;
         }
+        if !self.virtual_ips_json.is_empty() {
+            struct_ser.serialize_field("virtualIpsJson", &self.virtual_ips_json)?;
+        }
         struct_ser.end()
     }
 }
@@ -1177,6 +1254,8 @@ impl<'de> serde::Deserialize<'de> for Instruction {
             "wantsFirmwareKey",
             "wants_tunnel",
             "wantsTunnel",
+            "virtual_ips_json",
+            "virtualIpsJson",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1195,6 +1274,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
             RequirementsJson,
             WantsFirmwareKey,
             WantsTunnel,
+            VirtualIpsJson,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1230,6 +1310,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                             "requirementsJson" | "requirements_json" => Ok(GeneratedField::RequirementsJson),
                             "wantsFirmwareKey" | "wants_firmware_key" => Ok(GeneratedField::WantsFirmwareKey),
                             "wantsTunnel" | "wants_tunnel" => Ok(GeneratedField::WantsTunnel),
+                            "virtualIpsJson" | "virtual_ips_json" => Ok(GeneratedField::VirtualIpsJson),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1263,6 +1344,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                 let mut requirements_json__ = None;
                 let mut wants_firmware_key__ = None;
                 let mut wants_tunnel__ = None;
+                let mut virtual_ips_json__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Revision => {
@@ -1356,6 +1438,12 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                             }
                             wants_tunnel__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::VirtualIpsJson => {
+                            if virtual_ips_json__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("virtualIpsJson"));
+                            }
+                            virtual_ips_json__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Instruction {
@@ -1373,6 +1461,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                     requirements_json: requirements_json__.unwrap_or_default(),
                     wants_firmware_key: wants_firmware_key__.unwrap_or_default(),
                     wants_tunnel: wants_tunnel__.unwrap_or_default(),
+                    virtual_ips_json: virtual_ips_json__.unwrap_or_default(),
                 })
             }
         }
@@ -3151,9 +3240,6 @@ impl serde::Serialize for SnapshotChunk {
         if !self.data.is_empty() {
             len += 1;
         }
-        if self.revision != 0 {
-            len += 1;
-        }
         if self.simulated {
             len += 1;
         }
@@ -3176,11 +3262,6 @@ impl serde::Serialize for SnapshotChunk {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("data", pbjson::private::base64::encode(&self.data).as_str())?;
         }
-        if self.revision != 0 {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("revision", ToString::to_string(&self.revision).as_str())?;
-        }
         if self.simulated {
             struct_ser.serialize_field("simulated", &self.simulated)?;
         }
@@ -3199,7 +3280,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotChunk {
             "total_bytes",
             "totalBytes",
             "data",
-            "revision",
             "simulated",
         ];
 
@@ -3209,7 +3289,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotChunk {
             Offset,
             TotalBytes,
             Data,
-            Revision,
             Simulated,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -3236,7 +3315,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotChunk {
                             "offset" => Ok(GeneratedField::Offset),
                             "totalBytes" | "total_bytes" => Ok(GeneratedField::TotalBytes),
                             "data" => Ok(GeneratedField::Data),
-                            "revision" => Ok(GeneratedField::Revision),
                             "simulated" => Ok(GeneratedField::Simulated),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -3261,7 +3339,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotChunk {
                 let mut offset__ = None;
                 let mut total_bytes__ = None;
                 let mut data__ = None;
-                let mut revision__ = None;
                 let mut simulated__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -3295,14 +3372,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotChunk {
                                 Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Revision => {
-                            if revision__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("revision"));
-                            }
-                            revision__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
                         GeneratedField::Simulated => {
                             if simulated__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("simulated"));
@@ -3316,12 +3385,127 @@ impl<'de> serde::Deserialize<'de> for SnapshotChunk {
                     offset: offset__.unwrap_or_default(),
                     total_bytes: total_bytes__.unwrap_or_default(),
                     data: data__.unwrap_or_default(),
-                    revision: revision__.unwrap_or_default(),
                     simulated: simulated__.unwrap_or_default(),
                 })
             }
         }
         deserializer.deserialize_struct("muster.join.v1.SnapshotChunk", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for SnapshotPart {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.enc.is_empty() {
+            len += 1;
+        }
+        if !self.ciphertext.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.join.v1.SnapshotPart", len)?;
+        if !self.enc.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("enc", pbjson::private::base64::encode(&self.enc).as_str())?;
+        }
+        if !self.ciphertext.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("ciphertext", pbjson::private::base64::encode(&self.ciphertext).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for SnapshotPart {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "enc",
+            "ciphertext",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Enc,
+            Ciphertext,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "enc" => Ok(GeneratedField::Enc),
+                            "ciphertext" => Ok(GeneratedField::Ciphertext),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = SnapshotPart;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.join.v1.SnapshotPart")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SnapshotPart, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut enc__ = None;
+                let mut ciphertext__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Enc => {
+                            if enc__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("enc"));
+                            }
+                            enc__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Ciphertext => {
+                            if ciphertext__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("ciphertext"));
+                            }
+                            ciphertext__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(SnapshotPart {
+                    enc: enc__.unwrap_or_default(),
+                    ciphertext: ciphertext__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.join.v1.SnapshotPart", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Step {

@@ -1,8 +1,9 @@
-//! The tar archive that holds an etcd snapshot, and its encryption during upload.
+//! The tar archive that holds an etcd snapshot, and its encryption between agents and servers.
 //!
 //! ```text
-//! key-digests.bin                 digests of the control plane's public keys
-//! encryption-configuration.yaml   the API server's encryption keys for Secrets, if any
+//! snapshot.json                the node, versions and revision
+//! cluster-configuration.yaml   kubeadm's ClusterConfiguration, if it is known
+//! files/ABSOLUTE/PATH          the control plane's manifests, shared keys and configuration files
 //! etcd.db
 //! ```
 //!
@@ -12,35 +13,33 @@
 //!
 //! Anyone with the public key can encrypt. TLS authenticates the sender.
 
-use std::io;
+mod archive;
+
+use std::{collections::BTreeSet, io};
 
 use rustls_pki_types::{CertificateDer, SubjectPublicKeyInfoDer, pem::PemObject as _};
 use sha2::{Digest as _, Sha256};
 use tar::Header;
 use zeroize::Zeroizing;
 
+pub use self::archive::{ArchiveReader, HostFile, PREAMBLE_BYTES_MAX, Preamble, is_host_path};
 use crate::pin::Pin;
 use crate::sealing::{self, SealedToNode, SealingPrivateKey, SealingPublicKey};
 
-/// The plaintext size of each chunk in which an agent uploads an etcd snapshot, in bytes. The last
+/// The plaintext size of each chunk in which an etcd snapshot is transferred, in bytes. The last
 /// chunk may be shorter. A chunk must fit in the server's message limit of 256 KiB.
 pub const CHUNK_BYTES: u64 = 192 * 1024;
 /// The size of the two empty blocks that end a tar archive, in bytes.
 pub const TAR_END_BYTES: usize = 2 * TAR_BLOCK_BYTES;
 
 const CONTEXT: &[u8] = b"muster/etcd-snapshot/v1";
+const DOWNLOAD_CONTEXT: &[u8] = b"muster/etcd-snapshot-download/v1";
 const ENCAPSULATED_KEY_BYTES: usize = 32;
 const TAG_BYTES: usize = 16;
 const TAR_BLOCK_BYTES: usize = 512;
-/// The maximum size of an encoded [`Preamble`]. It fits in one chunk of the `age` encryption
-/// format, so decrypting the first chunk yields the whole preamble.
-const PREAMBLE_BYTES_MAX: usize = 64 * 1024;
-const KEY_DIGESTS: &str = "key-digests.bin";
-const ENCRYPTION_CONFIGURATION: &str = "encryption-configuration.yaml";
-const DATABASE: &str = "etcd.db";
 
 /// An error from encoding, encrypting or decrypting an etcd snapshot.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// Encryption failed because the public key is invalid or the random number generator failed.
     #[error("cannot encrypt the etcd snapshot: the public key is invalid, or the random number generator failed")]
@@ -49,100 +48,40 @@ pub enum SnapshotError {
     /// key belongs to another snapshot.
     #[error("the snapshot is damaged or truncated, or was encrypted for another key")]
     Altered,
-    /// The API server's encryption configuration is too large to include in the snapshot archive.
-    #[error("the API server's encryption configuration must not exceed 62 KiB")]
-    Configuration,
+    /// The control plane's files exceed [`PREAMBLE_BYTES_MAX`].
+    #[error("the control plane's configuration files must not exceed 4 MiB in total")]
+    TooLarge,
+    /// A file cannot be archived under this path.
+    #[error("cannot include {0:?} in a snapshot: move the file to a short absolute path without control characters")]
+    Path(String),
+    /// The database is truncated, or differs from the SHA-256 that etcd appended.
+    #[error("the snapshot's database is truncated or does not match etcd's checksum")]
+    Checksum,
     /// The plaintext is not the expected tar archive.
     #[error("the snapshot is not a tar archive with the expected files")]
     Malformed,
 }
 
-/// The files in `/etc/kubernetes/pki` whose public keys must not change between taking an etcd
-/// snapshot and restoring it.
-pub const PUBLIC_KEY_FILES: [&str; 4] = ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt", "sa.pub"];
+/// Returns the hashes of the public keys in a PEM file of certificates or public keys.
+fn public_keys(pem: &[u8]) -> BTreeSet<[u8; 32]> {
+    let certified = CertificateDer::pem_slice_iter(pem).flatten().flat_map(|der| Pin::of_certificate(&der));
+    let bare = SubjectPublicKeyInfoDer::pem_slice_iter(pem).flatten().map(|der| Pin::from_spki(&der));
+    certified.chain(bare).map(|pin| *pin.as_bytes()).collect()
+}
 
 /// Hashes the public keys in a PEM file of certificates or public keys. The hash does not change if
 /// the entries are reordered, or if a certificate is renewed with the same key. If `pem` has no
 /// such entries, hashes its contents instead.
 #[must_use]
 pub fn public_keys_digest(pem: &[u8]) -> [u8; 32] {
-    let certified = CertificateDer::pem_slice_iter(pem).flatten().flat_map(|der| Pin::of_certificate(&der));
-    let bare = SubjectPublicKeyInfoDer::pem_slice_iter(pem).flatten().map(|der| Pin::from_spki(&der));
-    let pins: std::collections::BTreeSet<[u8; 32]> = certified.chain(bare).map(|pin| *pin.as_bytes()).collect();
-    let pins = Vec::from_iter(pins).concat();
+    let pins = Vec::from_iter(public_keys(pem)).concat();
     Sha256::digest(if pins.is_empty() { pem.trim_ascii() } else { &pins }).into()
 }
 
-/// The metadata at the start of an etcd snapshot's tar archive, before the contents of `etcd.db`.
-#[derive(Clone, Default, PartialEq, Eq)]
-pub struct Preamble {
-    /// The contents of the API server's `--encryption-provider-config` file, or empty if there is
-    /// none. The file's path is not stored, so that a compromised control plane node cannot make a
-    /// restore write to an arbitrary path.
-    pub encryption_configuration: Zeroizing<Vec<u8>>,
-    /// The [`public_keys_digest`] of each of [`PUBLIC_KEY_FILES`] on the machine, in that order.
-    pub key_digests: Vec<[u8; 32]>,
-    /// The size of `etcd.db`, in bytes.
-    pub database_bytes: u64,
-}
-
-impl Preamble {
-    /// Encodes the archive up to and including the header of `etcd.db`.
-    ///
-    /// # Errors
-    /// Returns [`SnapshotError::Configuration`] if the result exceeds 64 KiB.
-    pub fn encode(&self) -> Result<Zeroizing<Vec<u8>>, SnapshotError> {
-        let header = |path, bytes| tar_header(path, bytes, 0).map_err(|_| SnapshotError::Malformed);
-        let mut archive = Zeroizing::new(Vec::with_capacity(PREAMBLE_BYTES_MAX));
-        let files = [
-            (KEY_DIGESTS, self.key_digests.as_flattened()),
-            (ENCRYPTION_CONFIGURATION, self.encryption_configuration.as_slice()),
-        ];
-        for (path, content) in files.into_iter().filter(|(_, content)| !content.is_empty()) {
-            archive.extend_from_slice(header(path, content.len() as u64)?.as_bytes());
-            archive.extend_from_slice(content);
-            archive.extend_from_slice(tar_padding(content.len() as u64));
-        }
-        archive.extend_from_slice(header(DATABASE, self.database_bytes)?.as_bytes());
-        if archive.len() <= PREAMBLE_BYTES_MAX { Ok(archive) } else { Err(SnapshotError::Configuration) }
-    }
-
-    /// Returns the zeros that follow the contents of `etcd.db` and end the archive.
-    #[must_use]
-    pub fn trailer(&self) -> Vec<u8> {
-        vec![0; tar_padding(self.database_bytes).len() + TAR_END_BYTES]
-    }
-
-    /// Parses the [`Preamble`] at the start of an etcd snapshot's tar archive. Returns it and the
-    /// remaining bytes.
-    ///
-    /// # Errors
-    /// Fails unless `archive` starts with exactly what [`Preamble::encode`] produces. This prevents
-    /// a compromised node from adding files or links to the archive.
-    pub fn split(archive: &[u8]) -> Result<(Self, &[u8]), SnapshotError> {
-        let preamble = Self::parse(archive).ok_or(SnapshotError::Malformed)?;
-        let rest = archive.strip_prefix(preamble.encode()?.as_slice()).ok_or(SnapshotError::Malformed)?;
-        Ok((preamble, rest))
-    }
-
-    fn parse(mut archive: &[u8]) -> Option<Self> {
-        let mut preamble = Self::default();
-        loop {
-            let (header, rest) = archive.split_at_checked(TAR_BLOCK_BYTES)?;
-            let header = Header::from_byte_slice(header);
-            let (path, bytes) = (header.path_bytes(), header.entry_size().ok()?);
-            if *path == *DATABASE.as_bytes() {
-                return Some(Self { database_bytes: bytes, ..preamble });
-            }
-            let (content, rest) = rest.split_at_checked(usize::try_from(bytes).ok()?)?;
-            if *path == *KEY_DIGESTS.as_bytes() {
-                preamble.key_digests = content.chunks(32).flat_map(<[u8; 32]>::try_from).collect();
-            } else {
-                preamble.encryption_configuration = content.to_vec().into();
-            }
-            archive = rest.get(tar_padding(bytes).len()..)?;
-        }
-    }
+/// Checks whether 2 PEM files of certificates or public keys have a public key in common.
+#[must_use]
+pub fn share_public_key(one: &[u8], other: &[u8]) -> bool {
+    !public_keys(one).is_disjoint(&public_keys(other))
 }
 
 /// Builds the tar header of a regular file of `bytes` bytes with mode 0600. `modified` is in Unix
@@ -204,14 +143,34 @@ pub fn decrypt_chunk(
     sealing::open(key, &chunk_context(position), &sealed).map_err(|_| SnapshotError::Altered)
 }
 
+fn download_context(offset: u64) -> Vec<u8> {
+    [DOWNLOAD_CONTEXT, &offset.to_be_bytes()].concat()
+}
+
+/// Encrypts one chunk of a snapshot archive to the node that restores it. `offset` is the number of
+/// plaintext bytes before the chunk.
+///
+/// # Errors
+/// Returns [`SnapshotError::Key`] if the key is invalid.
+pub fn seal_download(key: &SealingPublicKey, offset: u64, plain: &[u8]) -> Result<SealedToNode, SnapshotError> {
+    sealing::seal_to(key, &download_context(offset), plain).map_err(|_| SnapshotError::Key)
+}
+
+/// Decrypts the output of [`seal_download`].
+///
+/// # Errors
+/// Returns [`SnapshotError::Altered`] if the chunk was modified, or the key or offset differs.
+pub fn open_download(
+    key: &SealingPrivateKey,
+    offset: u64,
+    sealed: &SealedToNode,
+) -> Result<Zeroizing<Vec<u8>>, SnapshotError> {
+    sealing::open(key, &download_context(offset), sealed).map_err(|_| SnapshotError::Altered)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn preamble() -> Preamble {
-        let encryption_configuration = b"keys".to_vec().into();
-        Preamble { encryption_configuration, key_digests: vec![[1; 32], [2; 32]], database_bytes: 2 }
-    }
 
     #[test]
     fn encrypted_upload_has_the_predicted_size_and_decrypts_to_the_original() {
@@ -244,39 +203,11 @@ mod tests {
     }
 
     #[test]
-    fn snapshot_metadata_round_trips_unless_its_encryption_configuration_is_too_large() {
-        let with_configuration = |bytes| Preamble { encryption_configuration: vec![1; bytes].into(), ..preamble() };
-        let huge_database = Preamble { database_bytes: u64::MAX, ..preamble() };
-        for given in [Preamble::default(), preamble(), with_configuration(62 * 1024), huge_database] {
-            let archive = [given.encode().unwrap().as_slice(), b"db"].concat();
-            assert!(Preamble::split(&archive).unwrap() == (given, b"db".as_slice()));
-        }
-        assert_eq!(with_configuration(62 * 1024 + 1).encode(), Err(SnapshotError::Configuration));
-    }
-
-    #[test]
-    fn snapshot_is_a_tar_archive() {
-        let archive = [preamble().encode().unwrap().as_slice(), b"db", &preamble().trailer()].concat();
-        let mut archive = tar::Archive::new(archive.as_slice());
-        let entries = archive.entries().unwrap().map(Result::unwrap).skip(1);
-        let files: Vec<String> = entries
-            .map(|entry| {
-                format!("{}={}", entry.path().unwrap().into_owned().display(), io::read_to_string(entry).unwrap())
-            })
-            .collect();
-        assert_eq!(files, ["encryption-configuration.yaml=keys", "etcd.db=db"]);
-    }
-
-    #[test]
-    fn snapshot_archive_with_unexpected_entries_is_rejected() {
-        let extra = tar_header(".bashrc", 0, 0).unwrap();
-        let with_extra = [extra.as_bytes(), preamble().encode().unwrap().as_slice()].concat();
-        let mut link = tar_header(DATABASE, 0, 0).unwrap();
-        link.set_entry_type(tar::EntryType::Symlink);
-        link.set_cksum();
-        for hostile in [with_extra.as_slice(), link.as_bytes(), b"short", &[0xff; 2048], &[0; 2048]] {
-            assert_eq!(Preamble::split(hostile).err(), Some(SnapshotError::Malformed));
-        }
+    fn downloaded_chunk_opens_only_with_the_nodes_key_at_its_offset() {
+        let [key, other] = [(); 2].map(|()| SealingPrivateKey::generate().unwrap());
+        let sealed = seal_download(&key.public(), 9, b"db").unwrap();
+        assert_eq!(*open_download(&key, 9, &sealed).unwrap(), b"db");
+        assert!(open_download(&key, 0, &sealed).is_err() && open_download(&other, 9, &sealed).is_err());
     }
 
     #[test]
@@ -287,6 +218,10 @@ mod tests {
         let digest = |parts: &[String]| public_keys_digest(parts.concat().as_bytes());
         assert_eq!(digest(&[certificate("old", &one)]), digest(&[certificate("renewed", &one)]));
         assert_ne!(digest(&[certificate("old", &one)]), digest(&[certificate("old", &other)]));
+        let bundle = certificate("new", &other) + &certificate("renewed", &one);
+        assert!(share_public_key(bundle.as_bytes(), certificate("old", &one).as_bytes()));
+        assert!(!share_public_key(certificate("old", &other).as_bytes(), certificate("old", &one).as_bytes()));
+        assert!(!share_public_key(b"", b""));
         let [one, other] = [one, other].map(|key| key.public_key_pem());
         assert_eq!(digest(&[one.clone(), other.clone()]), digest(&[other.clone(), one.clone()]));
         assert_ne!(digest(&[one.clone(), other]), digest(&[one]));

@@ -15,7 +15,10 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 pub use crate::audit::args::{AuditCommand, ListAuditArgs, VerifyAuditArgs};
-pub use crate::backup::args::{BackupArgs, BackupCommand, BackupKeyArgs, RestoreArgs, VerifyBackupArgs};
+pub use crate::backup::args::{
+    BackupArgs, BackupCommand, BackupKeyArgs, CreateBackupKeyArgs, ListBackupsArgs, OpenBackupArgs, RestoreArgs,
+    S3Args, VerifyBackupArgs,
+};
 pub use crate::cluster::args::{
     ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, EtcdArgs, EtcdCommand, ImportArgs,
     JoinCommandArgs, RemoveEtcdMemberArgs, SnapshotCommand,
@@ -25,7 +28,9 @@ pub use crate::doctor::args::{DoctorArgs, SupportArgs};
 pub use crate::job::args::{JobCommand, LockCommand, ReleaseLockArgs};
 pub use crate::kubeconfig::args::KubeconfigArgs;
 pub use crate::maintenance::args::{DrainArgs, DrainOptionArgs, MaintainedNodes, RolloutArgs, UpgradeArgs};
-pub use crate::node::args::{ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemoveNodeArgs, RetryArgs};
+pub use crate::node::args::{
+    ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs, RetryArgs,
+};
 pub use crate::server::args::{
     AddUserArgs, ApproveServerArgs, CaCommand, CreateServerTokenArgs, FinishCaRotationArgs, FinishServerUpgradeArgs,
     InitServerArgs, JoinServerArgs, ListServersArgs, RemoveServerArgs, RevokeUserArgs, SealCommand, ServerArgs,
@@ -128,7 +133,7 @@ pub enum Command {
     /// Back up or recover a stopped server from its data directory
     #[command(subcommand)]
     Storage(StorageCommand),
-    /// Create or verify an encrypted backup of the fleet
+    /// Create, list or verify encrypted backups of the fleet
     Backup(BackupArgs),
     /// Restore a backup into an empty data directory, under a new fleet ID
     Restore(RestoreArgs),

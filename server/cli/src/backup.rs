@@ -14,15 +14,19 @@ use muster_trust::Pin;
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
-use crate::args::{BackupArgs, BackupKeyArgs, Globals, RestoreArgs, StoppedBackupArgs, VerifyBackupArgs};
+use crate::args::{
+    BackupArgs, BackupCommand, BackupKeyArgs, Globals, InitServerArgs, OpenBackupArgs, StoppedBackupArgs,
+    VerifyBackupArgs,
+};
 use crate::client::{Session, request_id};
 use crate::console::{Console, Document, format_timestamp, plain};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
-use crate::{context, new_file};
+use crate::new_file;
 
 pub(crate) mod args;
 pub(crate) mod key;
+mod scheduled;
 
 /// The word for the output file in the "already exists" error message.
 const FILE_NOUN: &str = "backup";
@@ -31,6 +35,7 @@ const FILE_NOUN: &str = "backup";
 pub(super) fn validate_args(args: &BackupArgs) -> Result<(), Failure> {
     match &args.file {
         Some(path) => new_file::ensure_absent(path, FILE_NOUN),
+        None if args.command.is_some() => Ok(()),
         None => Err(Failure::new(Exit::Usage, "no output file specified")),
     }
 }
@@ -51,17 +56,16 @@ struct BackupSummary {
 }
 
 impl BackupSummary {
-    fn new(path: &Path, backup: &BackupFile) -> Self {
+    fn new(path: &Path, bytes: u64, backup: &BackupFile) -> Self {
         let head = backup.head();
-        let made =
-            muster_proto::Timestamp { seconds: i64::try_from(head.created_ms / 1000).unwrap_or(i64::MAX), nanos: 0 };
+        let made = timestamp(head.created_ms);
         Self {
             file: path.display().to_string(),
             fleet: plain(&head.fleet),
             made: format_timestamp(Some(&made)),
             index: head.index,
             version: plain(&head.version),
-            bytes: path.metadata().map_or(0, |metadata| metadata.len()),
+            bytes,
             pin: backup.signer().to_string(),
         }
     }
@@ -78,6 +82,9 @@ impl BackupSummary {
 }
 
 pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+    if matches!(args.command, Some(BackupCommand::Now)) {
+        return Box::pin(scheduled::now(session, console)).await;
+    }
     validate_args(args)?;
     let Some(path) = &args.file else { return Ok(Exit::Done) };
     let (mut making, recipient) = PendingBackup::begin(path, &args.key, console)?;
@@ -143,6 +150,8 @@ struct PendingBackup<'a> {
     /// The user's passphrase, if the backup is protected by one instead of a key file. The
     /// passphrase is never sent to a server.
     passphrase: Option<BackupKey>,
+    /// The path of the key file, unless the user chose a passphrase.
+    key_file: Option<&'a Path>,
     /// The key file created for this backup, if any.
     new_key: key::NewKeyFile,
 }
@@ -150,22 +159,25 @@ struct PendingBackup<'a> {
 impl<'a> PendingBackup<'a> {
     /// Creates the temporary backup file. Also returns the age recipient (public key) that the
     /// server must encrypt the backup to.
-    fn begin(path: &'a Path, key: &BackupKeyArgs, console: &mut Console) -> Result<(Self, Recipient), Failure> {
+    fn begin(path: &'a Path, key: &'a BackupKeyArgs, console: &mut Console) -> Result<(Self, Recipient), Failure> {
+        let key_file = key.key_file.as_deref();
         let file = new_file::create_temp(path).map_err(|error| backup_failed(path, &error.into()))?;
         let (key, new_key) = key::for_new_backup(key, console)?;
         let (key, passphrase) =
             if key.recipient().is_some() { (key, None) } else { (BackupKey::generate(), Some(key)) };
         let recipient = key.recipient().cloned().ok_or_else(|| backup_failed(path, &BackupError::Recipient))?;
-        Ok((Self { path, file, key, passphrase, new_key }, recipient))
+        Ok((Self { path, file, key, passphrase, key_file, new_key }, recipient))
     }
 
     /// Verifies the backup, moves it to its final path and syncs it to disk. A failure never leaves
     /// a partial backup at that path.
     fn keep(self, console: &mut Console) -> Result<Exit, Failure> {
-        let Self { path, mut file, key, passphrase, new_key } = self;
+        let Self { path, mut file, key, passphrase, key_file, new_key } = self;
         let failed = |error: std::io::Error| backup_failed(path, &error.into());
         let backup = BackupFile::open(file.reopen().map_err(failed)?, &key, ExpectedSigner::Any);
         let backup = backup.map_err(|error| backup_failed(path, &error))?;
+        let pin = backup.signer();
+        new_key.record_pin(pin)?;
         if let Some(passphrase) = passphrase {
             let mut output = new_file::create_temp(path).map_err(failed)?;
             reencrypt(&mut file, &key, &mut output, &passphrase).map_err(|error| backup_failed(path, &error))?;
@@ -176,12 +188,18 @@ impl<'a> PendingBackup<'a> {
             _ => failed(error),
         })?;
         new_key.keep(console);
-        BackupSummary::new(path, &backup).show("written", console)?;
-        console.next(&format!(
-            "store the backup and its key separately, and away from the servers. Keep the fleet's pin with the key: \
-             `muster restore` and `muster backup verify` need it as --ca {}",
-            backup.signer()
-        ));
+        BackupSummary::new(path, path.metadata().map_or(0, |it| it.len()), &backup).show("written", console)?;
+        let about_pin = match key_file {
+            Some(file) if BackupKey::recorded_pin(file).is_ok_and(|recorded| recorded == Some(pin)) => {
+                "The key file records the fleet's pin".to_owned()
+            }
+            Some(file) => format!(
+                "Record the fleet's pin in the key file: muster backup key {} --replace-pin --ca {pin}",
+                file.display()
+            ),
+            None => format!("Keep the fleet's pin with the passphrase: a restore needs it as --ca {pin}"),
+        };
+        console.next(&format!("store the backup and its key separately, and away from the servers. {about_pin}"));
         Ok(Exit::Done)
     }
 }
@@ -190,36 +208,92 @@ fn backup_failed(path: &Path, error: &BackupError) -> Failure {
     Failure::new(Exit::Failed, format!("backup failed: {}: {error}", path.display()))
 }
 
-pub(super) fn verify(args: &VerifyBackupArgs, pin: Pin, console: &mut Console) -> Result<Exit, Failure> {
-    let backup = open(&args.file, &args.key, pin, console)?;
-    let counts = backup.contents().map_err(|error| unreadable_backup(&args.file, &error))?.counts();
+/// Runs a subcommand that does not call a server.
+pub(super) async fn run_offline(
+    command: &BackupCommand,
+    globals: &Globals,
+    environment: &Environment,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let pin = |ca: &Option<String>, key_file: &Option<PathBuf>| {
+        key::trusted_pin(ca.as_deref(), key_file.as_deref(), globals, environment)
+    };
+    match command {
+        BackupCommand::Key(args) => key::create(args, pin(&args.ca, &None)?, console),
+        BackupCommand::List(args) => scheduled::list(args, pin(&args.ca, &args.key_file)?, console).await,
+        BackupCommand::Verify(args) => verify(args, pin(&args.open.ca, &args.open.key.key_file)?, console).await,
+        BackupCommand::Now => Err(Failure::new(Exit::Failed, "internal error: this command calls a server")),
+    }
+}
+
+async fn verify(args: &VerifyBackupArgs, pin: Pin, console: &mut Console) -> Result<Exit, Failure> {
+    let (name, bytes, backup) = open(&args.source, &args.open, pin, console).await?;
+    let counts = backup.contents().map_err(|error| unreadable_backup(&name, &error))?.counts();
     let what = format!(
         "verified and decrypted: {} clusters, {} nodes, {} secrets, {} etcd snapshots",
         counts.clusters, counts.nodes, counts.secrets, counts.snapshots
     );
-    BackupSummary::new(&args.file, &backup).show(&what, console)?;
+    BackupSummary::new(&name, bytes, &backup).show(&what, console)?;
     Ok(Exit::Done)
 }
 
-/// Decrypts and verifies a backup for `muster restore`.
+/// Decrypts and verifies a backup, to restore it.
 ///
 /// # Errors
-/// Fails if the file is not an intact backup, the key does not decrypt it, or the expected root CA
+/// Fails if `source` has no intact backup, the key does not decrypt it, or the expected root CA
 /// did not sign it.
 pub(crate) fn contents(
-    args: &RestoreArgs,
+    source: &Path,
+    args: &OpenBackupArgs,
     environment: &Environment,
     console: &mut Console,
 ) -> Result<Contents, Failure> {
     // Here, `--config` names the server's configuration file, not the CLI's.
-    let pin = context::trusted_pin(args.ca.as_deref(), &Globals::default(), environment)?;
-    open(&args.file, &args.key, pin, console)?.contents().map_err(|error| unreadable_backup(&args.file, &error))
+    let pin = key::trusted_pin(args.ca.as_deref(), args.key.key_file.as_deref(), &Globals::default(), environment)?;
+    let (name, _, backup) = crate::block_on_client(None, open(source, args, pin, console))?;
+    backup.contents().map_err(|error| unreadable_backup(&name, &error))
 }
 
-fn open(path: &Path, key: &BackupKeyArgs, pin: Pin, console: &mut Console) -> Result<BackupFile, Failure> {
-    let file = File::open(path).map_err(|error| unreadable_backup(path, &error.into()))?;
-    let key = key::for_existing_backup(key, console)?;
-    BackupFile::open(file, &key, ExpectedSigner::Pin(pin)).map_err(|error| unreadable_backup(path, &error))
+/// Returns the backup that `muster server init` restores, if any.
+pub(crate) fn for_init(
+    args: &InitServerArgs,
+    environment: &Environment,
+    console: &mut Console,
+) -> Result<Option<Contents>, Failure> {
+    match &args.restore {
+        Some(source) => contents(source, &args.open, environment, console).map(Some),
+        None if args.open == OpenBackupArgs::default() => Ok(None),
+        // Ignoring them would create a new fleet in place of the one to restore.
+        None => Err(Failure::new(Exit::Usage, "the options for a backup need --restore SOURCE")),
+    }
+}
+
+/// Opens a backup file, or a backup at a destination. Also returns its name and its size in bytes.
+async fn open(
+    source: &Path,
+    args: &OpenBackupArgs,
+    pin: Pin,
+    console: &mut Console,
+) -> Result<(PathBuf, u64, BackupFile), Failure> {
+    let (name, file) = match scheduled::location(source)? {
+        Some(location) => {
+            let (name, file) = Box::pin(scheduled::download(&location, args, pin, console)).await?;
+            (name.into(), file)
+        }
+        None if args.backup.is_some() => {
+            return Err(Failure::new(Exit::Usage, "--backup needs a directory or an S3 URL, not a file"));
+        }
+        None => (source.to_owned(), File::open(source).map_err(|error| unreadable_backup(source, &error.into()))?),
+    };
+    let (key, bytes) = (key::for_existing_backup(&args.key, console)?, file.metadata().map_or(0, |it| it.len()));
+    let backup = BackupFile::open(file, &key, ExpectedSigner::Pin(pin));
+    let backup = backup.map_err(|error| unreadable_backup(&name, &error))?;
+    Ok((name, bytes, backup))
+}
+
+/// Converts Unix milliseconds to a timestamp with a precision of seconds.
+fn timestamp(unix_ms: u64) -> muster_proto::Timestamp {
+    muster_proto::Timestamp { seconds: i64::try_from(unix_ms / 1000).unwrap_or(i64::MAX), nanos: 0 }
 }
 
 fn unreadable_backup(path: &Path, error: &BackupError) -> Failure {

@@ -11,6 +11,7 @@ mod manifests;
 mod node_tokens;
 pub(crate) mod output;
 mod rbac;
+pub(crate) mod restore;
 
 use muster_cluster::Role;
 use muster_proto::admin::v1::Cluster;
@@ -40,6 +41,7 @@ pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
         | ClusterCommand::Pause { .. }
         | ClusterCommand::Resume { .. }
         | ClusterCommand::Snapshot(_)
+        | ClusterCommand::Restore(_)
         | ClusterCommand::Describe { .. } => Ok(()),
     }
 }
@@ -73,6 +75,7 @@ pub(super) async fn run(
         }
         ClusterCommand::List => list(session, console).await?,
         ClusterCommand::Delete(args) => delete::run(&args, session, console).await?,
+        ClusterCommand::Restore(args) => Box::pin(restore::run(&args, session, console)).await?,
         ClusterCommand::Snapshot(command) => Box::pin(etcd_backup::run(command, session, console)).await?,
         ClusterCommand::Describe { name } => {
             let cluster = session.cluster(&name).await?;

@@ -60,8 +60,8 @@ pub(super) async fn run(
 ) -> Result<Exit, Failure> {
     match command {
         Command::Pin(args) => pin::run(&args, console),
-        Command::Backup(BackupArgs { command: Some(BackupCommand::Verify(args)), .. }) => {
-            backup::verify(&args, context::trusted_pin(args.ca.as_deref(), globals, environment)?, console)
+        Command::Backup(BackupArgs { command: Some(command), .. }) if !matches!(command, BackupCommand::Now) => {
+            Box::pin(backup::run_offline(&command, globals, environment, console)).await
         }
         Command::Cluster(ClusterCommand::Import(ImportArgs { kubeadm: Some(file), name, .. })) => {
             import::print_cluster_file(&file, name, console)

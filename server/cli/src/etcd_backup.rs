@@ -21,7 +21,15 @@ const FILE_NOUN: &str = "export";
 
 pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &mut Console) -> Result<(), Failure> {
     match command {
-        SnapshotCommand::Take { name } => take(name, session, console).await,
+        SnapshotCommand::Take { name, node, without_quorum } => {
+            let node = node.unwrap_or_default();
+            let taken = if without_quorum {
+                salvage(&name, &node, session, console).await?
+            } else {
+                take(TakeEtcdSnapshotRequest { cluster: name, node, without_quorum }, session, console).await?
+            };
+            show_taken(taken, console)
+        }
         SnapshotCommand::List { name } => {
             let snapshots = session.cluster(&name).await?.snapshots.unwrap_or_default();
             show(&snapshots.items, false, console)?;
@@ -38,9 +46,28 @@ pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &m
     }
 }
 
-async fn take(cluster: String, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let (request, mut taken) = (TakeEtcdSnapshotRequest { cluster }, None);
-    let spinner = console.spinner("taking the snapshot");
+/// Takes a snapshot of the etcd member on `node`, which needs no quorum and need not be running.
+/// The result has the number 0 if it was not kept, because its revision is below the newest
+/// snapshot's.
+///
+/// # Errors
+/// Fails if `node` is not a connected control plane of `cluster`, or its data cannot be read.
+pub(crate) async fn salvage(
+    cluster: &str,
+    node: &str,
+    session: &Session,
+    console: &mut Console,
+) -> Result<EtcdSnapshot, Failure> {
+    let request = TakeEtcdSnapshotRequest { cluster: cluster.to_owned(), node: node.to_owned(), without_quorum: true };
+    take(request, session, console).await
+}
+
+async fn take(
+    request: TakeEtcdSnapshotRequest,
+    session: &Session,
+    console: &mut Console,
+) -> Result<EtcdSnapshot, Failure> {
+    let (spinner, mut taken) = (console.spinner("taking the snapshot"), None);
     let responses = session.call(async |mut client| client.take_etcd_snapshot(request.clone()).await).await?;
     let mut each = |snapshot: EtcdSnapshot| {
         taken = Some(snapshot);
@@ -48,8 +75,18 @@ async fn take(cluster: String, session: &Session, console: &mut Console) -> Resu
     };
     let _over = session.read(responses, &mut each).await?;
     spinner.finish_and_clear();
-    let taken = taken
-        .ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call before the etcd snapshot was stored"))?;
+    taken.ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call before the etcd snapshot was stored"))
+}
+
+fn show_taken(taken: EtcdSnapshot, console: &mut Console) -> Result<(), Failure> {
+    if taken.number == 0 {
+        let (node, revision) = (plain(&taken.node_name), taken.revision);
+        let problem = format!(
+            "the snapshot was not kept: the data on {node} has revision {revision}, and the newest snapshot has a \
+             higher one. Restore that snapshot, or try another control plane"
+        );
+        return Err(Failure::new(Exit::Failed, problem));
+    }
     warn_of_stale_pki(&taken, console);
     show(&[taken], true, console)
 }
@@ -107,8 +144,8 @@ fn warn_of_stale_pki(snapshot: &EtcdSnapshot, console: &mut Console) {
     if !snapshot.stale_pki.is_empty() {
         let (number, files) = (snapshot.number, plain(&snapshot.stale_pki.join(", ")));
         console.warn(&format!(
-            "warning: an export of snapshot {number} has outdated keys for {files}. A restore needs these files and \
-             their private keys from your own backup of /etc/kubernetes/pki"
+            "warning: snapshot {number} has other keys for {files} than Muster stores. Muster gives its stored keys \
+             to control planes that join; see docs/clusters/etcd-snapshots.md"
         ));
     }
 }

@@ -49,7 +49,7 @@ pub(super) async fn run(
     }
     let cluster = session.chosen_cluster(named).await?;
     let spec = show::spec(&cluster);
-    let endpoint = parse_address(&spec.kubernetes.endpoint)?;
+    let endpoint = parse_address(&show::endpoint(&cluster))?;
     let address = args.address.as_deref().map_or_else(|| Ok(endpoint.clone()), parse_address)?;
     let fleet = context::name(globals, environment)?;
     let name = plain(&format!("muster-{fleet}-{}", spec.name));

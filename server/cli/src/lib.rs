@@ -91,8 +91,9 @@ pub struct Runners {
     /// Runs `muster demo`, which joins simulated machines to a cluster. If a context is given, the
     /// demo uses that context's fleet.
     pub demo: fn(DemoArgs, Option<Context>) -> Task,
-    /// Runs `muster server init`, which initialises and starts the `muster.service` systemd unit.
-    pub init: fn(&InitServerArgs) -> Result<(), Failure>,
+    /// Runs `muster server init`, which initialises and starts the `muster.service` systemd unit,
+    /// from a decrypted backup if one is given.
+    pub init: fn(&InitServerArgs, Option<Contents>) -> Result<(), Failure>,
     /// Requests that this host join a fleet as a server.
     pub join: fn(JoinServerArgs) -> Task,
     /// Runs an offline command on the data directory of a stopped server.
@@ -131,7 +132,9 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             let mut threads = Builder::new_multi_thread();
             fleet.and_then(|fleet| done(block_on(threads.worker_threads(64), (runners.demo)(args, fleet))))
         }
-        Command::Server(ServerCommand::Init(args)) => done((runners.init)(&args)),
+        Command::Server(ServerCommand::Init(args)) => {
+            backup::for_init(&args, &environment, &mut console).and_then(|backup| done((runners.init)(&args, backup)))
+        }
         Command::Server(ServerCommand::Join(args)) => done(block_on_all_cores((runners.join)(args))),
         Command::Storage(StorageCommand::Backup(args)) => {
             backup::back_up_stopped_server(&args, &mut console, |recipient| {
@@ -139,7 +142,7 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             })
         }
         Command::Storage(command) => done(block_on_all_cores((runners.storage)(command))),
-        Command::Restore(args) => backup::contents(&args, &environment, &mut console)
+        Command::Restore(args) => backup::contents(&args.source, &args.open, &environment, &mut console)
             .and_then(|contents| done(block_on_all_cores((runners.restore)(args, contents)))),
         Command::Doctor(args) => {
             let inspection = (runners.inspect_host)(&args, context::config_exists(&cli.globals, &environment));
@@ -184,10 +187,7 @@ fn block_on<T>(threads: &mut Builder, task: Task<T>) -> Result<T, Failure> {
 
 /// Runs a client command on this thread, and drives its connections on a worker thread. This keeps
 /// the connections alive while the command is blocked, for example at a prompt.
-fn block_on_client(
-    limit: Option<Duration>,
-    task: impl Future<Output = Result<Exit, Failure>>,
-) -> Result<Exit, Failure> {
+fn block_on_client<T>(limit: Option<Duration>, task: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, format!("cannot start threads: {error}")))?;
     let outcome = runtime.block_on(time_limit::with_timeout(limit, Box::pin(task)));

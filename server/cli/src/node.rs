@@ -8,18 +8,20 @@ pub(crate) mod args;
 mod import;
 pub(crate) mod output;
 mod recognised;
+mod remove;
 mod remove_pending_nodes;
 mod retry;
 
 pub(crate) use adopt::is_adoptable;
 use recognised::Fingerprints;
 pub(crate) use recognised::{RecognisedMachine, recognised_machines};
+pub(crate) use remove::is_being_removed;
 
 use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 use strum::{EnumString, IntoStaticStr};
 
-use crate::args::{LabelQuery, NodeArgs, NodeCommand, RemoveNodeArgs};
+use crate::args::{LabelQuery, NodeArgs, NodeCommand};
 use crate::client::{Client, Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
@@ -81,7 +83,7 @@ impl NodeAction {
         let call = async |mut client: Client| match self {
             NodeAction::Deny => client.deny_node(request.clone()).await,
             NodeAction::Retry => client.retry_node(request.clone()).await,
-            NodeAction::Remove => client.remove_node(request.clone()).await,
+            NodeAction::Remove => remove::start(client, request).await,
             NodeAction::Lock => client.lock_node(request.clone()).await,
             NodeAction::Unlock => client.unlock_node(request.clone()).await,
         };
@@ -92,44 +94,16 @@ impl NodeAction {
     pub(crate) fn next(self, node: &Node) -> String {
         let id = &node.id;
         match self {
-            NodeAction::Deny => "muster get nodes".to_owned(),
-            NodeAction::Remove => removal_hint(node),
+            NodeAction::Deny | NodeAction::Remove => "muster get nodes".to_owned(),
             NodeAction::Retry if node.phase() != Phase::Failed => format!("muster cluster describe {}", node.cluster),
             NodeAction::Retry | NodeAction::Unlock => format!("muster wait node/{id} --for phase=Ready"),
             NodeAction::Lock => {
-                format!("muster describe node {id}, then: muster node unlock {id}, or: muster node remove {id}")
+                format!(
+                    "muster describe node {id}, then: muster node unlock {id}, or: muster node remove {id} --forget"
+                )
             }
         }
     }
-}
-
-/// Returns the hint printed after a node is removed. The hint includes the node's cluster, pool and
-/// name, which the user needs to undo the removal.
-fn removal_hint(node: &Node) -> String {
-    let asks = "muster get nodes, where its machine will request approval again";
-    if node.name.is_empty() {
-        return asks.to_owned();
-    }
-    let name = &node.name;
-    let cleaned = if node.only_control_plane {
-        ". Leave the machine as it is: it holds the cluster's data, and `muster node approve ID --undo` reverts \
-         the removal"
-            .to_owned()
-    } else if node.attempt > 0 && node.role == muster_cluster::Role::ControlPlane.word() {
-        format!(
-            ". If this was a mistake, approve it with --undo. To decommission it, first run `muster-agent reset` \
-             on it or remove its etcd member (docs/clusters/replace-control-plane.md), and only then `kubectl delete \
-             node {name}`"
-        )
-    } else if node.attempt > 0 {
-        format!(
-            ". If this was a mistake, approve it with --undo. To decommission it, run `kubeadm reset -f` on it, \
-             and `kubectl delete node {name}`: its kubelet's certificate may stay valid for up to a year"
-        )
-    } else {
-        String::new()
-    };
-    format!("{asks}{cleaned}. Its settings were --cluster {} --pool {} --name {}", node.cluster, node.pool, node.name)
 }
 
 pub(super) async fn run(
@@ -164,28 +138,18 @@ pub(super) async fn run(
         }
         NodeCommand::Deny(args) => (NodeAction::Deny, args),
         NodeCommand::Retry(args) => return Box::pin(retry::run(&args, session, cluster, console)).await,
-        NodeCommand::Remove(RemoveNodeArgs { waiting: false, nodes, selector, reason, force, yes, .. }) => {
-            return apply_action(
-                NodeAction::Remove,
-                &NodeArgs { nodes, selector, reason, yes },
-                force,
-                session,
-                cluster,
-                console,
-            )
-            .await;
-        }
-        NodeCommand::Remove(args) => return remove_pending_nodes::run(&args, session, console).await,
+        NodeCommand::Remove(args) if args.waiting => return remove_pending_nodes::run(&args, session, console).await,
+        NodeCommand::Remove(args) => return Box::pin(remove::run(args, session, cluster, console)).await,
+        NodeCommand::Replace(args) => return Box::pin(remove::replace(&args, session, cluster, console)).await,
         NodeCommand::Lock(args) => (NodeAction::Lock, args),
         NodeCommand::Unlock(args) => (NodeAction::Unlock, args),
     };
-    apply_action(action, &args, false, session, cluster, console).await
+    apply_action(action, &args, session, cluster, console).await
 }
 
 async fn apply_action(
     action: NodeAction,
     args: &NodeArgs,
-    force: bool,
     session: &Session,
     cluster: Option<&str>,
     console: &mut Console,
@@ -193,13 +157,18 @@ async fn apply_action(
     let nodes = select_nodes(action, args, session, cluster).await?;
     // Labels are self-reported, so the user must confirm which nodes they select.
     if let Some(question) = action.question().or(args.selector.as_ref().map(|_| action.into())) {
-        let all = nodes.iter().map(|node| {
-            let only = if node.only_control_plane { ", the only control plane of its cluster" } else { "" };
-            format!("{} ({}, {}{only})", node.id, show::label(node), show::shown_phase(node))
-        });
-        console.confirm(&plain(&format!("{question} {}?", all.collect::<Vec<_>>().join(", "))), args.yes)?;
+        confirm_nodes(question, &nodes, args.yes, console)?;
     }
-    call_for_each(action, &nodes, args.reason.as_deref().unwrap_or_default(), force, session, console).await
+    call_for_each(action, &nodes, args.reason.as_deref().unwrap_or_default(), session, console).await
+}
+
+/// Asks the user to confirm the action named by `verb`, and lists the nodes that it affects.
+fn confirm_nodes(verb: &str, nodes: &[Node], yes: bool, console: &mut Console) -> Result<(), Failure> {
+    let all = nodes.iter().map(|node| {
+        let only = if node.only_control_plane { ", the only control plane of its cluster" } else { "" };
+        format!("{} ({}, {}{only})", node.id, show::label(node), show::shown_phase(node))
+    });
+    console.confirm(&plain(&format!("{verb} {}?", all.collect::<Vec<_>>().join(", "))), yes)
 }
 
 /// Sends one request per node and prints each outcome. A rejection does not stop the others.
@@ -207,18 +176,17 @@ async fn call_for_each(
     action: NodeAction,
     nodes: &[Node],
     reason: &str,
-    force: bool,
     session: &Session,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let mut refused = 0;
     for node in nodes {
-        let request = NodeRequest { request_id: request_id(), node: node.id.clone(), reason: reason.to_owned(), force };
+        let request =
+            NodeRequest { request_id: request_id(), node: node.id.clone(), reason: reason.to_owned(), force: false };
         match action.call(session, &request).await {
             Ok(after) => {
                 changed(&after, action.done(), console)?;
-                // The hint after a removal differs for each node.
-                if nodes.len() == 1 || action == NodeAction::Remove {
+                if nodes.len() == 1 {
                     console.next(&plain(&if after.next.is_empty() { action.next(node) } else { after.next }));
                 }
             }
@@ -233,7 +201,7 @@ async fn call_for_each(
         let message = format!("{refused} of {} nodes were not {}", nodes.len(), action.done());
         return Err(Failure::new(Exit::Conflict, message).with_next("muster get nodes"));
     }
-    if nodes.len() > 1 && action != NodeAction::Remove {
+    if nodes.len() > 1 {
         console.next("muster get nodes");
     }
     Ok(Exit::Done)

@@ -13,7 +13,8 @@ pub(super) use crate::cluster::output::condition::{
 };
 pub(super) use crate::cluster::output::pool::{PoolItem, lock_table, pool_table};
 pub(super) use crate::cluster::output::{
-    cluster_fields, cluster_name, cluster_table, heading_version, kubeconfig_command, running_version, spec, versions,
+    cluster_fields, cluster_name, cluster_table, endpoint, heading_version, kubeconfig_command, running_version, spec,
+    versions,
 };
 pub(super) use crate::etcd::output::{etcd_problem, etcd_table};
 pub(super) use crate::etcd_backup::output::{snapshot_summary, snapshot_table};

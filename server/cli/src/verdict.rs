@@ -5,6 +5,7 @@
 //! certificates are in the `doctor` module.
 
 mod advice;
+mod backups;
 mod clusters;
 mod conditions;
 mod configuration;
@@ -116,11 +117,15 @@ pub(crate) enum Kind {
     ConfigurationMismatch,
     /// A rollout, reboot or drain is paused or has made no progress for a long time.
     MaintenanceWaiting,
+    /// No scheduled backup has succeeded for 3 intervals.
+    BackupOld,
+    /// The last scheduled backup had an error, but an earlier one is still recent.
+    BackupFailed,
+    /// A voter has no backup destination, or other backup settings than another voter.
+    BackupSettingsMismatch,
     /// A cluster has had no etcd snapshot for hours.
     SnapshotOld,
     /// A cluster's PKI keys differed from Muster's copies at the time of its latest etcd snapshot.
-    /// An export of that snapshot includes the outdated keys, so it is not enough to restore the
-    /// cluster.
     StalePki,
     /// A machine or server is waiting for approval.
     Approval,
@@ -225,7 +230,14 @@ impl Verdict {
         // Without quorum the other records may be stale, and their problems cannot be fixed anyway.
         let mut problems = match servers::outage(known) {
             Some(outage) => vec![outage],
-            None => [servers::problems(known), of_conditions, clusters::problems(known), of_machines].concat(),
+            None => [
+                servers::problems(known),
+                backups::problems(known),
+                of_conditions,
+                clusters::problems(known),
+                of_machines,
+            ]
+            .concat(),
         };
         problems.sort_by_key(|problem| (problem.severity, problem.kind));
         let sentence = sentence(known, &problems, &states);

@@ -29,7 +29,9 @@ pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     }
     let mut faults = Faults::default();
     faults.check("spec.kubernetes.version", check_version(&spec.kubernetes.version));
-    faults.check("spec.kubernetes.endpoint", check_endpoint(&spec.kubernetes.endpoint));
+    if !spec.kubernetes.endpoint.is_empty() || spec.kubernetes.virtual_ip.is_empty() {
+        faults.check("spec.kubernetes.endpoint", check_endpoint(&spec.kubernetes.endpoint));
+    }
     faults.0.extend(spec.faults());
     for (at, pool) in spec.pools.iter().enumerate() {
         check_pool(spec, pool, &format!("spec.pools[{at}]"), &mut faults);

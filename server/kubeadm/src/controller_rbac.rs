@@ -229,7 +229,7 @@ fn cluster_role() -> Value {
         "kind": "ClusterRole",
         "metadata": { "name": NAME },
         "rules": [
-            { "apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "watch", "patch"] },
+            { "apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "watch", "patch", "delete"] },
             { "apiGroups": [""], "resources": ["pods"], "verbs": ["list", "delete"] },
             { "apiGroups": ["apps"], "resources": ["daemonsets"], "verbs": ["get"] },
             { "apiGroups": [""], "resources": ["pods/eviction"], "verbs": ["create"] },

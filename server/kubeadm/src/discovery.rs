@@ -67,15 +67,27 @@ impl Discovery<'_> {
     }
 }
 
-/// Returns the `HOST:PORT` endpoint in the `cluster-info` kubeconfig, or `None` if there is no
-/// valid one.
-#[must_use]
-pub fn endpoint_of(kubeconfig: &str) -> Option<String> {
+/// Returns the URL of the first cluster in a kubeconfig, as it is written.
+fn server_of(kubeconfig: &str) -> Option<String> {
     let options = serde_saphyr::options! { with_snippet: false };
     let read: serde_json::Value = serde_saphyr::from_str_with_options(kubeconfig, options).ok()?;
-    let server = read["clusters"][0]["cluster"]["server"].as_str()?.strip_prefix("https://")?;
-    let endpoint: Endpoint = server.trim_end_matches('/').parse().ok()?;
+    read["clusters"][0]["cluster"]["server"].as_str().map(str::to_owned)
+}
+
+/// Returns the `HOST:PORT` endpoint in the kubeconfig of `cluster-info` or kube-proxy, or `None` if
+/// there is no valid one.
+#[must_use]
+pub fn endpoint_of(kubeconfig: &str) -> Option<String> {
+    let endpoint: Endpoint = server_of(kubeconfig)?.strip_prefix("https://")?.trim_end_matches('/').parse().ok()?;
     Some(endpoint.to_string())
+}
+
+/// Returns the kubeconfig of `cluster-info` or kube-proxy with `endpoint` (`HOST:PORT`) as its
+/// server, and otherwise unchanged. Returns `None` if the server cannot be replaced.
+#[must_use]
+pub fn with_endpoint(kubeconfig: &str, endpoint: &str) -> Option<String> {
+    let changed = kubeconfig.replace(&server_of(kubeconfig)?, &format!("https://{endpoint}"));
+    (endpoint_of(&changed)? == endpoint).then_some(changed)
 }
 
 #[cfg(test)]
@@ -83,6 +95,16 @@ mod tests {
     use super::*;
     use crate::testing;
     use serde_json::{Value, json};
+
+    #[test]
+    fn replacing_the_endpoint_of_cluster_info_changes_nothing_else() {
+        let map = testing::json("cluster-rsa/cm-cluster-info.json");
+        let old = map["data"]["kubeconfig"].as_str().unwrap();
+        let new = with_endpoint(old, "[2001:db8::10]:8443").unwrap();
+        assert_eq!(endpoint_of(&new).unwrap(), "[2001:db8::10]:8443");
+        assert_eq!(with_endpoint(&new, &endpoint_of(old).unwrap()).unwrap(), old);
+        assert_eq!(with_endpoint("clusters: []", "k8s.prod:6443"), None);
+    }
 
     fn with_discovery<T>(see: impl Fn(Discovery<'_>) -> T) -> T {
         let ca_pem = testing::text("cluster-rsa/pki/ca.crt");

@@ -172,6 +172,12 @@ impl Survey {
         self.published_endpoint().filter(is_bare).or_else(|| written.endpoint())
     }
 
+    /// Checks whether `kubeadm-config` is known to have no `controlPlaneEndpoint`.
+    #[must_use]
+    pub fn lacks_endpoint(&self) -> bool {
+        self.configuration.as_found().is_some_and(|written| written.endpoint().is_none())
+    }
+
     /// Compares kubeadm's stored configuration with the running cluster. Set `has_pki` if Muster
     /// has the cluster's CA keys. The report then also covers adding control-plane nodes.
     #[must_use]

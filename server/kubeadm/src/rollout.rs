@@ -28,6 +28,9 @@ pub enum Effect {
     FullRestart,
     /// The kube-proxy Pods restart, one at a time.
     ProxyRestart,
+    /// The API servers get new certificates, and then the kubelets and kube-proxy restart. No node
+    /// is drained.
+    EndpointChange,
     /// Muster cannot apply the change to a running cluster.
     Immutable,
 }
@@ -41,6 +44,7 @@ impl fmt::Display for Effect {
             Self::KubeletRestart => "kubelet restart",
             Self::FullRestart => "control-plane restart, kubelet restart",
             Self::ProxyRestart => "kube-proxy restart",
+            Self::EndpointChange => "control-plane, kubelet and kube-proxy restart, without drains",
             Self::Immutable => "immutable",
         })
     }
@@ -91,7 +95,11 @@ pub fn effect(line: &str, old: &ClusterSpec, new: &ClusterSpec, has_nodes: &dyn 
     // Flags are written as a map or as a list of names and values.
     let path = path.replace('[', ".").replace(']', "");
     let Some(path) = below(&path, "spec.kubeadm") else {
-        return if path == "spec.kubernetes.version" { Effect::FullRestart } else { Effect::Immediate };
+        return match path.as_str() {
+            "spec.kubernetes.version" => Effect::FullRestart,
+            "spec.kubernetes.endpoint" => Effect::EndpointChange,
+            _ => Effect::Immediate,
+        };
     };
     let (section, field) = path.split_once('.').unwrap_or((path, ""));
     let is_in = |parents: &[&str]| parents.iter().any(|parent| below(field, parent).is_some());
@@ -261,6 +269,12 @@ mod tests {
         ] {
             assert_eq!(effects(json!({ "kubeadm": fields })), [expected], "{fields}");
         }
+    }
+
+    #[test]
+    fn new_endpoint_is_rolled_out() {
+        let kubernetes = json!({ "version": "v1.34.3", "endpoint": "k8s.prod:6443" });
+        assert_eq!(effects(json!({ "kubernetes": kubernetes })), [Effect::EndpointChange]);
     }
 
     #[test]

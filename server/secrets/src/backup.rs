@@ -26,6 +26,7 @@ mod error;
 mod file;
 mod key;
 mod manifest;
+mod receipt;
 mod stream;
 #[cfg(any(test, feature = "testing"))]
 #[allow(clippy::unwrap_used, reason = "only tests use it")]
@@ -39,4 +40,5 @@ pub use error::BackupError;
 pub use file::{BackupFile, EmbeddedEtcdSnapshot, ExpectedSigner, reencrypt};
 pub use key::{BackupKey, Recipient};
 pub use manifest::Head;
+pub use receipt::{Receipt, SignedReceipt};
 pub use stream::{Decryptor, Encryptor};

@@ -26,6 +26,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.join.v1.JoinService/Attach", Listener::Nodes),
     ("/muster.join.v1.JoinService/Renew", Listener::Nodes),
     ("/muster.join.v1.JoinService/PutSnapshot", Listener::Nodes),
+    ("/muster.join.v1.JoinService/GetSnapshot", Listener::Nodes),
     ("/muster.join.v1.JoinService/IssueKubeletCertificate", Listener::Nodes),
     ("/muster.join.v1.JoinService/Tunnel", Listener::Nodes),
     ("/muster.admin.v1.AdminService/GetStatus", Listener::Users),
@@ -42,7 +43,8 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/ApproveNode", Listener::Users),
     ("/muster.admin.v1.AdminService/DenyNode", Listener::Users),
     ("/muster.admin.v1.AdminService/RetryNode", Listener::Users),
-    ("/muster.admin.v1.AdminService/RemoveNode", Listener::Users),
+    ("/muster.admin.v1.AdminService/RemoveNodes", Listener::Users),
+    ("/muster.admin.v1.AdminService/ForgetNode", Listener::Users),
     ("/muster.admin.v1.AdminService/RemovePendingNodes", Listener::Users),
     ("/muster.admin.v1.AdminService/LockNode", Listener::Users),
     ("/muster.admin.v1.AdminService/UnlockNode", Listener::Users),
@@ -57,6 +59,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/ListJobs", Listener::Users),
     ("/muster.admin.v1.AdminService/CancelJob", Listener::Users),
     ("/muster.admin.v1.AdminService/RenewCertificates", Listener::Users),
+    ("/muster.admin.v1.AdminService/RestoreCluster", Listener::Users),
     ("/muster.admin.v1.AdminService/PlanUpgrade", Listener::Users),
     ("/muster.admin.v1.AdminService/UpgradeCluster", Listener::Users),
     ("/muster.admin.v1.AdminService/PauseMaintenance", Listener::Users),
@@ -75,6 +78,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/FinishServerUpgrade", Listener::Users),
     ("/muster.admin.v1.AdminService/TakeRaftSnapshot", Listener::Users),
     ("/muster.admin.v1.AdminService/TakeBackup", Listener::Users),
+    ("/muster.admin.v1.AdminService/RunScheduledBackup", Listener::Users),
     ("/muster.admin.v1.AdminService/TakeEtcdSnapshot", Listener::Users),
     ("/muster.admin.v1.AdminService/ExportEtcdSnapshot", Listener::Users),
     ("/muster.admin.v1.AdminService/AdoptNode", Listener::Users),
@@ -179,9 +183,16 @@ mod tests {
         }
         let role = |call: &str| required_role(&format!("/muster.admin.v1.AdminService/{call}"));
         assert_eq!((role("ListNodes"), role("ApproveNode")), (UserRole::Viewer, UserRole::Approver));
-        for call in
-            ["CreateToken", "CreateJoinCommand", "TakeBackup", "RemoveNode", "AddUser", "ReleaseLock", "Anything"]
-        {
+        for call in [
+            "CreateToken",
+            "CreateJoinCommand",
+            "TakeBackup",
+            "RemoveNodes",
+            "ForgetNode",
+            "AddUser",
+            "ReleaseLock",
+            "Anything",
+        ] {
             assert_eq!(role(call), UserRole::Admin, "{call}");
         }
     }

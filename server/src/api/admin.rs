@@ -27,6 +27,8 @@ use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshot
 use muster_proto::admin::v1::{
     MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, RolloutPlan, UpgradeClusterRequest,
 };
+use muster_proto::admin::v1::{RemoveNodesRequest, RemoveNodesResponse, RestoreClusterRequest, RestorePlan};
+use muster_proto::admin::v1::{RunScheduledBackupRequest, ScheduledBackups};
 use tonic::{Request, Response, Status};
 
 use crate::context::Server;
@@ -64,6 +66,8 @@ impl AdminService for Admin {
     type WatchEventsStream = ResponseStream<Event>;
     type FollowLogsStream = ResponseStream<LogLine>;
     type PlanUpgradeStream = ResponseStream<RolloutPlan>;
+    type RestoreClusterStream = ResponseStream<RestorePlan>;
+    type RunScheduledBackupStream = ResponseStream<ScheduledBackups>;
     type TakeBackupStream = ResponseStream<BackupPart>;
     type ExportAuditStream = ResponseStream<AuditLine>;
     type TakeEtcdSnapshotStream = ResponseStream<EtcdSnapshot>;
@@ -128,8 +132,12 @@ impl AdminService for Admin {
         nodes::api::decide(&self.server, request, NodeOperation::Retry).await
     }
 
-    async fn remove_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::api::decide(&self.server, request, NodeOperation::Remove).await
+    async fn remove_nodes(&self, request: Request<RemoveNodesRequest>) -> RpcResult<RemoveNodesResponse> {
+        Box::pin(nodes::api::removal::remove(&self.server, request)).await
+    }
+
+    async fn forget_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
+        nodes::api::decide(&self.server, request, NodeOperation::Forget).await
     }
 
     async fn remove_pending_nodes(
@@ -177,6 +185,10 @@ impl AdminService for Admin {
 
     async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
         certificate_renewal::api::renew(&self.server, request).await
+    }
+
+    async fn restore_cluster(&self, request: Request<RestoreClusterRequest>) -> RpcResult<ResponseStream<RestorePlan>> {
+        crate::restore::api::restore(&self.server, request)
     }
 
     async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<RolloutPlan>> {
@@ -260,6 +272,13 @@ impl AdminService for Admin {
 
     async fn follow_logs(&self, request: Request<FollowLogsRequest>) -> RpcResult<Self::FollowLogsStream> {
         logs::follow(&self.server, request)
+    }
+
+    async fn run_scheduled_backup(
+        &self,
+        request: Request<RunScheduledBackupRequest>,
+    ) -> RpcResult<Self::RunScheduledBackupStream> {
+        crate::fleet::api::backups::run(&self.server, request).await
     }
 
     async fn take_backup(&self, request: Request<TakeBackupRequest>) -> RpcResult<Self::TakeBackupStream> {

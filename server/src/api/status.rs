@@ -109,6 +109,7 @@ pub fn refusal_status(refusal: &Refusal) -> Status {
         | Refusal::NoEvidence { .. }
         | Refusal::Fleet(_)
         | Refusal::Etcd(_)
+        | Refusal::Removal(_)
         | Refusal::NeedsForce(_)
         | Refusal::ClusterInUse { .. }
         | Refusal::ServerRemoved(_)

@@ -3,10 +3,12 @@
 
 use std::time::{Duration, Instant};
 
+use muster_destination::S3Access;
 use muster_state::{Change, command::RecordCopy, version::Version};
 use tokio::{sync::mpsc, time::sleep};
 
 use crate::{clusters::renew_ca_certificates, context::Server, peers::Peer, store::StateStore};
+use crate::{config::Backups, fleet::scheduled_backup};
 use crate::{fleet::data_keys::reseal, servers::raft_group};
 
 /// The interval between validity checks of the CA certificates of clusters that have not run
@@ -38,6 +40,17 @@ pub(super) async fn renew_unused_cluster_cas(server: Server) {
         }
     };
     server.store.while_leading(|store| lead(Server { store, ..server.clone() })).await;
+}
+
+/// On the leader, takes the backups that `config` schedules.
+pub(super) async fn take_backups(server: Server, config: Backups) {
+    let access = S3Access { credentials_file: config.s3_credentials_file, ca_file: config.s3_ca_file };
+    let (interval, keep) = (config.interval.duration(), config.keep);
+    // The recipient was validated when the settings were loaded.
+    let target = config.destination.zip(config.recipient.and_then(|recipient| recipient.parse().ok()));
+    let settings =
+        target.map(|(location, recipient)| scheduled_backup::Settings { location, access, recipient, interval, keep });
+    Box::pin(scheduled_backup::run(server, settings)).await;
 }
 
 /// Logs an error and records an event when a cloned server is detected. A clone is a second process

@@ -3,7 +3,6 @@
 pub(crate) mod apply;
 pub(crate) mod import;
 
-use muster_kubeadm::endpoint::Endpoint;
 use muster_proto::admin::v1::{
     ApplyClusterRequest, ApplyClusterResponse, Cluster, ClusterList, CreateClusterRequest, DeleteClusterRequest,
     ListClustersRequest, ListLocksRequest, LockList, ManifestFiles, RemoveEtcdMemberRequest,
@@ -11,7 +10,6 @@ use muster_proto::admin::v1::{
 use muster_state::{
     ClusterId, NodeName, NodeTokens,
     command::{DeleteCluster, RemoveEtcdMember},
-    record::{Cluster as Record, ClusterSpec},
 };
 use tonic::{Request, Response};
 use zeroize::Zeroizing;
@@ -79,21 +77,11 @@ pub(crate) async fn apply(
     let nodes: Vec<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
     let spec = super::wire::parse_spec(body.spec).map_err(operation_status)?;
     let wire_spec = (&spec).into();
-    let endpoint_confirmed = confirm_endpoint_change(server, &spec).await.map_err(operation_status)?;
     let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
     let releases = maintenance::api::parse_releases(body.releases).map_err(operation_status)?;
     let options = maintenance::api::parse_options(body.options).map_err(operation_status)?;
-    let params = ApplyClusterParams {
-        spec,
-        tokens,
-        dry_run,
-        force,
-        endpoint_confirmed,
-        already_applied,
-        files: managed,
-        releases,
-        options,
-    };
+    let params =
+        ApplyClusterParams { spec, tokens, dry_run, force, already_applied, files: managed, releases, options };
     let manifests = validate_manifests(files).await.map_err(operation_status)?;
     let mut applied = Box::pin(apply::run(server, request.clone(), params)).await.map_err(operation_status)?;
     if let Some(manifests) = manifests {
@@ -116,27 +104,6 @@ pub(crate) async fn apply(
         live_tokens,
         plan,
     }))
-}
-
-/// Returns whether `spec` changes the control-plane endpoint of a running cluster.
-///
-/// Fails if the cluster does not use the new endpoint yet, because joining machines would be unable
-/// to connect to it.
-async fn confirm_endpoint_change(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
-    // An invalid endpoint is rejected later, when the whole spec is validated.
-    let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };
-    let is_other = |cluster: &&Record| cluster.initialised && cluster.spec.kubernetes.endpoint != endpoint.to_string();
-    let found = server.store.read(|state| state.cluster_named(&spec.name).filter(is_other).cloned());
-    let Some(cluster) = found else { return Ok(false) };
-    let confirmed = Box::pin(kubernetes::confirm_endpoint(server, &cluster, &endpoint)).await;
-    let was = &cluster.spec.kubernetes.endpoint;
-    confirmed.map(|()| true).map_err(|why| {
-        let problem = format!(
-            "cannot change from {was} to {endpoint} until the running cluster uses the new endpoint \
-             (docs/clusters/change-configuration.md): {why}"
-        );
-        OperationError::invalid("spec.kubernetes.endpoint", problem)
-    })
 }
 
 pub(crate) fn list(server: &Server, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {

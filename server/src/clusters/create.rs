@@ -36,6 +36,8 @@ pub struct ImportedCluster {
     /// The reason why control-plane nodes cannot be added to the imported cluster. Empty if they
     /// can be added.
     pub workers_only: String,
+    /// Whether the cluster's `kubeadm-config` has no `controlPlaneEndpoint`.
+    pub lacks_endpoint: bool,
 }
 
 /// The files of a kubeadm PKI directory, by name. They include private keys and are zeroed on drop.
@@ -63,6 +65,7 @@ pub async fn run(
         // Imported clusters are already running, so they get warnings instead.
         spec::check_cross_field(&spec, None)?;
     }
+    let lacks_endpoint = matches!(&pki, PkiSource::Imported(cluster) if cluster.lacks_endpoint);
     let Ready { pki, origin, kubeconfig, workers_only } = prepare_pki(&spec, pki, server.store.clock_ms()).await?;
     let id = ClusterId(uuid::Uuid::new_v4().to_string());
     let keys = server.keys()?;
@@ -94,6 +97,7 @@ pub async fn run(
         first_token_ttl_ms: FIRST_TOKEN_TTL_MS,
         credentials,
         workers_only,
+        lacks_endpoint,
     };
     Ok(server.store.propose_for(request, command).await?)
 }
@@ -107,7 +111,7 @@ struct Ready {
 
 async fn prepare_pki(spec: &ClusterSpec, pki: PkiSource, now_ms: u64) -> Result<Ready, OperationError> {
     match pki {
-        PkiSource::Imported(ImportedCluster { files, kubeconfig, workers_only }) => {
+        PkiSource::Imported(ImportedCluster { files, kubeconfig, workers_only, .. }) => {
             let imported = import(&files.0, now_ms).map_err(|err| OperationError::invalid("pki", err))?;
             Ok(Ready { pki: imported.pki, origin: Origin::Imported, kubeconfig, workers_only })
         }

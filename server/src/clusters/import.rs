@@ -63,6 +63,7 @@ pub async fn run(
         spec.pools = pools();
     }
     let mut verdict = CompatibilityReport::default();
+    let lacks_endpoint = found.as_ref().is_some_and(Survey::lacks_endpoint);
     if let Some(kubeconfig) = &kubeconfig {
         kubeconfig.check_dates(server.store.clock_ms()).map_err(|err| OperationError::invalid("kubeconfig", err))?;
         let found = found.unwrap_or_default();
@@ -86,7 +87,7 @@ pub async fn run(
     let CompatibilityReport { workers_only, mut notes } = verdict;
     let name = spec.name.clone();
     notes.extend(server.store.read(|state| shared_ca_note(state, &name, &files)));
-    let brought = ImportedCluster { files, kubeconfig, workers_only: workers_only.join("; ") };
+    let brought = ImportedCluster { files, kubeconfig, workers_only: workers_only.join("; "), lacks_endpoint };
     let id = create::run(server, request, spec, NodeTokens::default(), PkiSource::Imported(brought)).await?;
     Ok((id, notes))
 }

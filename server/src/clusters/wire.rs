@@ -100,6 +100,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         configuration: cluster.initialised.then(|| maintenance::wire::configuration(state, cluster)),
         maintenance: maintenance::wire::of_cluster(state, cluster, now_ms),
         control_plane_certificates: certificate_renewal::wire::render(state, cluster, now_ms),
+        restore: crate::restore::wire::status(state, cluster, now_ms),
         snapshots: etcd_backup::wire::render_all(state, cluster),
     }
 }

@@ -9,7 +9,7 @@ use toml::de::{DeTable, DeValue};
 use super::ConfigError;
 
 /// Every section with its keys. A test checks that this matches the configuration types.
-pub(super) const KNOWN: [(&str, &[&str]); 8] = [
+pub(super) const KNOWN: [(&str, &[&str]); 9] = [
     (
         "server",
         &[
@@ -30,6 +30,7 @@ pub(super) const KNOWN: [(&str, &[&str]); 8] = [
     ("dashboard", &["port", "url", "certificate", "key"]),
     ("boot", &["files", "urls", "kernel", "initrd", "args", "profiles"]),
     ("snapshots", &["max_size_mib", "min_free_mib"]),
+    ("backups", &["destination", "recipient", "interval", "keep", "s3_credentials_file", "s3_ca_file"]),
     ("seal", &["kind", "path", "previous"]),
     ("log", &["format", "level", "traces"]),
 ];

@@ -3,10 +3,11 @@
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-use super::{Boot, Config, Https, Ports, SealKind, Server};
+use super::{Backups, Boot, Config, Https, Ports, SealKind, Server};
 
 pub(super) fn print(config: &Config) -> String {
-    let Config { server: _, discovery: _, dashboard: _, boot: _, snapshots, seal: _, log, file: _ } = config;
+    let Config { server: _, discovery: _, dashboard: _, boot: _, snapshots, backups: _, seal: _, log, file: _ } =
+        config;
     format!(
         r#"# Settings of a Muster server. All keys are optional; these are the effective values.
 
@@ -20,6 +21,7 @@ max_size_mib = {max_size_mib}
 # Space to keep free for the Raft log on the disk of data_dir.
 min_free_mib = {min_free_mib}
 
+{backups}
 {seal}
 [log]
 # text | json, to standard error
@@ -35,6 +37,7 @@ traces = {traces}
         boot = boot(&config.boot),
         max_size_mib = snapshots.max_size_mib,
         min_free_mib = snapshots.min_free_mib,
+        backups = backups(&config.backups),
         seal = seal(config),
         format = quoted(&log.format.to_string()),
         level = quoted(&log.level),
@@ -138,6 +141,30 @@ profiles = {profiles}
         initrd = quoted(&boot.initrd),
         args = quoted(&boot.args),
         profiles = toml::Value::try_from(&boot.profiles).map_or_else(|_| "{}".to_owned(), |table| table.to_string()),
+    )
+}
+
+fn backups(backups: &Backups) -> String {
+    let destination = backups.destination.as_ref().map(ToString::to_string);
+    format!(
+        r#"[backups]
+# Where the leader writes backups: a directory, or s3://BUCKET/PREFIX?endpoint=URL&region=REGION.
+{destination}
+# The public key that `muster backup key FILE` prints.
+{recipient}
+# Time between backups, and the number to keep. Use the same values for these 4 keys on every voter.
+interval = {interval}
+keep = {keep}
+# File with aws_access_key_id and aws_secret_access_key, and PEM file with the S3 server's CA.
+{credentials}
+{ca}
+"#,
+        destination = optional("destination", destination.as_deref(), "no scheduled backups"),
+        recipient = optional("recipient", backups.recipient.as_deref(), "none"),
+        interval = quoted(&backups.interval.to_string()),
+        keep = backups.keep,
+        credentials = optional("s3_credentials_file", path(&backups.s3_credentials_file), "the AWS_* variables"),
+        ca = optional("s3_ca_file", path(&backups.s3_ca_file), "the host's CA bundle"),
     )
 }
 

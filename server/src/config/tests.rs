@@ -3,6 +3,7 @@ use std::collections::BTreeSet;
 use super::*;
 
 const FILE: &str = "server.toml";
+const RECIPIENT: &str = "age1nkkp7vjuqa90ttka5uq3a85sv46293da4q3vm3m9usnjyjngu92q4mr06n";
 
 fn parse(text: &str) -> Result<Config, String> {
     Config::parse(Path::new(FILE), text).map_err(|error| error.to_string())
@@ -24,6 +25,13 @@ fn mk_full() -> Config {
     config.dashboard = Https { port: Some(9448), ..config.discovery.clone() };
     config.boot = Boot { files: PathBuf::from("/srv/boot"), urls: vec!["boot.prod:80".to_owned()], ..Boot::default() };
     config.snapshots = Snapshots { max_size_mib: 100, min_free_mib: 7 };
+    config.backups = Backups {
+        destination: Some("s3://backups/muster?endpoint=https://s3.prod:9000&region=r1".parse().unwrap()),
+        recipient: Some(RECIPIENT.to_owned()),
+        s3_credentials_file: Some(PathBuf::from("/etc/muster/s3")),
+        s3_ca_file: Some(PathBuf::from("/etc/muster/s3.crt")),
+        ..Backups::default()
+    };
     config.seal = Seal {
         kind: SealKind::Passphrase,
         path: Some(PathBuf::from("/run/a \"quoted\" path")),
@@ -36,6 +44,22 @@ fn mk_full() -> Config {
 #[test]
 fn empty_file_yields_defaults() {
     assert_eq!(parse(""), Ok(Config::default()));
+}
+
+#[test]
+fn invalid_backup_settings_are_rejected_without_quoting_secrets() {
+    let recipient = format!("recipient = {RECIPIENT:?}");
+    for (settings, expected) in [
+        ("destination = \"/srv/backups\"".to_owned(), "needs backups.recipient"),
+        ("recipient = \"AGE-SECRET-KEY-hunter2\"".to_owned(), "must be the public key"),
+        (format!("{recipient}\ndestination = \"s3://id:hunter2@bucket\""), "must not contain credentials"),
+        (format!("{recipient}\ndestination = \"/var/lib/muster/backups\""), "must not be in the data directory"),
+        ("interval = \"0s\"".to_owned(), "at least 1s"),
+        ("keep = 0".to_owned(), "nonzero"),
+    ] {
+        let error = parse(&format!("[backups]\n{settings}")).unwrap_err();
+        assert!(error.contains(expected) && !error.contains("hunter2"), "{error}");
+    }
 }
 
 #[test]

@@ -40,7 +40,7 @@ impl<'a> From<&'a SecretName> for Secret<'a> {
             SecretName::Credentials(cluster) => Self::Credentials(cluster),
             SecretName::BootstrapToken(cluster, token) => Self::BootstrapToken(cluster, token),
             SecretName::Manifests(cluster) => Self::Manifests(cluster),
-            SecretName::ManagedFiles(cluster, _) => Self::ManagedFiles(cluster),
+            SecretName::ManagedFiles(cluster, _) | SecretName::SnapshotFiles(cluster, _) => Self::ManagedFiles(cluster),
             SecretName::SnapshotKey(cluster, id) => Self::SnapshotKey(cluster, id),
         }
     }

@@ -20,7 +20,8 @@ use muster_cluster::Cause;
 use muster_state::{
     ClusterId, Command, NodeId, State,
     command::{JobOutcome, RecordDisconnection, Report, RetryNode, Sweep},
-    record::{Job, Node, StreamEnd},
+    join::failure::backoff_ms,
+    record::{Cluster, Job, Node, StreamEnd},
 };
 
 /// An action that the planner requests.
@@ -49,6 +50,16 @@ pub enum PlannedAction {
 impl PlannedAction {
     pub(crate) fn propose(command: impl Into<Command>) -> Self {
         Self::Propose(Box::new(command.into()))
+    }
+
+    /// Returns an action that takes an etcd snapshot for work that has needed one since `since_ms`.
+    /// Returns `None` during a snapshot, and during the backoff after a failed one.
+    pub(crate) fn snapshot(view: PlanInput<'_>, cluster: &Cluster, since_ms: u64) -> Option<Self> {
+        let (PlanInput { state, now_ms, .. }, snapshots) = (view, &cluster.snapshots);
+        let pause_ms = if snapshots.asked_ms < since_ms { 0 } else { backoff_ms(snapshots.failures) };
+        let is_due = now_ms >= snapshots.asked_ms + pause_ms && state.snapshot_in_progress(cluster, now_ms).is_none();
+        let node = state.snapshot_taker(cluster).ok().filter(|_| is_due)?.id.clone();
+        Some(Self::Snapshot { cluster: cluster.id.clone(), node })
     }
 
     /// Returns an action that marks `job` as failed, so that it is retried. `attempt` is the node's
@@ -89,6 +100,7 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
         planned.extend(certificate_renewal::controller::plan(view, cluster));
         planned.extend(drift::plan(view, cluster));
         planned.extend(maintenance::controller::plan(view, cluster));
+        planned.extend(crate::restore::controller::plan(view, cluster));
     }
     planned
 }

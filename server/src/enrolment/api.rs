@@ -7,13 +7,15 @@ mod unapproved_limits;
 
 use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use muster_proto::enrolment::v1::{
-    Challenge, EnrolRequest, EnrolResponse, Hello, Issued, JoinServerResponse, Pending, Proof, Refused,
+    Challenge, EnrolRequest, EnrolResponse, Hello, Issued, JoinServerResponse, Pending, Proof, Refused, Superseded,
     enrol_request::Message as RequestMessage, enrol_response::Message as ResponseMessage,
     enrolment_service_server::EnrolmentService, refused::Reason,
 };
 use muster_state::{
-    NodeId, Refusal,
+    Digest, NodeId, Refusal,
     record::{ApprovalStatus, Certificate},
 };
 use tokio::{
@@ -174,7 +176,18 @@ async fn run_enrolment(
     let claims = wire::parse_machine(&proof.statement).map_err(SignError::Statement)?;
     unapproved_limits.count_machine(server, from, &proof, &claims)?;
     let csr = claims.csr_der.clone();
-    let enrolled = machine::run(server, &nonce, claims, wire::proof(proof, from)).await?;
+    // An old control plane must stop even if its machine is denied or the queue is full.
+    let is_told = AtomicBool::new(false);
+    let tell_if_superseded = |key: &Digest| {
+        let superseded = server.store.read(|state| state.superseded_node(key));
+        if let Some((node, removed_ms)) = superseded.filter(|_| !is_told.load(Ordering::Relaxed)) {
+            tracing::warn!(%node, from, "a control plane from before a restore is running; telling it to stop");
+            let superseded = Superseded { node_id: node.to_string(), removed_ms };
+            let sent = responses.try_send(Ok(answer(ResponseMessage::Superseded(superseded))));
+            is_told.store(sent.is_ok(), Ordering::Relaxed);
+        }
+    };
+    let enrolled = machine::run(server, &nonce, claims, wire::proof(proof, from), tell_if_superseded).await?;
     if let Some(certificate) = enrolled.certificate.filter(|stored| !signing::is_postdated(server, stored)) {
         return Ok(issued(server, &enrolled.node, certificate));
     }
@@ -185,6 +198,9 @@ async fn run_enrolment(
         if let Some(node) = is_admitted(server, &enrolled.node, &csr)? {
             break node;
         }
+        // A machine that boots while a restore is being prepared is superseded only later.
+        let key = server.store.read(|state| Some(state.nodes.get(&enrolled.node)?.identity.key));
+        key.iter().for_each(tell_if_superseded);
         responses
             .send(Ok(answer(ResponseMessage::Pending(pending(server, &enrolled.node)))))
             .await

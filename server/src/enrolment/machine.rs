@@ -47,7 +47,8 @@ pub fn nonce() -> anyhow::Result<[u8; 32]> {
 
 /// Verifies a machine's signed enrolment request, then redeems its token and registers its key in
 /// one Raft command. The request must contain this stream's `nonce`, so that a device key's
-/// signature cannot be replayed.
+/// signature cannot be replayed. Calls `on_proved` with the machine's key once the signature is
+/// verified, even if the enrolment is then rejected.
 ///
 /// # Errors
 /// Returns a [`SignError`] if the nonce, signature or token is invalid, or the Raft proposal fails.
@@ -56,12 +57,14 @@ pub async fn run(
     nonce: &[u8; 32],
     claims: Claims,
     proof: SignedJoinRequest,
+    on_proved: impl FnOnce(&Digest),
 ) -> Result<Enrolled, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
     let device_key = device_key::verify_for_enrolment(&claims)?;
     let Claims { fleet, csr_der, sealing_key, facts, certificate, .. } = claims;
     let fields = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
     let proved = proof::verify(server, Purpose::Machine, &fields, &proof)?;
+    on_proved(&proved.key);
     check_token_is_known(server, &proved).await?;
     notice_rollback(server, proved.key, certificate).await?;
     let command = Enrol {

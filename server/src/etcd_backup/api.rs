@@ -1,11 +1,12 @@
-//! RPCs that take and export etcd snapshots. The work runs inside the response stream, because it
+//! RPCs that take, export and download etcd snapshots. The work runs inside the response stream, because it
 //! can exceed the RPC timeout.
 
 use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
-use muster_state::{ClusterId, record::Snapshot};
-use tonic::{Request, Status};
+use muster_proto::join::v1::SnapshotPart;
+use muster_state::{ClusterId, NodeId, State, record::Snapshot};
+use tonic::{Request, Response, Status};
 
-use super::Export;
+use super::{Download, Export, Taken};
 use crate::api::admin::{
     RpcResult,
     call::read_request,
@@ -14,20 +15,60 @@ use crate::api::admin::{
 };
 use crate::{
     api::{caller, status::operation_status},
-    context::Server,
+    context::{OperationError, Server},
 };
 
 pub(crate) fn take(
     server: &Server,
     request: Request<TakeEtcdSnapshotRequest>,
 ) -> RpcResult<ResponseStream<EtcdSnapshot>> {
-    let (id, own) = (cluster(server, &read_request(request)?.cluster)?, server.clone());
+    let TakeEtcdSnapshotRequest { cluster: name, node, without_quorum } = read_request(request)?;
+    let (id, own) = (cluster(server, &name)?, server.clone());
+    let node = match (node.is_empty(), without_quorum) {
+        (true, false) => Ok(None),
+        (true, true) => Err(OperationError::invalid("node", "is required for a snapshot without quorum")),
+        (false, _) => server.store.read(|state| control_plane(state, &id, &node)).map(Some),
+    };
+    let node = node.map_err(operation_status)?;
     Ok(stream::start(&server.stopping, move |reader| async move {
-        match super::now(&own, &id).await {
-            Ok(snapshot) => reader.send(render_snapshot(&own, &snapshot)).await,
+        match Box::pin(super::now(&own, &id, node, without_quorum)).await {
+            Ok(Taken::Stored(snapshot)) => reader.send(render_snapshot(&own, &snapshot)).await,
+            Ok(Taken::Discarded { node, revision }) => {
+                let node_name = node.to_string();
+                reader.send(EtcdSnapshot { node_name, revision, without_quorum, ..EtcdSnapshot::default() }).await
+            }
             Err(error) => Err(reader.fail(operation_status(error)).await),
         }
     }))
+}
+
+/// Resolves a node's name or ID. A name in `cluster` takes precedence, because other clusters may
+/// use it too.
+fn control_plane(state: &State, cluster: &ClusterId, text: &str) -> Result<NodeId, OperationError> {
+    let named = state.joined_control_planes(cluster).find(|node| node.label() == text).map(|node| node.id.clone());
+    named.map_or_else(|| resolve::node(state, "node", text).map(|node| node.id.clone()), Ok)
+}
+
+/// Streams the etcd snapshot of a running restore to the calling node.
+pub(crate) fn download(server: &Server, caller: caller::NodeCaller) -> Response<ResponseStream<SnapshotPart>> {
+    let own = server.clone();
+    stream::start(&server.stopping, move |reader| async move {
+        let mut download = match Box::pin(Download::begin(&own, caller.id, caller.key)).await {
+            Ok(download) => download,
+            Err(error) => return Err(reader.fail(operation_status(error)).await),
+        };
+        while !download.is_finished() {
+            let chunks = match download.next_chunks().await {
+                Ok(chunks) => chunks,
+                // The agent retries, and this server then chooses a copy again.
+                Err(error) => return Err(reader.fail(Status::unavailable(format!("{error:#}"))).await),
+            };
+            for sealed in chunks {
+                reader.send(SnapshotPart { enc: sealed.enc, ciphertext: sealed.ciphertext }).await?;
+            }
+        }
+        Ok(())
+    })
 }
 
 pub(crate) fn export(

@@ -1,33 +1,45 @@
-//! Exports an etcd snapshot as a decrypted tar archive, with everything else that a restore needs:
+//! Exports an etcd snapshot as a decrypted tar archive, for a manual restore with `kubeadm init`:
 //!
 //! ```text
-//! kubeadm.yaml                  configuration for `kubeadm init`
-//! files/etc/kubernetes/pki/…    the cluster's CAs and service account key
-//! encryption-configuration.yaml the API server's encryption keys for Secrets, if any
+//! kubeadm.yaml     configuration for `kubeadm init`, describing the cluster as it ran
+//! snapshot.json    the node, versions and revision
+//! files/…          the keys and configuration files to install before `kubeadm init`
+//! reference/…      the manifests and other files that must not exist before `kubeadm init`
 //! etcd.db
 //! ```
 
-use muster_secrets::backup::{BackupKey, Decryptor};
-use muster_state::{ClusterId, command::ReleaseSnapshot, record::Snapshot};
-use muster_trust::snapshot::{Preamble, tar_header};
-use tar::Builder;
-
-use super::Source;
-use crate::{
-    context::{OperationError, Server, sealed_secret::Secret},
-    join::payload,
-    store::ProposeError,
+use muster_cluster::{
+    configuration::APPLIED_PATH,
+    restore::{DATABASE, FILES, INFO},
 };
+use muster_state::{ClusterId, command::ReleaseSnapshot, record::Snapshot};
+use muster_trust::snapshot::{HostFile, Preamble, tar_header};
+use serde_json::Value;
+use tar::Builder;
+use zeroize::Zeroizing;
+
+use super::plaintext::Plaintext;
+use crate::{
+    context::{OperationError, Server},
+    join::payload,
+};
+
+const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
+/// The maximum size of a chunk in bytes, well below gRPC's message limit.
+const CHUNK_BYTES: usize = 256 * 1024;
+/// The first lines of a `kubeadm.yaml` that could not be taken from the snapshot.
+const UNVERIFIED: &str = "# The snapshot has no readable kubeadm-config, so this ClusterConfiguration comes from the\n\
+                          # cluster file. Compare its flags with those in reference/etc/kubernetes/manifests.\n";
 
 /// A streaming export of an etcd snapshot as a tar archive.
 pub struct Export {
     /// The record of the snapshot being exported.
     pub snapshot: Snapshot,
-    source: Source,
-    decryptor: Decryptor,
-    /// The entries of the exported tar archive that come before the database file `etcd.db`. `None`
-    /// once they have been sent.
-    first: Option<Builder<Vec<u8>>>,
+    plaintext: Plaintext,
+    /// The start of the exported archive, up to the position of `plaintext`.
+    first: Zeroizing<Vec<u8>>,
+    /// The number of bytes of `first` that were sent.
+    sent: usize,
 }
 
 impl Export {
@@ -35,36 +47,31 @@ impl Export {
     /// the export in the audit log before decrypting anything.
     ///
     /// # Errors
-    /// Returns an error if the snapshot does not exist, or no reachable server has a copy.
+    /// Returns an error if the snapshot does not exist, or no reachable server has an intact copy.
     pub async fn begin(server: &Server, id: &ClusterId, number: u64, caller: String) -> Result<Self, OperationError> {
-        let keys = server.keys()?;
-        let found = server.store.read(|state| {
-            let cluster = state.cluster(id)?;
-            let named = cluster.snapshots.kept.iter().find(|snapshot| snapshot.number == number);
-            Ok((Box::new(cluster.clone()), if number == 0 { state.newest_snapshot(cluster) } else { named }.cloned()))
-        });
-        let (cluster, snapshot) = found.map_err(ProposeError::Refused)?;
-        let name = &cluster.spec.name;
-        let none = || format!("there is no such snapshot; see `muster cluster snapshot list {name}`");
-        let snapshot = snapshot.ok_or_else(|| OperationError::NotFound(none()))?;
-        let number = snapshot.number;
-        let lost = || format!("no reachable server has snapshot {number}; see `muster cluster snapshot list {name}`");
-        let source = Source::open(server, &snapshot).await.ok_or_else(|| OperationError::FailedPrecondition(lost()))?;
-        server.store.propose(ReleaseSnapshot { cluster: id.clone(), number, caller }).await?;
-        let private = Secret::SnapshotKey(id, &snapshot.key.id).open(&keys.sealer, &snapshot.key.secret)?;
-        let decryptor = Decryptor::new(BackupKey::for_snapshot(&private));
-        let (pki, configuration) = payload::restore::render(server, &cluster, &snapshot.node)?;
-        let mut first = Builder::new(Vec::new());
-        add(&mut first, &snapshot, ("kubeadm.yaml", 0o600), configuration.as_bytes())?;
-        for file in pki {
-            add(&mut first, &snapshot, (&format!("files{}", file.path), file.mode), &file.content)?;
+        let mut plaintext = Box::pin(Plaintext::open(server, id, number)).await?;
+        let snapshot = plaintext.snapshot.clone();
+        server
+            .store
+            .propose(ReleaseSnapshot { cluster: id.clone(), number: snapshot.number, caller, node: None })
+            .await?;
+        let (mut preamble, rest) = plaintext.read_preamble().await?;
+        let (stored, rendered) = payload::restore::render(server, &plaintext.cluster, &snapshot)?;
+        // A simulated machine has no files.
+        if preamble.files.is_empty() {
+            preamble
+                .files
+                .extend(stored.into_iter().map(|it| (it.path, HostFile { mode: it.mode, content: it.content })));
         }
-        Ok(Self { snapshot, source, decryptor, first: Some(first) })
+        let mut first = entries(&preamble, &kubeadm_yaml(&rendered, &preamble), snapshot.taken_ms / 1000)?;
+        // From the contents of `etcd.db` on, the export is identical to the stored archive.
+        first.extend_from_slice(&rest);
+        Ok(Self { snapshot, plaintext, first, sent: 0 })
     }
 
     /// Checks whether the whole snapshot has been read and verified.
-    pub const fn is_finished(&self) -> bool {
-        self.source.is_finished()
+    pub fn is_finished(&self) -> bool {
+        self.sent == self.first.len() && self.plaintext.is_finished()
     }
 
     /// Returns the next chunk of the archive, which may be empty.
@@ -72,22 +79,52 @@ impl Export {
     /// # Errors
     /// Returns an error if the snapshot cannot be read or is corrupt.
     pub async fn next_chunk(&mut self) -> anyhow::Result<Vec<u8>> {
-        let chunk = self.source.next_chunk().await?;
-        let plain = self.decryptor.push(&chunk, self.is_finished())?;
-        let Some(mut first) = self.first.take_if(|_| !plain.is_empty()) else { return Ok(plain.to_vec()) };
-        // From the contents of `etcd.db` on, the export is identical to the stored archive.
-        let (Preamble { encryption_configuration: file, database_bytes, .. }, rest) = Preamble::split(&plain)?;
-        if !file.is_empty() {
-            add(&mut first, &self.snapshot, ("encryption-configuration.yaml", 0o600), &file)?;
-        }
-        let header = tar_header("etcd.db", database_bytes, self.snapshot.taken_ms / 1000)?;
-        Ok([first.get_ref().as_slice(), header.as_bytes(), rest].concat())
+        let Some(chunk) = self.first[self.sent..].chunks(CHUNK_BYTES).next().map(<[u8]>::to_vec) else {
+            return Ok(self.plaintext.next_chunk().await?.to_vec());
+        };
+        self.sent += chunk.len();
+        Ok(chunk)
     }
 }
 
-fn add(to: &mut Builder<Vec<u8>>, of: &Snapshot, (path, mode): (&str, u32), content: &[u8]) -> anyhow::Result<()> {
-    let mut header = tar_header(path, content.len() as u64, of.taken_ms / 1000)?;
-    header.set_mode(mode);
-    header.set_cksum();
-    Ok(to.append(&header, content)?)
+/// Combines the configuration that Muster has `rendered` with the snapshot's own
+/// `ClusterConfiguration` and `KubeletConfiguration`, which take precedence.
+fn kubeadm_yaml(rendered: &str, preamble: &Preamble) -> Zeroizing<String> {
+    // Parsing fails for several documents, so a node cannot add any.
+    let is_kind = |text: &str, kind: &str| serde_saphyr::from_str::<Value>(text).is_ok_and(|it| it["kind"] == kind);
+    let mut documents: Vec<&str> = rendered.split("\n---\n").collect();
+    let [has_cluster, _] = [
+        ("ClusterConfiguration", preamble.cluster_configuration.as_slice()),
+        ("KubeletConfiguration", preamble.file(KUBELET_CONFIG)),
+    ]
+    .map(|(kind, content)| {
+        let Some(text) = std::str::from_utf8(content).ok().filter(|text| is_kind(text, kind)) else { return false };
+        documents.retain(|document| !is_kind(document, kind));
+        documents.push(text.trim_start_matches("---\n"));
+        true
+    });
+    let documents = documents.iter().map(|document| document.strip_suffix('\n').unwrap_or(document));
+    let documents = Zeroizing::new(documents.collect::<Vec<_>>().join("\n---\n"));
+    Zeroizing::new(format!("{}{}\n", if has_cluster { "" } else { UNVERIFIED }, *documents))
+}
+
+/// Encodes the exported archive up to and including the header of `etcd.db`. `modified` is in Unix
+/// seconds.
+fn entries(preamble: &Preamble, kubeadm_yaml: &str, modified: u64) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+    let mut archive = Builder::new(Vec::new());
+    let mut add = |path: &str, mode: u32, content: &[u8]| {
+        let mut header = tar_header(INFO, content.len() as u64, modified)?;
+        header.set_mode(mode);
+        archive.append_data(&mut header, path, content)
+    };
+    add("kubeadm.yaml", 0o600, kubeadm_yaml.as_bytes())?;
+    add(INFO, 0o600, &preamble.info)?;
+    for (path, file) in &preamble.files {
+        // `kubeadm init` refuses to run if the manifests exist.
+        let is_generated =
+            path.starts_with("/etc/kubernetes/manifests/") || path == KUBELET_CONFIG || path == APPLIED_PATH;
+        add(&format!("{}{path}", if is_generated { "reference" } else { FILES }), file.mode, &file.content)?;
+    }
+    let header = tar_header(DATABASE, preamble.database_bytes, modified)?;
+    Ok(Zeroizing::new([archive.get_ref().as_slice(), header.as_bytes()].concat()))
 }

@@ -1,5 +1,6 @@
 //! Receives the chunks of an etcd snapshot from a control-plane node.
 
+use muster_cluster::claim;
 use muster_state::{Bytes, ClusterId, Digest, NodeId, State, command::RecordSnapshot, record::SnapshotContent};
 
 use super::verify::Verifier;
@@ -23,8 +24,6 @@ pub struct SnapshotChunk {
     pub total_bytes: u64,
     /// The chunk's encrypted bytes.
     pub data: Bytes,
-    /// The etcd revision of the snapshot.
-    pub revision: u64,
     /// Whether the snapshot is a fake one from a simulated machine.
     pub simulated: bool,
 }
@@ -37,7 +36,7 @@ pub struct SnapshotChunk {
 /// or cannot be decrypted.
 pub async fn receive(server: &Server, chunk: SnapshotChunk) -> Result<(), SignError> {
     server.keys()?;
-    let SnapshotChunk { node, key, id, offset, total_bytes: bytes, data, revision, simulated } = chunk;
+    let SnapshotChunk { node, key, id, offset, total_bytes: bytes, data, simulated } = chunk;
     let (store, ceiling_bytes) = (&server.snapshots, server.snapshots.ceiling_bytes());
     let check = |state: &State| {
         let cluster = state.check_snapshot(&node, &id, bytes, ceiling_bytes)?.cluster.clone();
@@ -62,8 +61,17 @@ pub async fn receive(server: &Server, chunk: SnapshotChunk) -> Result<(), SignEr
     // A simulated machine has no PKI.
     let verified = whole.verifier.as_ref().filter(|_| !simulated);
     let stale_pki = server.store.read(|state| Some(verified?.stale_pki(state.clusters.get(&cluster)?)));
+    let info = whole.verifier.as_ref().map(|verifier| verifier.info.clone()).unwrap_or_default();
     store.work(move |disk| disk.keep(whole)).await.map_err(unstored)?;
-    let content = SnapshotContent { bytes, sha256, revision, simulated, stale_pki: stale_pki.unwrap_or_default() };
+    let content = SnapshotContent {
+        bytes,
+        sha256,
+        revision: info.revision,
+        kubernetes_version: claim::word(&info.kubernetes_version),
+        etcd_version: claim::word(&info.etcd_version),
+        simulated,
+        stale_pki: stale_pki.unwrap_or_default(),
+    };
     Ok(server.store.propose(RecordSnapshot { node, id, content, server: server.id, ceiling_bytes }).await?)
 }
 

@@ -24,7 +24,8 @@ const VERIFY_EVERY: Duration = Duration::from_secs(24 * 3_600);
 /// A snapshot that this server should store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Wanted {
-    /// The snapshot's position among its cluster's stored snapshots, where 0 is the newest.
+    /// The snapshot's position among its cluster's stored snapshots, where 0 is the newest. The
+    /// snapshot of a running restore also has rank 0, so that it is never evicted.
     rank: usize,
     snapshot: Snapshot,
 }
@@ -73,7 +74,8 @@ fn wanted(state: &State, own: u64) -> Vec<Wanted> {
         for snapshot in cluster.snapshots.kept.iter().rev() {
             let copies = state.holders(snapshot).count();
             if is_keeper || (snapshot.servers.contains(&own) && copies <= COPIES) {
-                all.push(Wanted { rank, snapshot: snapshot.clone() });
+                let is_needed = cluster.is_restoring() && cluster.restore_snapshot() == Some(snapshot.number);
+                all.push(Wanted { rank: if is_needed { 0 } else { rank }, snapshot: snapshot.clone() });
             }
             rank += usize::from(copies > 0);
         }
@@ -185,11 +187,25 @@ mod tests {
             bytes: 10,
             sha256: Digest([0; 32]),
             revision: 1,
+            kubernetes_version: String::new(),
+            etcd_version: String::new(),
             simulated: false,
             stale_pki: Vec::new(),
         };
         let (key, node) = (SnapshotKey { id: rank.to_string(), secret }, NodeName::parse("cp1").unwrap());
-        Wanted { rank, snapshot: Snapshot { number: 1, key, taken_ms: 0, node, content, servers: BTreeSet::new() } }
+        Wanted {
+            rank,
+            snapshot: Snapshot {
+                number: 1,
+                key,
+                taken_ms: 0,
+                node,
+                content,
+                generation: 1,
+                without_quorum: false,
+                servers: BTreeSet::new(),
+            },
+        }
     }
 
     #[test]

@@ -39,6 +39,23 @@ impl Source {
         None
     }
 
+    /// Opens a copy like [`Self::open`], but first reads another server's copy completely, so that a
+    /// damaged one is skipped.
+    pub(super) async fn open_intact(server: &Server, snapshot: &Snapshot) -> Option<Self> {
+        if verify_local_copy(server, snapshot).await {
+            return Some(Self::at(server, snapshot, server.id));
+        }
+        for holder in other_holders(server, snapshot) {
+            let mut source = Self::at(server, snapshot, holder);
+            while source.next_chunk().await.is_ok() {
+                if source.is_finished() {
+                    return Some(Self::at(server, snapshot, holder));
+                }
+            }
+        }
+        None
+    }
+
     pub(super) fn at(server: &Server, snapshot: &Snapshot, holder: u64) -> Self {
         Self { server: server.clone(), snapshot: snapshot.clone(), holder, offset: 0, hash: Sha256::new() }
     }

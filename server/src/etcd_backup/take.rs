@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use muster_state::{
-    Change, ClusterId, NodeId, Refusal, State,
+    Change, ClusterId, NodeId, NodeName, Refusal, State,
     command::BeginSnapshot,
     etcd_backup::COPIES,
     record::{Cluster, Snapshot, SnapshotKey},
@@ -58,44 +58,90 @@ fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
 /// # Errors
 /// Returns an error if this server has no data keys, or the state machine rejects the request.
 pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result<String, OperationError> {
+    request(server, cluster, node, false).await
+}
+
+async fn request(
+    server: &Server,
+    cluster: &ClusterId,
+    node: NodeId,
+    without_quorum: bool,
+) -> Result<String, OperationError> {
     let private = SealingPrivateKey::generate().context("generating the etcd snapshot's encryption key")?;
     let id = hex::encode(private.public().as_bytes());
     let secret = Secret::SnapshotKey(cluster, &id).seal(&server.keys()?.sealer, 1, private.to_bytes().as_slice())?;
     let key = SnapshotKey { id: id.clone(), secret };
-    server.store.propose(BeginSnapshot { cluster: cluster.clone(), node, key }).await?;
+    server.store.propose(BeginSnapshot { cluster: cluster.clone(), node, key, without_quorum }).await?;
     Ok(id)
 }
 
+/// The result of an on-demand etcd snapshot.
+#[derive(Debug)]
+pub enum Taken {
+    /// The servers store the snapshot.
+    Stored(Box<Snapshot>),
+    /// A snapshot without quorum was not kept, because the newest snapshot has a higher revision.
+    Discarded {
+        /// The node that took it.
+        node: NodeName,
+        /// Its etcd revision.
+        revision: u64,
+    },
+}
+
+/// Returns the ID and name of `node`, or else of the control plane whose turn it is.
+fn taker(state: &State, cluster: &Cluster, node: Option<&NodeId>) -> Result<(NodeId, NodeName), String> {
+    let node = match node.filter(|_| !cluster.spec.has_external_etcd()) {
+        None => state.snapshot_taker(cluster)?,
+        Some(id) => state
+            .joined_control_planes(&cluster.id)
+            .find(|node| node.id == *id && node.attached.is_some())
+            .ok_or("the node must be a joined, unlocked control plane of this cluster, with a connected agent")?,
+    };
+    Ok((node.id.clone(), node.placement().ok_or("the node is not approved")?.name.clone()))
+}
+
 /// Takes an etcd snapshot on demand, first waiting for any snapshot in progress. Returns once
-/// enough servers have a copy, or replication times out.
+/// enough servers have a copy, or replication times out. Chooses a control plane if `node` is `None`.
 ///
 /// # Errors
 /// Returns [`OperationError::FailedPrecondition`] with the reason if no snapshot could be taken.
-pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, OperationError> {
-    let not_now = |why: &str| OperationError::FailedPrecondition(format!("no snapshot was taken: {why}"));
-    let id = loop {
-        let taker = until(server, cluster, |state, cluster, now_ms| {
-            let is_free = state.snapshot_in_progress(cluster, now_ms).is_none();
-            is_free.then(|| state.snapshot_taker(cluster).map(|node| node.id.clone()))
+pub async fn now(
+    server: &Server,
+    cluster: &ClusterId,
+    node: Option<NodeId>,
+    without_quorum: bool,
+) -> Result<Taken, OperationError> {
+    let not_now = |why: String| OperationError::FailedPrecondition(format!("no snapshot was taken: {why}"));
+    let (id, name) = loop {
+        let found = until(server, cluster, |state, cluster, now_ms| {
+            state.snapshot_in_progress(cluster, now_ms).is_none().then(|| taker(state, cluster, node.as_ref()))
         });
-        match begin(server, cluster, taker.await?.map_err(not_now)?).await {
+        let (node, name) = found.await?.map_err(not_now)?;
+        match request(server, cluster, node, without_quorum).await {
             Err(OperationError::Propose(ProposeError::Refused(Refusal::Exists { .. }))) => sleep(POLL_INTERVAL).await,
-            started => break started?,
+            started => break (started?, name),
         }
     };
-    let find = |cluster: &Cluster| cluster.snapshots.kept.iter().find(|it| it.key.id == id).cloned();
-    let stored = until(server, cluster, |state, cluster, now_ms| {
+    let find = |cluster: &Cluster| cluster.snapshots.kept.iter().find(|it| it.key.id == id).cloned().map(Box::new);
+    let taken = until(server, cluster, |state, cluster, now_ms| {
+        if let Some(discarded) = cluster.snapshots.discarded.as_ref().filter(|it| it.id == id) {
+            return Some(Ok(Taken::Discarded { node: name.clone(), revision: discarded.revision }));
+        }
         if cluster.snapshots.pending.as_ref().is_none_or(|key| key.id != id) {
-            return Some(find(cluster).ok_or_else(|| cluster.snapshots.problem.to_string()));
+            return Some(find(cluster).map(Taken::Stored).ok_or_else(|| cluster.snapshots.problem.to_string()));
         }
         let is_lost = state.snapshot_in_progress(cluster, now_ms).is_none();
         is_lost.then(|| Err("the control plane's agent disconnected or timed out".to_owned()))
     });
-    let stored = stored.await?.map_err(|why| not_now(&why))?;
+    let stored = match taken.await?.map_err(not_now)? {
+        Taken::Stored(stored) => stored,
+        discarded @ Taken::Discarded { .. } => return Ok(discarded),
+    };
     let copied = until(server, cluster, |state, cluster, _| {
         find(cluster).filter(|it| state.holders(it).count() >= state.snapshot_keepers().len().min(COPIES))
     });
-    timeout(REPLICATION_TIMEOUT, copied).await.unwrap_or(Ok(stored))
+    timeout(REPLICATION_TIMEOUT, copied).await.unwrap_or(Ok(stored)).map(Taken::Stored)
 }
 
 /// Waits until `check` returns `Some` for a cluster. The last argument to `check` is the current

@@ -3,6 +3,8 @@
 
 use std::io;
 
+use muster_cluster::restore::SnapshotInfo;
+use muster_kubeadm::config::DEFAULT_CERTIFICATES_DIR;
 use muster_secrets::{
     backup::{BackupKey, Encryptor},
     pki::file::SA_PUB,
@@ -10,25 +12,21 @@ use muster_secrets::{
 use muster_state::record::Cluster;
 use muster_trust::{
     sealing::SealingPrivateKey,
-    snapshot::{PUBLIC_KEY_FILES, Preamble, SnapshotError, decrypt_chunk, public_keys_digest},
+    snapshot::{ArchiveReader, Preamble, SnapshotError, decrypt_chunk, public_keys_digest},
 };
-use sha2::{Digest as _, Sha256};
 
-/// Size in bytes of the SHA-256 checksum that etcd appends to its database.
-const CHECKSUM_BYTES: u64 = 32;
+/// The PKI files whose public keys Muster stores.
+const PUBLIC_KEY_FILES: [&str; 4] = ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt", SA_PUB];
 
 /// The state of one snapshot's verification.
 pub(super) struct Verifier {
     key: SealingPrivateKey,
     encryptor: Encryptor,
-    /// The data that precedes the etcd database in a snapshot upload. Has the default value until
-    /// the first chunk has arrived.
+    reader: ArchiveReader,
+    /// The archive's files. Empty until the last chunk has been verified.
     preamble: Preamble,
-    /// The number of database bytes that have yet to arrive, excluding the checksum.
-    unhashed_bytes: u64,
-    hash: Sha256,
-    /// The bytes received after the database: etcd's checksum and the end of the archive.
-    tail: Vec<u8>,
+    /// What the node claims about the snapshot. Empty until the last chunk has been verified.
+    pub(super) info: SnapshotInfo,
 }
 
 impl Verifier {
@@ -37,10 +35,9 @@ impl Verifier {
         Some(Self {
             key: SealingPrivateKey::from_bytes(key).ok()?,
             encryptor: Encryptor::new(&BackupKey::for_snapshot(key)).ok()?,
+            reader: ArchiveReader::default(),
             preamble: Preamble::default(),
-            unhashed_bytes: 0,
-            hash: Sha256::new(),
-            tail: Vec::new(),
+            info: SnapshotInfo::default(),
         })
     }
 
@@ -48,36 +45,27 @@ impl Verifier {
     /// the last chunk, verifies the database against etcd's checksum.
     pub(super) fn push(&mut self, (offset, total_bytes): (u64, u64), chunk: &[u8]) -> io::Result<Vec<u8>> {
         let plain = decrypt_chunk(&self.key, (offset, total_bytes), chunk).map_err(io::Error::other)?;
-        let mut rest = plain.as_slice();
-        if offset == 0 {
-            (self.preamble, rest) = Preamble::split(&plain).map_err(io::Error::other)?;
-            self.unhashed_bytes = self.preamble.database_bytes.saturating_sub(CHECKSUM_BYTES);
-        }
-        let (database, tail) = rest.split_at(rest.len().min(self.unhashed_bytes.try_into().unwrap_or(usize::MAX)));
-        self.hash.update(database);
-        self.unhashed_bytes -= database.len() as u64;
-        self.tail.extend_from_slice(tail);
-
-        let (is_last, trailer) = (offset + chunk.len() as u64 == total_bytes, self.preamble.trailer());
-        if self.tail.len() as u64 > CHECKSUM_BYTES + trailer.len() as u64 {
-            return Err(io::Error::other(SnapshotError::Malformed));
-        }
-        if is_last && self.tail != [&self.hash.finalize_reset()[..], &trailer].concat() {
-            return Err(io::Error::other("the snapshot's database does not match etcd's checksum"));
+        self.reader.push(&plain).map_err(io::Error::other)?;
+        let is_last = offset + chunk.len() as u64 == total_bytes;
+        if is_last {
+            self.preamble = std::mem::take(&mut self.reader).finish().map_err(io::Error::other)?;
+            self.info =
+                serde_json::from_slice(&self.preamble.info).map_err(|_| io::Error::other(SnapshotError::Malformed))?;
         }
         self.encryptor.push(&plain, is_last)
     }
 
-    /// Returns the names of the PKI files for which Muster's stored copy is out of date. Compares
-    /// the stored public keys with those on the node that took the snapshot.
+    /// Returns the names of the PKI files for which Muster stores other public keys than the
+    /// snapshot contains.
     pub(super) fn stale_pki(&self, cluster: &Cluster) -> Vec<String> {
         let stored = |name: &str| match name {
             SA_PUB => cluster.service_account_public.as_str(),
             _ => cluster.certificates.iter().find(|ca| ca.name == name).map_or("", |ca| &ca.pem),
         };
-        let in_use = &self.preamble.key_digests;
-        let files = PUBLIC_KEY_FILES.into_iter().enumerate();
-        let stale = files.filter(|(at, name)| in_use.get(*at) != Some(&public_keys_digest(stored(name).as_bytes())));
-        stale.map(|(_, name)| name.to_owned()).collect()
+        let is_stale = |name: &&str| {
+            let in_use = self.preamble.file(&format!("{DEFAULT_CERTIFICATES_DIR}/{name}"));
+            public_keys_digest(in_use) != public_keys_digest(stored(name).as_bytes())
+        };
+        PUBLIC_KEY_FILES.into_iter().filter(is_stale).map(str::to_owned).collect()
     }
 }

@@ -16,9 +16,9 @@ use crate::api::wire::time::timestamp;
 /// Converts an uploaded chunk of an etcd snapshot from its protobuf message, and adds the identity
 /// of the node that sent it.
 pub fn parse_piece(NodeCaller { id: node, key }: NodeCaller, wire: WirePiece) -> SnapshotChunk {
-    let WirePiece { id, offset, total_bytes, data, revision, simulated } = wire;
+    let WirePiece { id, offset, total_bytes, data, simulated } = wire;
     let data = Bytes(data);
-    SnapshotChunk { node, key, id, offset, total_bytes, data, revision, simulated }
+    SnapshotChunk { node, key, id, offset, total_bytes, data, simulated }
 }
 
 /// Converts an etcd snapshot's metadata to its API message. The snapshot's encryption key is
@@ -32,6 +32,10 @@ pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
         bytes: snapshot.content.bytes,
         servers: state.holders(snapshot).collect(),
         simulated: snapshot.content.simulated,
+        kubernetes_version: snapshot.content.kubernetes_version.clone(),
+        etcd_version: snapshot.content.etcd_version.clone(),
+        generation: snapshot.generation,
+        without_quorum: snapshot.without_quorum,
         stale_pki: snapshot.content.stale_pki.clone(),
     }
 }

@@ -1,5 +1,6 @@
 //! Builds the fleet overview for `muster status`. The overview contains no secrets.
 
+pub(crate) mod backups;
 pub(crate) mod ca;
 pub(crate) mod seal;
 
@@ -96,6 +97,7 @@ pub(crate) fn from_state(state: &State, now_ms: u64, cluster: &str) -> Overview 
         rollback: state.rollback_warning(now_ms).unwrap_or_default().to_string(),
         full_networks: state.full_networks().take(LISTED_FULL_NETWORKS_MAX).map(str::to_owned).collect(),
         upgrade: wire::upgrade(state),
+        backups: state.are_backups_overdue(now_ms).map(|_| backups::render(state, now_ms)),
         ..Overview::default()
     }
 }

@@ -1,11 +1,14 @@
 //! Builds a backup of the fleet, encrypted to a user's key. An audit record of the backup is
 //! committed first.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use futures_util::{StreamExt as _, stream};
+use muster_destination::Chunks;
 use muster_secrets::backup::{Archive, ArchiveInput, Head, Recipient, SnapshotInput};
-use muster_secrets::seal::Sealer;
+use muster_secrets::seal::{Sealer, SecretBytes};
 use muster_state::{
     Digest, Request, State,
     command::ReleaseBackup,
@@ -22,10 +25,10 @@ use crate::{
 
 /// A backup that is ready to be streamed.
 pub struct Backup {
-    /// The signed archive.
-    pub archive: Archive,
-    /// The etcd snapshots to stream into `archive`, in order.
-    pub snapshots: Vec<Source>,
+    /// The signed and encrypted backup. It ends with an error if an etcd snapshot cannot be read.
+    pub content: Chunks<'static>,
+    /// The key of the root CA that signed the backup, in PKCS#8 DER.
+    pub root_key: SecretBytes,
     /// The names of the clusters whose etcd snapshots are missing from the backup because none
     /// could be read.
     pub missing: Vec<String>,
@@ -38,9 +41,14 @@ pub struct Backup {
 pub async fn authorize(server: &Server, request: Request, recipient: &Recipient) -> Result<(), OperationError> {
     // Check first, so that no release is recorded for a backup that this server cannot build.
     server.keys()?;
-    let (key, caller) = (Digest(Sha256::digest(recipient.to_string()).into()), request.caller.clone());
+    let (key, caller) = (key_digest(recipient), request.caller.clone());
     server.store.propose_for(request, ReleaseBackup { key, caller, server: server.spiffe.clone() }).await?;
     Ok(())
+}
+
+/// Returns the SHA-256 by which the audit log identifies `recipient`.
+pub(super) fn key_digest(recipient: &Recipient) -> Digest {
+    Digest(Sha256::digest(recipient.to_string()).into())
 }
 
 /// Builds a backup from one consistent copy of the state. It contains every write that this server
@@ -65,10 +73,34 @@ pub async fn build(server: &Server, recipient: Recipient, with_snapshots: bool) 
             None => missing.push(cluster.spec.name.clone()),
         }
     }
-    let own = server.clone();
+    let (own, root_key) = (server.clone(), root_key(&state, &keys.sealer)?);
     let archive =
         tokio::task::spawn_blocking(move || seal((&state, &own.history), &keys.sealer, index, &recipient, inputs));
-    Ok(Backup { archive: archive.await.context("building the backup")??, snapshots, missing })
+    let archive = archive.await.context("building the backup")??;
+    Ok(Backup { content: chunks(archive, snapshots.into()), root_key, missing })
+}
+
+/// Encrypts `archive` and then its etcd snapshots, one chunk at a time.
+fn chunks(archive: Archive, snapshots: VecDeque<Source>) -> Chunks<'static> {
+    let chunks = stream::try_unfold((Some(archive), snapshots), |(archive, mut snapshots)| async move {
+        let Some(mut archive) = archive else { return anyhow::Ok(None) };
+        snapshots.retain(|source| !source.is_finished());
+        let chunk = match (archive.next_chunk()?, snapshots.front_mut()) {
+            (Some(chunk), _) => chunk,
+            (None, Some(source)) => {
+                let piece = source.next_chunk().await?;
+                archive.push_snapshot(&piece)?
+            }
+            (None, None) => return Ok(Some((archive.finish()?, (None, snapshots)))),
+        };
+        Ok(Some((chunk, (Some(archive), snapshots))))
+    });
+    chunks.boxed()
+}
+
+fn root_key(state: &State, sealer: &Sealer) -> anyhow::Result<SecretBytes> {
+    let sealed = state.fleet.as_ref().and_then(|fleet| fleet.keys.get("root"));
+    Ok(Secret::FleetKey("root").open(sealer, sealed.context("the fleet has no root CA key")?)?.into())
 }
 
 async fn newest_available<'a>(server: &Server, cluster: &'a Cluster) -> Option<(&'a Snapshot, Source)> {
@@ -117,8 +149,7 @@ pub fn seal(
         index,
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };
-    let root_key = fleet.keys.get("root").context("the fleet has no root CA key")?;
-    let root_key = Secret::FleetKey("root").open(sealer, root_key)?.into();
+    let root_key = root_key(state, sealer)?;
     let state = state.to_snapshot().context("serialising the fleet's state")?;
     let input = ArchiveInput { head, root_key, data_keys, state: &state, audit: audit.as_bytes(), snapshots };
     Archive::new(recipient, input).context("encrypting the backup").map_err(OperationError::Internal)

@@ -14,6 +14,7 @@ use muster_cli::{
     exit::{Exit, Failure},
 };
 use muster_common::files;
+use muster_secrets::{backup::Contents, seal::SealKey};
 use zeroize::Zeroizing;
 
 use crate::{
@@ -35,12 +36,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// output or an error message.
 type Run<'a> = &'a dyn Fn(&[&str], &[u8]) -> Result<String, String>;
 
-/// Initialises and starts `muster.service`, and prints the next steps. Idempotent.
+/// Initialises and starts `muster.service`, and prints the next steps. With `backup`, the service
+/// starts as the first server of the restored fleet. Without it, this is idempotent.
 ///
 /// # Errors
 /// Fails if the caller is not root, the unit is not installed, the seal key of existing data is
 /// missing, or the service does not become ready.
-pub fn run(args: &InitServerArgs) -> Result<(), Failure> {
+pub fn run(args: &InitServerArgs, backup: Option<Contents>) -> Result<(), Failure> {
     if !rustix::process::geteuid().is_root() {
         return Err(Failure::new(Exit::NotAllowed, "only root can set up muster.service")
             .with_next("run this command again with sudo"));
@@ -49,7 +51,7 @@ pub fn run(args: &InitServerArgs) -> Result<(), Failure> {
     let file = Path::new(config::DEFAULT_FILE);
     let config = if file.exists() { Config::read(file).map_err(Failure::invalid)? } else { Config::default() };
     let service = Service { config, credential: Path::new(CREDENTIAL), run: &run_command, timeout: START_TIMEOUT };
-    eprintln!("{}", service.init(args)?);
+    eprintln!("{}", service.init(args, backup)?);
     Ok(())
 }
 
@@ -77,7 +79,7 @@ impl UnitState {
 
 impl Service<'_> {
     /// Sets up the service, starts it unless `--no-start` is given, and returns the text to print.
-    fn init(&self, args: &InitServerArgs) -> Result<String, Failure> {
+    fn init(&self, args: &InitServerArgs, backup: Option<Contents>) -> Result<String, Failure> {
         let unit = self.state()?;
         match unit.get("LoadState") {
             "loaded" => {}
@@ -91,15 +93,11 @@ impl Service<'_> {
                     .with_next("see systemctl status muster; if it is masked: systemctl unmask muster"));
             }
         }
-        let has_state = self.has_state()?;
-        if self.config.uses_seal_credential() {
-            self.ensure_credential(has_state)?;
-        }
+        let has_state = self.prepare(backup)?;
         if args.no_start {
             return Ok(format!(
                 "The service is prepared; this command did not start it.\n\n{}\n\n\
-                 Next: join a fleet (muster-on-disk server join …) or restore a backup (muster-on-disk restore …),\n\
-                 then start the service: muster server init",
+                 Next: join a fleet (muster-on-disk server join …), then start the service: muster server init",
                 self.backup_advice()
             ));
         }
@@ -117,10 +115,47 @@ impl Service<'_> {
         };
         Ok(format!(
             "{UNIT} is running, and starts at boot.{outcome}\n\n{}\n\
-             Back up the fleet regularly; it holds the CA keys of all clusters:\n  \
-             muster backup fleet.backup --key-file backup.key\n\nNext: {next}",
+             Schedule backups under [backups] in the settings; the fleet holds the CA keys of all clusters. Create \
+             their key on another host:\n  muster backup key backup.key\n\nNext: {next}",
             self.backup_advice()
         ))
+    }
+
+    /// Creates the seal key and restores `backup`. Returns whether the data directory holds a fleet.
+    fn prepare(&self, backup: Option<Contents>) -> Result<bool, Failure> {
+        let (has_state, data_dir) = (self.has_state()?, self.config.server.data_dir.to_string_lossy());
+        if has_state && backup.is_some() {
+            return Err(Failure::new(Exit::Conflict, format!("{data_dir} is not empty; nothing was restored"))
+                .with_next(
+                    "to start the server on that data, omit --restore; otherwise stop it and move the data away",
+                ));
+        }
+        if self.config.uses_seal_credential() {
+            self.ensure_credential(has_state)?;
+        }
+        let Some(backup) = backup else { return Ok(has_state) };
+        let failed = |why: String| Failure::new(Exit::Failed, format!("cannot restore the backup: {why}"));
+        let key = self.config.uses_seal_credential().then(|| self.decrypt_credential()).transpose().map_err(failed)?;
+        // The runtime is dropped before the service starts, so that no task still holds a file lock.
+        let restored = tokio::runtime::Runtime::new()
+            .map_err(anyhow::Error::from)
+            .and_then(|runtime| runtime.block_on(Box::pin(crate::offline::restore_with(&self.config, backup, key))));
+        restored.map_err(|error| failed(format!("{error:#}")))?;
+        (self.run)(&["chown", "-R", "-H", "muster:", &data_dir], &[]).map_err(failed)?;
+        if self.config.seal.kind == config::SealKind::File {
+            (self.run)(&["chown", "muster:", &self.config.seal_path().to_string_lossy()], &[]).map_err(failed)?;
+        }
+        Ok(true)
+    }
+
+    fn decrypt_credential(&self) -> Result<SealKey, String> {
+        let path = self.credential.to_string_lossy();
+        let argv = ["systemd-creds", "decrypt", "--name=seal-key", "--transcode=hex", &path, "-"];
+        let text = Zeroizing::new((self.run)(&argv, &[])?);
+        let bytes = Zeroizing::new(hex::decode(text.trim()).map_err(|_| format!("{path} holds no seal key"))?);
+        // A credential has 32 bytes or 64 hexadecimal digits.
+        let decoded = hex::decode(bytes.trim_ascii()).ok().filter(|_| bytes.len() > 32).map(Zeroizing::new);
+        SealKey::from_bytes(decoded.as_ref().unwrap_or(&bytes)).map_err(|error| format!("{path}: {error}"))
     }
 
     fn backup_advice(&self) -> String {

@@ -7,9 +7,9 @@ use std::{pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use muster_proto::join::v1::{
-    AgentMessage, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest,
-    RenewResponse, ServerMessage, SnapshotChunk, TunnelFrame, agent_message::Message as FromAgent,
-    join_service_server::JoinService,
+    AgentMessage, GetSnapshotRequest, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse,
+    PutSnapshotResponse, RenewRequest, RenewResponse, ServerMessage, SnapshotChunk, SnapshotPart, TunnelFrame,
+    agent_message::Message as FromAgent, join_service_server::JoinService,
 };
 use muster_proto::tunnel::{self, Tunnel};
 use muster_state::{Refusal, State};
@@ -61,6 +61,8 @@ impl JoinService for Join {
 
     type TunnelStream = Pin<Box<dyn Stream<Item = Result<TunnelFrame, Status>> + Send>>;
 
+    type GetSnapshotStream = Pin<Box<dyn Stream<Item = Result<SnapshotPart, Status>> + Send>>;
+
     async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
         let (caller, server) = (self.caller(&request)?, Arc::clone(&self.server));
         let (id, mut watch) = (caller.id.clone(), server.store.watch_node(&caller.id));
@@ -111,6 +113,13 @@ impl JoinService for Join {
         let piece = etcd_backup::wire::parse_piece(self.caller(&request)?, request.into_inner());
         etcd_backup::receive(&self.server, piece).await.map_err(status::signing_status)?;
         Ok(Response::new(PutSnapshotResponse {}))
+    }
+
+    async fn get_snapshot(
+        &self,
+        request: Request<GetSnapshotRequest>,
+    ) -> Result<Response<Self::GetSnapshotStream>, Status> {
+        Ok(etcd_backup::api::download(&self.server, self.caller(&request)?))
     }
 
     async fn issue_kubelet_certificate(

@@ -22,7 +22,7 @@ const ETCD_PHASE_GATE: &str = "ControlPlaneKubeletLocalMode";
 
 pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
     let has_link = cluster.link.is_some();
-    if !cluster.initialised || !has_link {
+    if !cluster.initialised || !has_link || cluster.is_restoring() {
         return Vec::new();
     }
     let waiting = view.state.nodes_of(&cluster.id).filter(|node| node.may_begin() && !node.has_name_conflict());
@@ -30,7 +30,10 @@ pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction>
 }
 
 fn next(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAction> {
-    if node.is_control_plane() && cluster.maintenance.changes_control_planes() {
+    if node.is_control_plane() && cluster.why_control_planes_wait().is_some() {
+        return None;
+    }
+    if view.state.join_blocker(node).is_some() {
         return None;
     }
     let Some(token) = view.state.next_attempt_token(node) else {

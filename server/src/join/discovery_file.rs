@@ -102,8 +102,7 @@ impl DiscoveryFiles {
         self.server.store.read(|state| {
             let cluster = state.clusters.values().find(|cluster| cluster.spec.name == name)?;
             let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt")?;
-            let (cluster, endpoint, ca_pem) =
-                (cluster.id.clone(), cluster.spec.kubernetes.endpoint.clone(), ca.pem.clone());
+            let (cluster, endpoint, ca_pem) = (cluster.id.clone(), cluster.endpoint().to_owned(), ca.pem.clone());
             Some(ClusterAddress { cluster, endpoint, ca_pem })
         })
     }

@@ -3,6 +3,7 @@
 
 use muster_cluster::Requirements;
 use muster_cluster::certificates::{DEFAULT_LIFETIME_MS, RenewalSettings};
+use muster_cluster::restore::RestoreTarget;
 use muster_kubeadm::config::certificate_lifetime;
 use muster_state::{
     JobId, NodeId, Phase, State,
@@ -33,7 +34,8 @@ pub struct Instruction {
     /// IDs of the Muster servers that have been removed.
     pub removed_servers: Vec<u64>,
     /// The cluster settings that the agent's preflight checks test the machine against, such as the
-    /// Kubernetes version. `None` once the join is complete, and for simulated machines.
+    /// Kubernetes version. `None` from the end of the join until the node is removed, and for
+    /// simulated machines.
     pub requirements: Option<Requirements>,
     /// Whether the agent should create a key that identifies the machine across reboots, and store
     /// it in the firmware. Applies only to machines without a TPM.
@@ -41,6 +43,8 @@ pub struct Instruction {
     /// Whether the agent should relay connections from the Muster servers to the cluster's
     /// Kubernetes API.
     pub wants_tunnel: bool,
+    /// The virtual IPs for which the node must run keepalived.
+    pub virtual_ips: Vec<muster_cluster::virtual_ip::Instance>,
 }
 
 /// One job of an [`Instruction`].
@@ -55,6 +59,8 @@ pub struct InstructionJob {
     /// The key algorithm and lifetime of the control plane certificates that this job issues, if
     /// any. In a real join, kubeadm ignores them and reads its own configuration.
     pub certificates: Option<RenewalSettings>,
+    /// The restore that the job completes, if it is a `restore` step.
+    pub restore: Option<RestoreTarget>,
     /// Whether the agent may run the job now. It is `false` while the job waits for an earlier job
     /// or a lock, and while the node is quarantined.
     pub open: bool,
@@ -77,14 +83,19 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     let cluster = placement.and_then(|placement| state.clusters.get(&placement.cluster));
     let spec = cluster.map(|cluster| &cluster.spec);
     let complete = !node.steps.is_empty() && node.steps.iter().all(|step| step.state == JobState::Done);
-    let checks = cluster.zip(placement).filter(|_| !complete && !node.simulated);
-    let makes_certificates =
-        |kind: JobKind| kind == JobKind::RenewCertificates || (kind.ends_join() && node.is_control_plane());
+    // A reset needs the container runtime's socket, the Pod subnet and the other etcd members.
+    let is_removed = node.maintenance.removal.is_some();
+    let checks = cluster.zip(placement).filter(|_| (!complete || is_removed) && !node.simulated);
+    let makes_certificates = |kind: JobKind| {
+        kind == JobKind::RenewCertificates || (kind.ends_join() && kind != JobKind::Restore && node.is_control_plane())
+    };
+    let restore = cluster.and_then(|cluster| cluster.restore.as_ref()).filter(|restore| restore.node == *id);
     let to_instruction_job = |job: &Job| InstructionJob {
         id: job.id.clone(),
         kind: job.kind,
         input: job.input.clone(),
         certificates: cluster.filter(|_| makes_certificates(job.kind)).map(renewal_settings),
+        restore: restore.filter(|_| job.kind == JobKind::Restore).map(|restore| restore.target.clone()),
         open: state.is_due(node, job),
         done: job.state == JobState::Done,
     };
@@ -100,6 +111,7 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
         jobs: node.steps.iter().chain(node.open_jobs()).map(to_instruction_job).collect(),
         wants_firmware_key: state.wants_firmware_key(node),
         wants_tunnel: node.may_tunnel(),
+        virtual_ips: cluster.map(|cluster| state.virtual_ip_instances(cluster, node)).unwrap_or_default(),
         removed_servers: state.removed_servers().collect(),
         requirements: checks
             .map(|(cluster, placement)| super::requirements::with_peers(state, cluster, node, placement)),

@@ -197,6 +197,10 @@ fn check(cluster: &Cluster, role: Role, params: &JoinCommandParams) -> Result<()
         )
     } else if role == Role::ControlPlane && !cluster.workers_only.is_empty() {
         format!("no control plane can join cluster {name}: {}", cluster.workers_only)
+    } else if role == Role::ControlPlane && cluster.configuration.is_changing_endpoint() {
+        format!("the endpoint of cluster {name} is changing: add control planes when that rollout is complete")
+    } else if role == Role::ControlPlane && cluster.configuration.lacks_endpoint {
+        format!("no control plane can join cluster {name}: {}", cluster.why_control_planes_wait().unwrap_or_default())
     } else {
         return Ok(());
     };
@@ -238,8 +242,7 @@ fn render(
         .find(|ca| ca.name == "ca.crt")
         .ok_or_else(|| anyhow!("the cluster's stored PKI has no ca.crt"))?;
     let pins = pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?;
-    let endpoint =
-        cluster.spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("invalid cluster endpoint: {err}"))?;
+    let endpoint = cluster.endpoint().parse().map_err(|err| anyhow!("invalid cluster endpoint: {err}"))?;
     let key = match record.purpose.join_command_role() {
         Some(Role::ControlPlane) => Some(open_certificate_key(server, &cluster.id, cluster)?),
         Some(Role::Worker) | None => None,

@@ -9,6 +9,7 @@ mod join;
 mod node_inputs;
 mod pki_files;
 pub(crate) mod restore;
+mod restore_job;
 
 use anyhow::{Context as _, anyhow};
 use muster_kubeadm::{certificate_key::CertificateKey, endpoint::Endpoint, token, version::KubernetesVersion};
@@ -68,7 +69,9 @@ struct Records {
 
 /// Checks whether a job with this kind and input has a payload.
 pub(super) fn is_needed(kind: JobKind, input: &JobInput) -> bool {
-    kind.is_join_call() || kind == JobKind::Adopt || configuration::target(input).is_some()
+    kind.is_join_call()
+        || matches!(kind, JobKind::Adopt | JobKind::PrepareRestore | JobKind::Restore)
+        || configuration::target(input).is_some()
 }
 
 /// Builds the payload for one job of a node.
@@ -80,6 +83,7 @@ pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Pay
     let mut payload = match records.job.kind {
         JobKind::Init => init::render(server, &records),
         JobKind::Adopt => Ok(restore::adopt(&records.cluster)),
+        JobKind::PrepareRestore | JobKind::Restore => restore_job::render(server, &records),
         kind if kind.is_join_call() => join::render(server, &records, kind),
         _ => return Ok(Payload::default()),
     }?;
@@ -90,11 +94,16 @@ pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Pay
     Ok(payload)
 }
 
-/// Replaces the `init` and `join` settings in the cluster's spec with the last ones that were
-/// completely rolled out. The spec may hold a newer change that has not been proven to work.
+/// Replaces the endpoint, the API server's SANs and the `init` and `join` settings in the cluster's
+/// spec with the last ones that were completely rolled out. The spec may hold a newer change that
+/// has not been proven to work.
 fn use_published_settings(cluster: &mut Cluster, pool: &str) {
     let Some(pool) = cluster.spec.pool(pool).cloned() else { return };
+    cluster.spec.kubernetes.endpoint = cluster.endpoint().to_owned();
     let (settings, fields) = (&cluster.configuration.published.settings, &mut cluster.spec.kubeadm);
+    if !settings.former_endpoints.is_empty() {
+        fields.cluster["apiServer"]["certSANs"] = settings.cluster["apiServer"]["certSANs"].clone();
+    }
     settings.local(&pool, true).write_to(&mut fields.init);
     settings.local(&pool, false).write_to(&mut fields.join);
 }
@@ -123,7 +132,7 @@ impl Records {
     }
 
     fn endpoint(&self) -> anyhow::Result<Endpoint> {
-        Ok(self.cluster.spec.kubernetes.endpoint.parse()?)
+        Ok(self.cluster.endpoint().parse()?)
     }
 
     fn token(&self, id: Option<&TokenId>) -> anyhow::Result<&BootstrapToken> {

@@ -35,7 +35,7 @@ const ETCD_MAX: usize = 14;
 const PKI_FILE_PREFIXES: [&str; 5] = ["/ca.", "/sa.", "/front-proxy-", "/apiserver", "/etcd"];
 
 /// Returns the preflight requirements for a node, like [`for_node`]. For a control-plane node, adds
-/// the endpoints of the existing etcd members.
+/// the endpoints of the existing etcd members and the virtual IP.
 pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, placement: &Placement) -> Requirements {
     let mut required = for_node(cluster, node, placement);
     if !required.etcd_dir.is_empty() {
@@ -46,9 +46,16 @@ pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, placemen
             settings.local_api().advertise_address
         });
         let ports = addresses.flat_map(|address| ETCD_PORTS.map(|port| SocketAddr::new(address, port).to_string()));
-        required.etcd.extend(ports);
+        // The first control plane's etcd manifest names no other member that a reset could ask.
+        let view = cluster.etcd.iter().filter(|_| node.maintenance.removal.is_some());
+        let urls = view.flat_map(|view| &view.members).flat_map(|watched| &watched.member.peer_urls);
+        required.etcd.extend(urls.filter_map(|url| url.strip_prefix("https://")).map(str::to_owned).chain(ports));
     }
     required.etcd.truncate(ETCD_MAX);
+    // The DNS name of a running cluster may not have been moved to its virtual IP yet.
+    let endpoint = if cluster.initialised { "" } else { cluster.spec.kubernetes.endpoint.as_str() };
+    let address = cluster.spec.virtual_ip().filter(|_| node.is_control_plane());
+    required.virtual_ip = address.map(|address| state.virtual_ip_requirement(&cluster.id, address, endpoint));
     required
 }
 
@@ -86,12 +93,12 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
         refuses_swap: kubelet_is("failSwapOn", true.into(), true) && kubelet_flag("fail-swap-on").is_none(),
         systemd_cgroups: kubelet_is("cgroupDriver", "systemd".into(), true),
         cgroupfs: kubelet_is("cgroupDriver", "cgroupfs".into(), false),
-        endpoint: spec.kubernetes.endpoint.clone(),
+        endpoint: cluster.endpoint().to_owned(),
         stage: stage(cluster, placement),
         pod_subnet: text(&fields.cluster["networking"]["podSubnet"])
             .unwrap_or_else(|| spec.kubernetes.pod_subnet.clone()),
         // On workers, kubeadm checks IP forwarding only for token discovery with an IP endpoint.
-        forwarding_is_optional: !(is_control_plane || by_token && spec.endpoint_host().parse::<IpAddr>().is_ok()),
+        forwarding_is_optional: !(is_control_plane || by_token && cluster.endpoint_host().parse::<IpAddr>().is_ok()),
         paths: text(&own["patches"]["directory"]).into_iter().collect(),
         ca_pins: ca_pins(cluster),
         ..Requirements::default()

@@ -23,6 +23,11 @@ pub fn render(now: &Instruction, revision: u64) -> Wire {
         kubernetes_version: now.kubernetes_version.clone(),
         wants_firmware_key: now.wants_firmware_key,
         wants_tunnel: now.wants_tunnel,
+        virtual_ips_json: if now.virtual_ips.is_empty() {
+            String::new()
+        } else {
+            serde_json::json!(now.virtual_ips).to_string()
+        },
         removed_servers: now.removed_servers.clone(),
         requirements_json: now.requirements.as_ref().map(|it| serde_json::json!(it).to_string()).unwrap_or_default(),
     }
@@ -30,9 +35,12 @@ pub fn render(now: &Instruction, revision: u64) -> Wire {
 
 fn step(job: &InstructionJob) -> WireStep {
     let argument = match &job.input {
-        JobInput::Step => String::new(),
+        JobInput::Step => job.restore.as_ref().map(|target| serde_json::json!(target).to_string()).unwrap_or_default(),
         JobInput::Task(task) => match &**task {
-            Task::TakeSnapshot(argument) | Task::CheckUpdate(argument) => argument.clone(),
+            Task::TakeSnapshot(snapshot) => serde_json::json!(snapshot).to_string(),
+            Task::CheckUpdate(argument) => argument.clone(),
+            Task::Restore(target) => serde_json::json!(target).to_string(),
+            Task::CheckVirtualIp(requirement) => serde_json::json!(requirement).to_string(),
             Task::ReconcileMachine(settings) => serde_json::json!(settings).to_string(),
         },
         JobInput::Order(argument) | JobInput::Maintenance(argument) => argument.clone(),

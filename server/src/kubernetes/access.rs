@@ -145,14 +145,14 @@ pub(crate) async fn connect(server: &Server, cluster: &Cluster, identity: Identi
 /// the cluster's kubeconfig, then each joined control-plane node. Nodes under maintenance come
 /// last.
 pub(crate) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination> {
-    let mut named = vec![&cluster.spec.kubernetes.endpoint];
-    named.extend(cluster.credentials.as_ref().map(|credentials| &credentials.server));
+    let mut named = vec![cluster.endpoint()];
+    named.extend(cluster.credentials.as_ref().map(|credentials| credentials.server.as_str()));
     named.dedup();
     named.retain(|_| !is_simulated(state, cluster));
     let mut planes: Vec<&Node> = state.joined_control_planes(&cluster.id).collect();
     planes.sort_by_key(|node| node.maintenance.turn.is_some() || node.maintenance_job().is_some());
     let planes = planes.into_iter().take(CONTROL_PLANES_MAX).map(|node| api_server(cluster, node));
-    named.into_iter().filter_map(|text| Target::parse(text)).map(Destination::at).chain(planes).collect()
+    named.into_iter().filter_map(Target::parse).map(Destination::at).chain(planes).collect()
 }
 
 /// Returns the destination of the API server on a joined control plane.
@@ -164,5 +164,5 @@ pub(super) fn api_server(cluster: &Cluster, node: &Node) -> Destination {
 /// cached [`Access`] must be recreated when any of these changes.
 pub(super) fn inputs(state: &State, cluster: &Cluster) -> (Option<u64>, String, bool) {
     let revision = cluster.credentials.as_ref().map(|credentials| credentials.secret.revision);
-    (revision, cluster.spec.kubernetes.endpoint.clone(), is_simulated(state, cluster))
+    (revision, cluster.endpoint().to_owned(), is_simulated(state, cluster))
 }

@@ -16,7 +16,7 @@ use muster_cluster::etcd::MemberReport;
 use muster_state::{
     ClusterId, Phase, State,
     command::{EndEtcdRemoval, EtcdObserved, ObserveEtcd},
-    record::{EtcdMember, EtcdRemoval, LockKind, WatchedMember},
+    record::{EtcdMember, EtcdRemoval, LockKind, Node, WatchedMember},
 };
 
 use self::client::EtcdError;
@@ -49,6 +49,23 @@ pub(super) async fn monitor(shared: &Shared) {
         health::wait_for_next_probe(if is_busy { BUSY_INTERVAL } else { health::interval(is_healthy) }, &mut watch)
             .await;
     }
+}
+
+/// Queries a cluster's etcd once and records the result, so that the next command is checked against
+/// a fresh, linearizable member list. Any other result is recorded as a failure.
+pub(crate) async fn refresh(server: &Server, id: &ClusterId) -> Result<(), ProposeError> {
+    let mut watcher = Watcher { server, id, observer: Observer::new(server, id), failures: 0 };
+    let (after, is_external) = server.store.read(|state| {
+        (state.last_event, state.clusters.get(id).is_some_and(|cluster| cluster.spec.has_external_etcd()))
+    });
+    let seen = match Box::pin(watcher.observer.observe()).await {
+        Observed::NoAccess if is_external => return Ok(()),
+        Observed::Report(report) if report.has_quorum => {
+            EtcdObserved::Members(report.members.into_iter().map(watched).collect())
+        }
+        failed => EtcdObserved::Nothing(failed.problem()),
+    };
+    watcher.record_observation(after, seen).await
 }
 
 struct Watcher<'a> {
@@ -139,10 +156,12 @@ impl Watcher<'_> {
     }
 }
 
-/// Checks whether a node is joining etcd or waiting to join, or a member removal is pending.
+/// Checks whether a node is joining etcd or waiting to join, or a member or a control plane is being
+/// removed.
 fn is_busy(state: &State, id: &ClusterId) -> bool {
     let Some(cluster) = state.clusters.get(id) else { return false };
     let decided = cluster.etcd.as_ref().is_some_and(|view| !view.removals.is_empty());
     let held = cluster.lock(LockKind::EtcdJoin).holder.is_some();
-    decided || held || state.control_planes(id).any(|node| node.phase == Phase::WaitingForEtcdLock)
+    let waits = |node: &Node| node.phase == Phase::WaitingForEtcdLock || node.has_left();
+    decided || held || state.control_planes(id).any(waits)
 }

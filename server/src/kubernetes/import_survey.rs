@@ -4,7 +4,6 @@
 use kube::Client;
 use muster_kubeadm::{
     cluster_configuration::{CONFIG_MAP, ClusterConfiguration, KEY, NAMESPACE},
-    discovery,
     endpoint::Endpoint,
     import_compatibility::{Lookup, REQUIRED_OBJECTS, Survey},
     version::KubernetesVersion,
@@ -12,12 +11,11 @@ use muster_kubeadm::{
 use muster_secrets::pki::kubeconfig::Kubeconfig;
 use muster_state::{
     limits::NAMED_NODES_MAX,
-    record::{Cluster, LinkCondition, Role},
+    record::{LinkCondition, Role},
 };
 use serde_json::Value;
 
 use super::{
-    access::{self, Access, Identity},
     cluster_info,
     error::LinkError,
     http_calls::{items, object, text, with_timeout},
@@ -25,7 +23,6 @@ use super::{
     transport::Transport,
 };
 use crate::clusters::client_identity;
-use crate::context::Server;
 
 /// The path that lists a sample of Nodes, used only to detect the cluster's installer and subnets.
 const NODES: &str = "/api/v1/nodes?limit=20";
@@ -151,40 +148,6 @@ async fn inspect_components(client: &Client, version: String) -> Survey {
         front_proxy_ca: front_proxy.unwrap_or_default(),
         ..Survey::default()
     }
-}
-
-/// Checks that `kubeadm-config` and `cluster-info` both specify `endpoint` as the cluster's
-/// endpoint.
-///
-/// # Errors
-/// Returns a message if either ConfigMap has a different endpoint or cannot be read.
-pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &Endpoint) -> Result<(), String> {
-    let access = Access::new(server, cluster, Identity::Routine).map_err(|error| error.to_string())?;
-    if matches!(access, Access::Simulated(_)) {
-        return Ok(());
-    }
-    // Skip the old endpoint, which may be gone. Fall back to the control planes if the new one is
-    // firewalled.
-    let mut destinations = server.store.read(|state| access::destinations(state, cluster));
-    destinations.retain(|destination| !destination.node_name.is_empty());
-    destinations.insert(0, Destination::at(Target::from_endpoint(endpoint)));
-    let failed = |error: LinkError| format!("{endpoint}: {error}");
-    let client = access.connect(destinations).await.map_err(failed)?.api.client;
-    let configuration = ClusterConfiguration::parse(&configuration(&client).await.map_err(failed)?);
-    let configured = configuration.map_err(|err| err.to_string())?.endpoint();
-    let info = object(&client, &cluster_info::object()).await.map_err(failed)?;
-    let info = info["data"]["kubeconfig"].as_str().and_then(discovery::endpoint_of);
-    for (source, found_endpoint) in
-        [("kubeadm-config in kube-system", configured), ("cluster-info in kube-public", info)]
-    {
-        if found_endpoint.as_deref() != Some(endpoint.to_string().as_str()) {
-            let found_endpoint = found_endpoint.unwrap_or_else(|| "no valid endpoint".to_owned());
-            return Err(format!(
-                "ConfigMap {source} names {found_endpoint}, not {endpoint}, as the cluster's endpoint"
-            ));
-        }
-    }
-    Ok(())
 }
 
 fn connect(kubeconfig: &Kubeconfig) -> Result<Client, String> {

@@ -138,7 +138,7 @@ impl Link<'_> {
         let anonymous = Access::new(server, &cluster, Identity::Anonymous)?.client(destination)?.client;
         let client = api.client;
         *shared.client.lock() = Some(client.clone());
-        self.nodes.take_if(|_| self.disconnected.elapsed() >= RELIST_AFTER);
+        self.nodes.take_if(|_| self.disconnected.elapsed() >= RELIST_AFTER || cluster.link.is_none());
         let has_own_rbac = cluster.credentials.is_none() && read(shared, super::access::is_simulated) == Some(false);
         let watch = self.nodes.get_or_insert_with(|| NodeWatch::new(following_client(shared), &shared.nodes));
         let approves = cluster.spec.csr_approval().is_handled_by_muster();
@@ -148,6 +148,7 @@ impl Link<'_> {
                 Box::pin(watch.run(client.clone(), &server.store, id, &nodes_listed)),
                 nodes::relabel(client.clone(), &server.store, id, &mut self.relabel),
                 only_if(approves, Box::pin(csr::watch(client.clone(), &server.store, id, &requests_listed))),
+                Box::pin(super::node_deletion::reconcile(&client, &server.store, id)),
                 tokens::reconcile(client.clone(), server, id),
                 certificates::reconcile(client.clone(), server, id),
                 token_drift::reconcile(client.clone(), server, id),
@@ -174,6 +175,7 @@ impl Link<'_> {
             outcome = work => return outcome,
             () = sleep(RENEW_AFTER) => {}
             () = changed(shared, inputs, access::inputs) => {}
+            () = changed(shared, Some(cluster.restored_etcd()), |_, it| it.restored_etcd()) => {}
             () = changed(shared, Some(rbac_install::has_policies(&cluster)), has_policies) => self.needs_rights = true,
         }
         Err(LinkError::Renewal)

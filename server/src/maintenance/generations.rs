@@ -9,6 +9,7 @@ use muster_state::record::{Cluster, ClusterSpec, Generation};
 use zeroize::Zeroizing;
 
 use super::encryption::{self, Contents, EncryptionPlan};
+use super::endpoint;
 use crate::context::{OperationError, Server, sealed_secret::Secret};
 
 const FIELD: &str = "spec.files";
@@ -89,6 +90,7 @@ pub(crate) fn next(
     }
     let contents = &contents;
     check_contents(spec, contents)?;
+    let used = server.store.read(|state| endpoint::used(state, cluster, spec));
     // Unchanged content keeps its revision, so that the nodes that have it are not updated.
     let settings = |contents: &Contents, number| {
         Settings::from_spec(spec, |file| {
@@ -96,10 +98,11 @@ pub(crate) fn next(
             let version = same.and_then(|(it, _)| it.settings.files.iter().find(|it| it.path == file.path));
             version.map_or(number, |version| version.revision)
         })
+        .with_former_endpoints(&used)
     };
     let desired = cluster.configuration.desired();
     let wanted = settings(contents, desired.number + 1);
-    if wanted == desired.settings {
+    if wanted == desired.settings && !cluster.configuration.rolled_back {
         return Ok(NextGenerations::default());
     }
     check_removed_files(&desired.settings, spec)?;
@@ -107,11 +110,18 @@ pub(crate) fn next(
     let EncryptionPlan { intermediate, removed, notes } =
         plan_encryption(server, cluster, &running, (&wanted, contents))?;
     let intermediate = intermediate.map(|file| contents.clone().into_iter().chain([file]).collect::<Contents>());
-    let generation = |(contents, number): (&Contents, u64)| {
+    let needs_certificates = cluster.initialised && !running.iter().all(|(it, _)| it.certifies(&wanted.endpoint));
+    let first = intermediate.as_ref().or(needs_certificates.then_some(contents));
+    let generation = |((contents, keeps_endpoint), number): ((&Contents, bool), u64)| {
         let files = (!contents.is_empty()).then(|| seal(server, cluster, number, contents)).transpose()?;
-        Ok(Generation { number, settings: settings(contents, number), files, started: false })
+        let mut settings = settings(contents, number);
+        if keeps_endpoint {
+            settings = settings.with_endpoint_of(&cluster.configuration.published.settings);
+        }
+        Ok(Generation { number, settings, files, started: false })
     };
-    let generations = intermediate.iter().chain([contents]).zip(desired.number + 1..).map(generation);
+    let passes = first.map(|contents| (contents, needs_certificates)).into_iter().chain([(contents, false)]);
+    let generations = passes.zip(desired.number + 1..).map(generation);
     let changed = before().filter(|(path, old)| contents.get(*path).is_some_and(|new| new != *old));
     Ok(NextGenerations {
         generations: generations.collect::<anyhow::Result<_>>()?,

@@ -138,6 +138,7 @@ impl<'a> Inputs<'a> {
         Parts {
             control_plane: configured.control_plane || (upgrades && node.is_control_plane()),
             kubelet: configured.kubelet || upgrades,
+            ..configured
         }
     }
 
@@ -157,6 +158,7 @@ impl<'a> Inputs<'a> {
     fn changes_control_plane(&self) -> bool {
         !self.request.releases.is_empty()
             || configuration::changes_static_pods(self)
+            || configuration::changes_endpoint(self)
             || self.control_planes().any(|node| self.updates(node).control_plane)
     }
 

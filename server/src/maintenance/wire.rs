@@ -89,6 +89,8 @@ pub fn configuration(state: &State, cluster: &Cluster) -> ClusterConfiguration {
     ClusterConfiguration {
         generation: stored.desired().number,
         published_generation: stored.published.number,
+        endpoint: cluster.endpoint().to_owned(),
+        former_endpoints: stored.published.settings.former_endpoints.iter().cloned().collect(),
         drift: all.iter().map(line).collect(),
         keep: keep_lines(all.iter().map(|(node, it)| (node.and_then(Node::placement).map_or("", |at| &at.pool), *it))),
     }
@@ -107,6 +109,7 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
                      current cluster file, then: {resume}"
                 )
             }
+            PauseReason::Restoring => format!("to follow the restore: muster cluster restore {}", cluster.spec.name),
             PauseReason::Restored => {
                 format!(
                     "apply the current cluster file: muster cluster apply -f FILE; if the backup is current: {resume}"
@@ -188,7 +191,7 @@ impl WaitFormatter<'_> {
             Wait::Drains(at) => format!("{} restarts after the running drains", maintenance_plan.nodes[at].label()),
             Wait::Workers(at) => format!("the only control plane, {}, goes last", maintenance_plan.nodes[at].label()),
             Wait::Failed(at) | Wait::Pods(at) | Wait::Return(at) | Wait::Job(at) => self.activity(at),
-            Wait::Uncordon(at) | Wait::Verify(at) => self.activity(at),
+            Wait::Uncordon(at) | Wait::Verify(at) | Wait::Removal(at) => self.activity(at),
             Wait::Unable(at) => {
                 let node = maintenance_plan.nodes[at];
                 let may_skip = !node.is_control_plane() && maintenance_plan.view.stage.is_some() && node.has_joined();
@@ -225,6 +228,11 @@ impl WaitFormatter<'_> {
                     _ => self.through_link("updating kubeadm's ConfigMaps"),
                 }
             }
+            Wait::VirtualIp => {
+                format!(
+                    "waiting until all control planes have configured the virtual IP; see `muster cluster describe {name}`"
+                )
+            }
             Wait::Settings => self.through_link("checking the API servers' version, and reconciling cluster settings"),
             Wait::Unhealthy(at) => self.unhealthy(at),
             Wait::Round => self.through_link("checking which Nodes are unavailable"),
@@ -252,7 +260,7 @@ impl WaitFormatter<'_> {
 
     fn activity(&self, at: usize) -> String {
         let node = self.maintenance_plan.nodes[at];
-        format!("{}: {}", node.label(), current_activity(node))
+        format!("{}: {}", node.label(), current_activity(self.state, node))
     }
 
     fn cluster_gate(&self, why: &str) -> String {
@@ -314,6 +322,10 @@ impl WaitFormatter<'_> {
                 let node = self.maintenance_plan.nodes[at].label();
                 format!("fix the Pod or repeat the command with other drain options, then: muster node retry {node}")
             }
+            Wait::Failed(at) if self.maintenance_plan.view.machines[at].leaving.is_some() => {
+                let node = self.maintenance_plan.nodes[at].label();
+                format!("muster logs {node}, and once it is fixed: muster node remove {node}")
+            }
             Wait::Failed(at) if has_local_changes(at) => format!(
                 "muster cluster describe {} prints the lines that keep the local changes; --overwrite-drift discards them",
                 self.cluster.spec.name
@@ -334,7 +346,7 @@ impl WaitFormatter<'_> {
 }
 
 /// Describes a node's current maintenance activity, or returns an empty string if there is none.
-fn current_activity(node: &Node) -> String {
+fn current_activity(state: &State, node: &Node) -> String {
     let own = &node.maintenance;
     if let Some(why) = &own.failure {
         return why.to_string();
@@ -342,21 +354,34 @@ fn current_activity(node: &Node) -> String {
     if let Some(job) = node.maintenance_job() {
         return match (node.attached, job.phase.as_str()) {
             (None, _) if job.kind == JobKind::Reboot => "it is rebooting".to_owned(),
+            (None, _) if job.kind.removes_node() => format!(
+                "its agent disconnected during {}, which continues when it reconnects; if the machine is off for \
+                 good, run `muster node remove {} --powered-off`",
+                job.kind,
+                node.label()
+            ),
             (None, _) => format!("its agent disconnected during {}, which continues when it reconnects", job.kind),
             (Some(_), "") => format!("{} is running", job.kind),
             (Some(_), phase) => format!("{} is running ({})", job.kind, muster_cluster::claim::word(phase)),
         };
     }
+    if let Some(why) = state.removal_wait(node) {
+        return why.to_string();
+    }
     let Some(turn) = &own.turn else {
         return own
             .asked
             .as_ref()
-            .map(|requested| format!("its {} has not begun yet", requested.purpose))
+            .map(|requested| match requested.purpose {
+                Purpose::Remove => "its removal has not begun yet".to_owned(),
+                purpose => format!("its {purpose} has not begun yet"),
+            })
             .unwrap_or_default();
     };
     match turn.step {
         Step::Draining | Step::Verifying if !turn.waits_for.is_empty() => return turn.waits_for.to_string(),
         Step::Draining => "it is being drained",
+        Step::Working if node.has_left() => "it is being removed",
         Step::Drained | Step::Working => "it is drained, and waits for its job",
         Step::Returning if node.is_control_plane() => {
             "it has rebooted; its static Pods and all etcd members must be healthy"
@@ -370,7 +395,7 @@ fn current_activity(node: &Node) -> String {
 }
 
 /// Renders a node's maintenance status, or returns `None` if it has never had any maintenance.
-pub fn of_node(node: &Node) -> Option<NodeMaintenance> {
+pub fn of_node(state: &State, node: &Node) -> Option<NodeMaintenance> {
     let (own, job) = (&node.maintenance, node.maintenance_job());
     let turn = own.turn.as_ref();
     let step = match turn.map(|turn| turn.step) {
@@ -392,7 +417,8 @@ pub fn of_node(node: &Node) -> Option<NodeMaintenance> {
         // Only an upgrade runs jobs outside a maintenance turn.
         purpose: requested.or(rendered.map(|turn| turn.purpose)).unwrap_or(Purpose::Update).to_string(),
         step: step.into(),
-        message: current_activity(node),
+        message: current_activity(state, node),
+        removal_stage: own.removal.as_ref().map(|removal| removal.stage.to_string()).unwrap_or_default(),
         began: rendered.and_then(|turn| timestamp(turn.began_ms)),
         drained: rendered.and_then(|turn| timestamp(turn.drained_ms)),
         ended: last.and_then(|turn| timestamp(turn.round_ms)),

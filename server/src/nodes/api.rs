@@ -1,7 +1,8 @@
-//! RPCs that list, deny, retry, remove, lock, unlock and adopt nodes.
+//! RPCs that list, deny, retry, forget, lock, unlock and adopt nodes.
 
 pub(crate) mod approval;
 pub(crate) mod logs;
+pub(crate) mod removal;
 
 use muster_proto::admin::v1::{
     ListNodesRequest, Node, NodeList, NodeRequest, RemovePendingNodesRequest, RemovePendingNodesResponse,
@@ -29,7 +30,7 @@ use crate::{
 pub(crate) enum NodeOperation {
     Deny,
     Retry,
-    Remove,
+    Forget,
     Lock,
     Unlock,
     Adopt,
@@ -39,7 +40,7 @@ pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decis
     let workers_only = workers_only(server, &request);
     let (request, NodeRequest { node, reason, force, .. }) = read_mutation(server, request)?;
     let id = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
-    let may_go = matches!(decision, NodeOperation::Deny | NodeOperation::Remove);
+    let may_go = matches!(decision, NodeOperation::Deny | NodeOperation::Forget);
     let before = may_go.then(|| Filter::default().view(server, &id)).flatten();
     let (node, store) = (id.clone(), &server.store);
     let decided = match decision {
@@ -53,7 +54,7 @@ pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decis
             .into())
         }
         NodeOperation::Retry => store.propose_for(request, RetryNode { node, automatic: false }).await,
-        NodeOperation::Remove => store.propose_for(request, RemoveNode { node, reason, force }).await,
+        NodeOperation::Forget => store.propose_for(request, RemoveNode { node, reason, force }).await,
         NodeOperation::Adopt => store.propose_for(request, muster_state::command::AdoptNode { node }).await,
         NodeOperation::Lock if workers_only && !is_confirmed_worker(server, &id).await => {
             Err(Refusal::NeedsAdministrator("a locked control plane cannot take etcd snapshots or serve joins".into())

@@ -69,7 +69,7 @@ pub fn render(state: &State, node: &Node) -> Wire {
         timeline: timeline(node),
         node_uid: node_uid(node),
         requests: node.requests.iter().map(|request| render_csr(state, request)).collect(),
-        maintenance: maintenance::wire::of_node(node),
+        maintenance: maintenance::wire::of_node(state, node),
         configuration_generation: (node.placement().and_then(|place| state.clusters.get(&place.cluster)))
             .map_or(0, |cluster| cluster.generation_of(node)),
         probed: node.probed_ms.is_some(),

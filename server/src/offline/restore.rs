@@ -7,6 +7,7 @@ use anyhow::{Context as _, bail};
 use muster_cli::args::RestoreArgs;
 use muster_consensus::{Consensus, Options, Peer};
 use muster_secrets::backup::{Contents, EmbeddedEtcdSnapshot};
+use muster_secrets::seal::SealKey;
 use muster_state::State;
 use muster_storage::directory::DataDirectory;
 
@@ -37,29 +38,41 @@ pub async fn run(args: RestoreArgs, contents: Contents) -> anyhow::Result<()> {
         config = config.with_data_dir(std::path::absolute(directory)?)?;
     }
     crate::logging::start(&config.log, None)?;
+    restore(&config, contents, None).await?;
+    eprintln!("Next: make sure that no server of the old fleet comes back, then: {}", config.start_command());
+    Ok(())
+}
+
+/// Restores a backup into the data directory of `config`, and prints the result. `key` is the seal
+/// key, if this process cannot load it from the configured source.
+///
+/// # Errors
+/// Returns the errors of [`run`].
+pub async fn restore(config: &Config, contents: Contents, key: Option<SealKey>) -> anyhow::Result<()> {
     let created_ms = contents.head.created_ms;
-    let restored = restore_data_dir(&config, contents).await?;
+    let restored = restore_data_dir(config, contents, key).await?;
     let Restored { fleet, old_fleet, pin, .. } = restored;
     let age_h = now_ms().saturating_sub(created_ms) / 3_600_000;
     println!("restored into {}: fleet {fleet}, pin {pin}", config.server.data_dir.display());
     eprintln!(
         "This is the state of fleet {old_fleet} from {age_h} hours ago, with a new ID and the same pin. The old \
-         fleet's tokens, user certificates and servers are no longer valid; each machine must be approved again.\n\
-         Next: make sure that no server of the old fleet comes back, then: {}",
-        config.start_command()
+         fleet's tokens, user certificates and servers are no longer valid; each machine must be approved again."
     );
     Ok(())
 }
 
-async fn restore_data_dir(config: &Config, contents: Contents) -> anyhow::Result<Restored> {
+async fn restore_data_dir(config: &Config, contents: Contents, key: Option<SealKey>) -> anyhow::Result<Restored> {
     if config.server.id.is_some_and(|id| id.get() != FOUNDER) {
         bail!("server.id must be {FOUNDER}, or unset: a restored server is the first server of a new fleet");
     }
     let directory = &config.server.data_dir;
     check_empty(directory)?;
-    let key = seal_key::find(config, true, |path| {
-        tracing::warn!(path = %path.display(), "generated a new seal key; keep a copy elsewhere: without it the data can't be decrypted");
-    })?;
+    let find_key = || {
+        seal_key::find(config, true, |path| {
+            tracing::warn!(path = %path.display(), "generated a new seal key; keep a copy elsewhere: without it the data can't be decrypted");
+        })
+    };
+    let key = key.map_or_else(find_key, Ok)?;
     let (audit, enclosed) = (contents.audit.clone(), contents.snapshots.clone());
     let mut restored = restore::build(contents, &key, FOUNDER, now_ms())?;
     forget_other_snapshots(&mut restored.state, &enclosed);
@@ -79,7 +92,7 @@ async fn restore_data_dir(config: &Config, contents: Contents) -> anyhow::Result
 /// reports the missing snapshots after it starts.
 fn forget_other_snapshots(state: &mut State, enclosed: &[EmbeddedEtcdSnapshot]) {
     for cluster in state.clusters.values_mut() {
-        cluster.snapshots.kept.retain(|snapshot| enclosed.iter().any(|it| it.sha256 == snapshot.content.sha256));
+        cluster.snapshots.retain(|snapshot| enclosed.iter().any(|it| it.sha256 == snapshot.content.sha256));
     }
 }
 

@@ -1,6 +1,7 @@
 //! RPCs for Muster's own servers: membership, leadership transfer, upgrades, Raft snapshots and
 //! backups.
 
+use futures_util::StreamExt as _;
 use muster_proto::admin::v1::{
     ApproveServerRequest, BackupPart, CreateServerTokenRequest, FinishServerUpgradeRequest, ListServersRequest,
     RemoveServerRequest, Server as ServerView, ServerList, ServerRequest, TakeBackupRequest, TakeRaftSnapshotRequest,
@@ -163,23 +164,13 @@ pub(crate) async fn take_backup(
 }
 
 async fn feed(backup: backup::Backup, reader: StreamSender<BackupPart>) -> Result<(), StreamClosed> {
-    let backup::Backup { mut archive, snapshots, missing } = backup;
+    let backup::Backup { mut content, missing, .. } = backup;
     for cluster in missing {
         reader.send(BackupPart { part: Some(Part::SnapshotMissing(cluster)) }).await?;
     }
-    while let Some(chunk) = archive.next_chunk().transpose() {
-        send_chunk(chunk.map_err(Into::into), &reader).await?;
+    while let Some(chunk) = content.next().await {
+        let chunk = etcd_backup::api::or_fail(chunk, &reader).await?;
+        reader.send(BackupPart { part: Some(Part::Chunk(chunk)) }).await?;
     }
-    for mut source in snapshots {
-        while !source.is_finished() {
-            let chunk = source.next_chunk().await.and_then(|piece| Ok(archive.push_snapshot(&piece)?));
-            send_chunk(chunk, &reader).await?;
-        }
-    }
-    send_chunk(archive.finish().map_err(Into::into), &reader).await
-}
-
-async fn send_chunk(chunk: anyhow::Result<Vec<u8>>, reader: &StreamSender<BackupPart>) -> Result<(), StreamClosed> {
-    let chunk = etcd_backup::api::or_fail(chunk, reader).await?;
-    reader.send(BackupPart { part: Some(Part::Chunk(chunk)) }).await
+    Ok(())
 }

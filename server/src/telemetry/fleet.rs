@@ -55,6 +55,7 @@ impl FleetSampler {
         maintenance(state, now_ms.max(state.now_ms));
         locks(state);
         snapshots(state);
+        backups(state, now_ms.max(state.now_ms));
         tokens(state);
         certificates(state);
         control_plane_certificates(state, now_ms.max(state.now_ms));
@@ -171,6 +172,11 @@ fn snapshots(state: &State) {
     let newest = state.clusters.values().filter_map(|cluster| cluster.snapshots.kept.last());
     let lacking = newest.filter(|snapshot| state.holders(snapshot).count() < desired).count();
     gauge!(names::SNAPSHOTS_UNDER_REPLICATED).set(count_value(lacking));
+}
+
+fn backups(state: &State, now_ms: u64) {
+    gauge!(names::BACKUP_LAST).set(seconds(state.backups.last.as_ref().map_or(0, |last| last.taken_ms)));
+    gauge!(names::BACKUP_OVERDUE).set(f64::from(state.are_backups_overdue(now_ms) == Some(true)));
 }
 
 fn locks(state: &State) {

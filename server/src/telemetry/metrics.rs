@@ -82,6 +82,10 @@ pub const MAINTENANCE_MOVED: &str = "muster_maintenance_progress_timestamp_secon
 pub const CLUSTER_CONDITION: &str = "muster_cluster_condition";
 /// Number of clusters whose latest etcd snapshot is stored on too few servers.
 pub const SNAPSHOTS_UNDER_REPLICATED: &str = "muster_etcd_snapshots_under_replicated";
+/// Start time of the last scheduled backup that was verified.
+pub const BACKUP_LAST: &str = "muster_backup_last_success_timestamp_seconds";
+/// 1 if no scheduled backup has succeeded for 3 intervals.
+pub const BACKUP_OVERDUE: &str = "muster_backup_overdue";
 /// Number of finished node joins, by role and result.
 pub const JOINS: &str = "muster_joins_total";
 /// Time from a node's approval until it is Ready.
@@ -186,6 +190,8 @@ pub fn describe() {
         (NODES_UNHEALTHY, Unit::Count, "Connected but unhealthy machines, by problem."),
         (CLUSTER_CONDITION, Unit::Count, "1 for the current status of a condition of a cluster, otherwise 0."),
         (SNAPSHOTS_UNDER_REPLICATED, Unit::Count, "Clusters whose latest etcd snapshot is on too few servers."),
+        (BACKUP_LAST, Unit::Seconds, "Start of the last verified scheduled backup, or 0."),
+        (BACKUP_OVERDUE, Unit::Count, "1 if no scheduled backup has succeeded for 3 intervals, otherwise 0."),
         (CLUSTER_UPGRADES, Unit::Count, "Clusters with a Kubernetes upgrade in progress."),
         (NODES_CORDONED, Unit::Count, "Machines that Muster has cordoned."),
         (MAINTENANCE_STOPPED, Unit::Count, "Clusters whose upgrade or reboots need manual intervention."),

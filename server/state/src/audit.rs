@@ -69,6 +69,7 @@ impl Action {
             Command::DenyNode(it) => node(&it.node),
             Command::RetryNode(it) if !it.automatic => node(&it.node),
             Command::RemoveNode(it) => node(&it.node),
+            Command::StartRemoval(it) => it.describe(state),
             Command::RemovePendingNodes(it) => msg::pending_machines(&it.nodes.len()),
             Command::RecordRollback(it) => msg::unrecorded_certificate(&node(&it.node), &it.key),
             Command::RecordLostEntries(it) => msg::lost_log_position(&node(&it.node)),
@@ -101,10 +102,13 @@ impl Action {
                 by = it.caller.to_message();
                 msg::sealed_backup(&it.key)
             }
+            Command::RequestBackup(_) => msg::scheduled_backup(),
+            Command::BeginBackup(it) => msg::sealed_backup(&it.key),
             Command::ReleaseSnapshot(it) => {
                 by = it.caller.to_message();
                 msg::snapshot_with_keys(&it.number, &cluster(&it.cluster))
             }
+            Command::RestoreCluster(it) => msg::restore_from_snapshot(&it.snapshot, &cluster(&it.cluster)),
             Command::AddUser(it) => {
                 by = it.server.map_or(by, |server| msg::server(&server));
                 msg::user_with_role(&it.name, &it.role, &it.key)
@@ -135,9 +139,12 @@ impl Action {
             | Command::ReconcileMachine(_)
             | Command::RecordClusterVersion(_)
             | Command::AdvanceMaintenance(_)
+            | Command::AdvanceRestore(_)
             | Command::CheckUpdate(_)
+            | Command::CheckVirtualIp(_)
             | Command::RecordApplied(_)
             | Command::RecordDrain(_)
+            | Command::RecordNodeDeletion(_)
             | Command::RecordHealth(_)
             | Command::RecordSettings(_)
             | Command::RecordPublication(_)
@@ -152,6 +159,8 @@ impl Action {
             | Command::RequestServer(_)
             | Command::IssueServerCertificate(_)
             | Command::RecordServer(_)
+            | Command::RecordBackupSchedule(_)
+            | Command::RecordBackup(_)
             | Command::RecordClock(_)
             | Command::RecordCopy(_)
             | Command::CompareState(_)

@@ -162,6 +162,8 @@ commands! {
     DenyNode: Spares -> (),
     RetryNode: Changes -> (),
     RemoveNode: Spares -> (),
+    StartRemoval: Spares -> (),
+    RecordNodeDeletion: Spares -> (),
     LockNode: Spares -> (),
     UnlockNode: Changes -> (),
     RecordHello: Changes -> (),
@@ -173,6 +175,10 @@ commands! {
     Release: Changes -> (),
     ReleaseJoinCommand: Changes -> (),
     ReleaseBackup: Spares -> (),
+    RecordBackupSchedule: Spares -> (),
+    RequestBackup: Spares -> u64,
+    BeginBackup: Spares -> u64,
+    RecordBackup: Spares -> (),
     AddUser: Spares -> (),
     RevokeUser: Spares -> (),
     RenewUser: Spares -> (),
@@ -189,6 +195,7 @@ commands! {
     MaintainNodes: Changes -> (),
     AdvanceMaintenance: Changes -> (),
     CheckUpdate: Changes -> (u64, u64),
+    CheckVirtualIp: Changes -> (u64, u64),
     ReplaceCertificateKey: Changes -> (),
     ReleaseLock: Spares -> (),
     RecordTokenMisuse: Spares -> (),
@@ -238,6 +245,8 @@ commands! {
     RecordSnapshot: Changes -> (),
     RecordSnapshotCopies: Spares -> (),
     ReleaseSnapshot: Spares -> (),
+    RestoreCluster: Spares -> (),
+    AdvanceRestore: Spares -> (),
     AdoptNode: Changes -> (),
     IssueKubeletCertificate: Changes -> crate::NodeName,
     RecordClock: Spares -> (),
@@ -279,6 +288,7 @@ pub use crate::etcd_backup::commands::BeginSnapshot;
 pub use crate::etcd_backup::commands::RecordSnapshot;
 pub use crate::etcd_backup::commands::RecordSnapshotCopies;
 pub use crate::etcd_backup::commands::ReleaseSnapshot;
+pub use crate::fleet::backups::{BeginBackup, RecordBackup, RecordBackupSchedule, RequestBackup};
 pub use crate::fleet::commands::CreateFleet;
 pub use crate::fleet::commands::DistributeDataKeys;
 pub use crate::fleet::commands::EndEpoch;
@@ -331,6 +341,8 @@ pub use crate::nodes::commands::RemoveNode;
 pub use crate::nodes::commands::RetryNode;
 pub use crate::nodes::commands::UnlockNode;
 pub use crate::nodes::commands::record_hello::RecordHello;
+pub use crate::removal::commands::{RecordNodeDeletion, RemovalPlan, StartRemoval};
+pub use crate::restore::commands::{AdvanceRestore, RestoreCluster, RestoreMachine};
 pub use crate::servers::commands::ApproveServer;
 pub use crate::servers::commands::CompareState;
 pub use crate::servers::commands::CreateServerToken;
@@ -346,4 +358,5 @@ pub use crate::users::commands::AddUser;
 pub use crate::users::commands::ReleaseClusterCertificate;
 pub use crate::users::commands::RenewUser;
 pub use crate::users::commands::RevokeUser;
+pub use crate::virtual_ip::commands::CheckVirtualIp;
 pub use sweep::Sweep;

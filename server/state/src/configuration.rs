@@ -6,18 +6,22 @@ pub(crate) mod commands;
 pub(crate) mod messages;
 pub mod record;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use muster_cluster::{
     condition::ConditionStatus::{False, True, Unknown},
     configuration::{
         NodeConfiguration,
         difference::{Component, Difference},
+        endpoint,
     },
 };
 
 use crate::{
     State,
+    maintenance::record::Stage,
+    message::{Message, msg},
     record::{Cluster, Condition, Generation, JobKind, Node},
 };
 
@@ -28,12 +32,14 @@ pub struct Parts {
     pub control_plane: bool,
     /// The kubelet.
     pub kubelet: bool,
+    /// The kubeconfigs, because one names a former control plane endpoint.
+    pub kubeconfigs: bool,
 }
 
 impl Parts {
-    /// Checks whether the node's control plane or its kubelet needs an update.
+    /// Checks whether any part of the node needs an update.
     pub fn any(self) -> bool {
-        self.control_plane || self.kubelet
+        self.control_plane || self.kubelet || self.kubeconfigs
     }
 }
 
@@ -43,6 +49,7 @@ impl Parts {
 pub struct Expected<'a> {
     /// The configurations by pool name, and by whether the node ran `kubeadm init`.
     pools: BTreeMap<(&'a str, bool), NodeConfiguration>,
+    former_endpoints: BTreeSet<String>,
 }
 
 impl<'a> Expected<'a> {
@@ -56,7 +63,7 @@ impl<'a> Expected<'a> {
                 pools.insert((pool.name.as_str(), ran_init), configuration);
             }
         }
-        Self { pools }
+        Self { pools, former_endpoints: generation.settings.former_endpoints.clone() }
     }
 
     fn get<'b>(&'b self, node: &'b Node) -> Option<&'b NodeConfiguration> {
@@ -77,6 +84,7 @@ impl<'a> Expected<'a> {
             control_plane: node.is_control_plane()
                 && (report.control_plane_digest != expected.control_plane.digest || has_drift(false)),
             kubelet: report.kubelet_digest != expected.kubelet.digest || has_drift(true),
+            kubeconfigs: node.uses_any(&self.former_endpoints),
         }
     }
 
@@ -99,12 +107,65 @@ impl Node {
         self.preflight.as_ref().filter(|_| self.has_joined()).map_or(&[], |report| &report.drift)
     }
 
+    /// Returns the API servers that a joined node's kubeconfigs name, each as `HOST:PORT`.
+    pub fn api_endpoints(&self) -> &[String] {
+        self.preflight.as_ref().filter(|_| self.has_joined()).map_or(&[], |report| &report.api_endpoints)
+    }
+
+    fn uses_any(&self, endpoints: &BTreeSet<String>) -> bool {
+        self.api_endpoints().iter().any(|endpoint| endpoints.contains(endpoint))
+    }
+
     fn reported_generation(&self) -> u64 {
         self.preflight.as_ref().filter(|_| self.has_joined()).map_or(0, |report| report.generation)
     }
 }
 
 impl Cluster {
+    /// Returns the control plane endpoint that the cluster uses now, as `HOST:PORT`. It differs from
+    /// the spec's until a change has been rolled out.
+    pub fn endpoint(&self) -> &str {
+        if self.initialised { &self.configuration.published.settings.endpoint } else { &self.spec.kubernetes.endpoint }
+    }
+
+    /// Returns the host of [`Self::endpoint`], without the brackets of an IPv6 address.
+    pub fn endpoint_host(&self) -> &str {
+        endpoint::host(self.endpoint())
+    }
+
+    /// Returns the hosts of the desired, current and former control plane endpoints. The API
+    /// servers' certificates may have all of them.
+    pub fn endpoint_hosts(&self) -> BTreeSet<&str> {
+        let settings = self.configuration.generations().map(|generation| &generation.settings);
+        let endpoints = settings.flat_map(|it| it.former_endpoints.iter().chain([&it.endpoint]));
+        endpoints.chain([&self.spec.kubernetes.endpoint]).map(|it| endpoint::host(it)).collect()
+    }
+
+    /// Returns the virtual IPs that must be up: the spec's, and any that nodes may use until a
+    /// change of the endpoint has been rolled out.
+    pub fn virtual_ips(&self) -> BTreeSet<IpAddr> {
+        let in_use = self.configuration.generations().filter(|it| self.initialised && it.started);
+        let all = in_use.map(|it| &it.settings.virtual_ip).chain([&self.spec.kubernetes.virtual_ip]);
+        all.filter_map(|address| address.parse().ok()).collect()
+    }
+
+    /// Returns why no new control plane may begin its join now, if a rollout is the reason.
+    pub fn why_control_planes_wait(&self) -> Option<Message> {
+        if self.restore.as_ref().is_some_and(|restore| restore.holds_joins) {
+            Some(msg::restore_holds_joins(&self.spec.name))
+        } else if self.configuration.is_changing_endpoint() {
+            Some(msg::waiting_for_endpoint(&self.spec.kubernetes.endpoint))
+        } else if self.configuration.lacks_endpoint {
+            Some(msg::no_control_plane_endpoint())
+        } else {
+            // A rollout that has been published ends within seconds, unless a join holds it up.
+            let is_ending = !self.maintenance.paused
+                && self.maintenance.stage() == Some(Stage::Publish)
+                && self.maintenance.running().is_some_and(|it| it.publication == commands::Publication::Done);
+            (is_ending || self.maintenance.changes_control_planes()).then(msg::waiting_for_upgrade)
+        }
+    }
+
     /// Returns the configuration of `node` at `generation`, or `None` if the node has no pool.
     pub fn configuration_of(&self, node: &Node, generation: &Generation) -> Option<NodeConfiguration> {
         let pool = self.spec.pool(&node.placement()?.pool)?;
@@ -127,7 +188,7 @@ impl Cluster {
         let runs = |generation: &&Generation| {
             self.configuration_of(node, generation).is_some_and(|it| {
                 it.control_plane.digest == report.control_plane_digest && it.kubelet.digest == report.kubelet_digest
-            })
+            }) && !node.uses_any(&generation.settings.former_endpoints)
         };
         self.configuration.generations().filter(runs).last().map_or(report.generation, |generation| generation.number)
     }
@@ -189,6 +250,7 @@ impl State {
             || (configuration.superseded.is_empty()
                 && cluster.maintenance.running().is_none_or(|rollout| rollout.generation().is_none())
                 && (&old.cluster, &old.kubelet, &old.proxy) == (&new.cluster, &new.kubelet, &new.proxy)
+                && old.endpoint == new.endpoint
                 && !self.nodes_of(&cluster.id).any(|node| expected.outdated(node, false).any()))
     }
 
@@ -231,7 +293,10 @@ impl State {
         let since_ms = record.rollout.as_ref().map_or(cluster.created_ms, |last| last.ended_ms);
         let mut outdated = self.outdated_nodes(cluster, desired).map(Node::label).peekable();
         let silent = || self.nodes_of(&cluster.id).filter(|node| node.has_joined() && node.reported_generation() == 0);
-        let condition = if !cluster.configuration.pending.is_empty() {
+        let condition = if cluster.configuration.rolled_back {
+            let restored = cluster.configuration.published.number;
+            Condition::new(False, "Restored", format!("a restore returned the cluster to generation {restored}"))
+        } else if !cluster.configuration.pending.is_empty() {
             Condition::new(False, "RolloutCancelled", format!("the rollout of generation {number} was cancelled"))
         } else if outdated.peek().is_some() {
             Condition::new(False, "NodesOutdated", format!("some nodes lack generation {number}")).on_nodes(outdated)

@@ -7,10 +7,12 @@ pub(crate) mod record;
 
 use std::collections::BTreeSet;
 
+use muster_cluster::restore::SnapshotJob;
+
 use crate::{
     Change, ClusterId, NodeId, Refusal, State,
     message::msg,
-    record::{Cluster, Job, JobKind, Node, Placement, ServerStatus, Snapshot, Task},
+    record::{Cluster, Job, JobKind, Node, Placement, RestoreStage, ServerStatus, Snapshot, Task},
 };
 
 const HOUR_MS: u64 = 3_600_000;
@@ -32,7 +34,43 @@ pub fn is_snapshot_id(text: &str) -> bool {
     text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
+impl Node {
+    /// Returns the input of the node's open job that takes snapshot `id`.
+    fn snapshot_job(&self, id: &str) -> Option<&SnapshotJob> {
+        self.open_jobs().find_map(|job| match job.task() {
+            Some(Task::TakeSnapshot(snapshot)) if snapshot.id == id => Some(snapshot),
+            _ => None,
+        })
+    }
+}
+
+impl Cluster {
+    /// Returns the number of the snapshot that the cluster's running or last restore uses.
+    pub fn restore_snapshot(&self) -> Option<u64> {
+        self.restore.as_ref().map(|restore| restore.target.snapshot)
+    }
+}
+
 impl State {
+    /// Returns the cluster and the number of the snapshot that `node` may download.
+    ///
+    /// # Errors
+    /// Fails unless the node is unlocked, is the target of its cluster's running restore, and has an
+    /// open job that needs the snapshot.
+    pub fn snapshot_to_restore(&self, node: &NodeId) -> Result<(&ClusterId, u64), Refusal> {
+        let node = self.node(node)?;
+        node.check_unlocked()?;
+        let needs_snapshot =
+            |job: &Job| matches!(job.kind, JobKind::PrepareRestore | JobKind::Restore) && job.is_open();
+        let has_job = node.has_verified_key() && node.steps.iter().chain(&node.jobs).any(needs_snapshot);
+        let found = node.placement().filter(|_| has_job).and_then(|place| {
+            let restore = self.clusters.get(&place.cluster)?.restore.as_ref()?;
+            let is_target = restore.node == node.id && restore.stage <= RestoreStage::Start;
+            is_target.then_some((&place.cluster, restore.target.snapshot))
+        });
+        found.ok_or_else(|| Refusal::invalid("snapshot", msg::snapshot_download_not_allowed()))
+    }
+
     /// Returns the IDs of the current servers that have a copy of the snapshot.
     pub fn holders<'a>(&'a self, snapshot: &'a Snapshot) -> impl Iterator<Item = u64> {
         let is_member = |id: &u64| self.servers.get(id).is_some_and(|server| server.approval_status.is_member());
@@ -79,12 +117,15 @@ impl State {
         })
     }
 
-    /// Checks whether a cluster's hourly etcd snapshot should start now.
+    /// Checks whether a cluster's etcd snapshot should start now: hourly, and after each rollout, so
+    /// that the newest snapshot matches the configuration in effect.
     pub fn is_snapshot_due(&self, cluster: &Cluster, now_ms: u64) -> bool {
         let Some(since_ms) = self.snapshot_pending_since(cluster) else { return false };
         let period_ms = if self.newest_snapshot(cluster).is_some() { HOUR_MS } else { SNAPSHOT_DELAY_MS };
-        now_ms >= since_ms.saturating_add(period_ms)
-            && now_ms >= cluster.snapshots.asked_ms.saturating_add(SNAPSHOT_DELAY_MS)
+        let asked_ms = cluster.snapshots.asked_ms;
+        let ended_ms = cluster.maintenance.rollout.as_ref().map_or(0, |rollout| rollout.ended_ms);
+        let is_outdated = now_ms >= since_ms.saturating_add(period_ms) || since_ms < ended_ms;
+        (asked_ms < ended_ms || (is_outdated && now_ms >= asked_ms.saturating_add(SNAPSHOT_DELAY_MS)))
             && self.snapshot_in_progress(cluster, now_ms).is_none()
     }
 
@@ -121,7 +162,7 @@ impl State {
     pub fn check_snapshot(&self, node: &NodeId, id: &str, bytes: u64, ceiling: u64) -> Result<&Placement, Refusal> {
         let node = self.node(node)?;
         node.check_unlocked()?;
-        let has_job = node.open_jobs().any(|job| matches!(job.task(), Some(Task::TakeSnapshot(it)) if it == id));
+        let has_job = node.snapshot_job(id).is_some();
         let pending = |place: &Placement| self.clusters.get(&place.cluster)?.snapshots.pending.as_ref();
         let place = node.placement().filter(|place| has_job && pending(place).is_some_and(|key| key.id == id));
         let place = place.ok_or_else(|| Refusal::invalid("snapshot", msg::snapshot_not_pending()))?;
@@ -135,24 +176,23 @@ impl State {
         Ok(place)
     }
 
-    /// Returns the snapshots that must not be pruned: the newest one, and the newest one that is
-    /// stored on enough servers.
+    /// Returns the snapshots that must not be pruned: the newest one, the newest one that is
+    /// stored on enough servers, and the one that the running or last restore uses.
     fn protected_snapshots<'a>(&self, cluster: &'a Cluster) -> Vec<&'a Snapshot> {
         let kept = &cluster.snapshots.kept;
         let safest = kept.iter().max_by_key(|snapshot| self.holders(snapshot).count().min(COPIES));
-        let mut staying: Vec<&Snapshot> = safest.into_iter().chain(kept.last()).collect();
-        staying.dedup_by_key(|snapshot| snapshot.number);
-        staying
+        let numbers = [safest.map(|it| it.number), kept.last().map(|it| it.number), cluster.restore_snapshot()];
+        kept.iter().filter(|snapshot| numbers.contains(&Some(snapshot.number))).collect()
     }
 
-    /// Prunes a cluster's snapshots by age. Then, while the snapshots of all clusters exceed
-    /// `ceiling` bytes in total, drops the oldest snapshot of the cluster that uses the most space.
+    /// Prunes the snapshots of cluster `id` by age. Then, while the snapshots of all clusters
+    /// exceed `ceiling` bytes in total, drops the oldest of the cluster that uses the most space.
     pub(crate) fn prune_snapshots(&mut self, id: &ClusterId, ceiling: u64, now_ms: u64) {
         let bytes = |cluster: &Cluster| cluster.snapshots.kept.iter().map(|it| it.content.bytes).sum::<u64>();
         loop {
             let by_age = self.clusters.get(id).and_then(|cluster| {
                 let mut may_go = self.prunable_snapshots(cluster);
-                Some((id.clone(), may_go.find(|it| !is_retained(it, &cluster.snapshots.kept, now_ms))?.number))
+                Some((cluster.id.clone(), may_go.find(|it| !is_retained(it, &cluster.snapshots.kept, now_ms))?.number))
             });
             let by_size = || {
                 let oldest =
@@ -162,7 +202,7 @@ impl State {
             };
             let Some((from, number)) = by_age.or_else(by_size) else { return };
             if let Some(cluster) = self.clusters.get_mut(&from) {
-                cluster.snapshots.kept.retain(|snapshot| snapshot.number != number);
+                cluster.snapshots.retain(|snapshot| snapshot.number != number);
             }
             self.changes.push(Change::Cluster(from));
         }
@@ -175,12 +215,13 @@ impl State {
 }
 
 /// Checks whether the retention policy keeps a snapshot: it is one of the newest, the last of its
-/// hour within the past day, or the last of its day (UTC) within the past week.
+/// hour within the past day, or the last of its day (UTC) within the past week. A snapshot without
+/// quorum displaces no other, and is kept for a week, because it can undo a restore.
 fn is_retained(snapshot: &Snapshot, all: &[Snapshot], now_ms: u64) -> bool {
-    let later = || all.iter().filter(|other| other.number > snapshot.number);
+    let later = || all.iter().filter(|other| other.number > snapshot.number && !other.without_quorum);
     let is_last_of = |span_ms: u64| later().all(|other| other.taken_ms / span_ms != snapshot.taken_ms / span_ms);
     let age_ms = now_ms.saturating_sub(snapshot.taken_ms);
     later().count() < NEWEST_KEPT
         || (age_ms < DAY_MS && is_last_of(HOUR_MS))
-        || (age_ms < 7 * DAY_MS && is_last_of(DAY_MS))
+        || (age_ms < 7 * DAY_MS && (is_last_of(DAY_MS) || snapshot.without_quorum))
 }

@@ -1,5 +1,6 @@
 //! The fleet as a whole: its CAs, data keys, backup and restore.
 
+pub(crate) mod backups;
 pub(crate) mod commands;
 pub(crate) mod messages;
 pub mod record;

@@ -61,6 +61,8 @@ pub mod planted;
 mod reason;
 pub mod record;
 pub mod refusal;
+pub mod removal;
+pub mod restore;
 pub mod servers;
 mod size_limit;
 mod snapshot;
@@ -76,6 +78,7 @@ mod state;
 pub mod testing;
 pub mod users;
 pub mod version;
+mod virtual_ip;
 
 pub use bytes::{Bytes, Digest, Sealed};
 pub use clusters::pause::{CLOCK_TOLERANCE_MS, PauseReason};

@@ -28,7 +28,7 @@ use muster_cluster::{
 };
 
 pub use planner::plan;
-pub use view::{Etcd, Machine, Move, Needs, Plan, Request, View, Wait};
+pub use view::{Etcd, Leaving, Machine, Move, Needs, Plan, Request, View, Wait};
 
 use crate::{
     State,
@@ -38,10 +38,11 @@ use crate::{
 use record::{Rollout, Step, Turn};
 
 /// The kinds of jobs that an agent must support to take part in maintenance.
-pub const MAINTENANCE_JOB_KINDS: [JobKind; 5] = [
+pub const MAINTENANCE_JOB_KINDS: [JobKind; 6] = [
     JobKind::PrepareUpdate,
     JobKind::UpgradeEtcd,
     JobKind::UpdateControlPlane,
+    JobKind::UpdateKubeconfigs,
     JobKind::UpdateKubelet,
     JobKind::Reboot,
 ];
@@ -103,7 +104,8 @@ impl Node {
     /// finished, or `None` if it is back.
     pub(crate) fn why_not_back(&self) -> Option<Message> {
         let turn = self.maintenance.turn.as_ref().filter(|turn| turn.is_at_work())?;
-        Some(msg::maintenance_unfinished(&turn.purpose))
+        let is_removed = turn.purpose == record::Purpose::Remove;
+        Some(if is_removed { msg::node_is_being_removed() } else { msg::maintenance_unfinished(&turn.purpose) })
     }
 
     /// Returns why the node's agent cannot be given an upgrade or reboot job, if there is a reason.

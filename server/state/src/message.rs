@@ -90,8 +90,11 @@ pub(crate) mod msg {
         join::messages::*,
         maintenance::messages::*,
         nodes::messages::*,
+        removal::messages::*,
+        restore::messages::*,
         servers::messages::*,
         users::messages::*,
+        virtual_ip::messages::*,
     };
 }
 
@@ -113,9 +116,12 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         join::messages::render,
         maintenance::messages::render,
         nodes::messages::render,
+        crate::removal::messages::render,
+        crate::restore::messages::render,
         servers::messages::render,
         tokens::render,
         users::messages::render,
+        crate::virtual_ip::messages::render,
     ]
     .iter()
     .find_map(|render| render(code, arguments))

@@ -89,6 +89,12 @@ pub enum Reason {
     RolloutAdvanced,
     /// A Kubernetes upgrade completed or was cancelled.
     RolloutEnded,
+    /// A user started to restore a cluster from an etcd snapshot.
+    RestoreStarted,
+    /// A restore entered another stage, or stopped an old control plane.
+    RestoreAdvanced,
+    /// A restore completed or was aborted.
+    RestoreEnded,
     /// A cluster's maintenance was paused.
     MaintenancePaused,
     /// A cluster's maintenance was resumed.

@@ -17,7 +17,8 @@ pub use crate::enrolment::record::{
     BootstrapToken, BootstrapTokenState, EnrolmentToken, Purpose, TokenDifference, TokenStatus,
 };
 pub use crate::etcd::record::{EtcdProblem, EtcdRemoval, EtcdView, WatchedMember};
-pub use crate::etcd_backup::record::{Snapshot, SnapshotContent, SnapshotKey, Snapshots};
+pub use crate::etcd_backup::record::{DiscardedSnapshot, Snapshot, SnapshotContent, SnapshotKey, Snapshots};
+pub use crate::fleet::backups::{BackupSchedule, Backups, StoredBackup};
 pub use crate::fleet::record::{Fleet, PreviousCas, Rollback, SealedSecret};
 pub use crate::jobs::record::Task;
 pub use crate::jobs::record::{Evidence, Job, JobInput, JobState};
@@ -28,6 +29,8 @@ pub use crate::nodes::record::{
     ApprovalStatus, Assurance, Certificate, EtcdMember, Identity, Instances, LastFailure, NextIdentity, Node,
     PhaseEntry, Placement, Suggestion,
 };
+pub use crate::removal::record::{Removal, RemovalStage, Replacement};
+pub use crate::restore::record::{Restore, RestoreStage};
 pub use crate::servers::record::Comparison;
 pub use crate::servers::record::{ServerRecord, ServerStatus, ServerToken, ServerUrls};
 pub use crate::users::record::{HOST_USER_PREFIX, IssuedCredentials, User, UserRole, host_user};

@@ -261,6 +261,9 @@ pub enum Refusal {
     /// The requested change to a cluster's etcd is not possible.
     #[error("etcd: {0}")]
     Etcd(Message),
+    /// A node cannot be removed from its cluster. The message starts with the node's name.
+    #[error("cannot remove {0}")]
+    Removal(Message),
     /// The cluster is in use: agents of its nodes are connected.
     #[error(
         "cluster {name:?} is in use: agents of its machines are connected ({node}{}); with --force Muster stops \

@@ -105,6 +105,9 @@ pub struct State {
     /// state. `None` if there is none.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub rollback: Option<Rollback>,
+    /// The state of the scheduled backups.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub backups: crate::record::Backups,
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) queue_events: QueueEvents,
     /// The enrolment tokens, by public ID.
@@ -166,6 +169,7 @@ impl State {
             None => self.execute(None, envelope.command, context),
             Some(request) => self.apply_once(request, envelope.command, context),
         };
+        self.notify_virtual_ip_peers();
         Applied { reply, changes: std::mem::take(&mut self.changes) }
     }
 
@@ -270,11 +274,12 @@ impl State {
         self.nodes.values().filter(move |node| node.placement().is_some_and(|place| place.cluster == *cluster))
     }
 
-    /// Returns the control-plane nodes of a cluster that have joined, have a verified key and are
-    /// not locked.
+    /// Returns the control-plane nodes of a cluster that have joined, have a verified key, are not
+    /// locked, and have not left the cluster.
     pub fn joined_control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
-        control_planes.filter(|node| node.locked.is_none() && node.has_verified_key() && node.has_joined())
+        control_planes
+            .filter(|node| node.locked.is_none() && node.has_verified_key() && node.has_joined() && !node.has_left())
     }
 
     /// Adds an event.

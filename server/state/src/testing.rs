@@ -105,6 +105,7 @@ pub fn mk_state() -> State {
         first_token_ttl_ms: 86_400_000,
         credentials: None,
         workers_only: String::new(),
+        lacks_endpoint: false,
     };
     state.apply_command(NOW_MS, create).unwrap();
     state.apply_command(NOW_MS, mk_token(TOKEN, Digest(*CANARIES[6]))).unwrap();

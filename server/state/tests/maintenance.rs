@@ -2,10 +2,12 @@
 //! in isolation.
 
 mod configuration;
+mod endpoint;
 mod gates;
 mod health;
 mod histories;
 mod reboots;
+mod removal;
 mod update_checks;
 
 use muster_cluster::{
@@ -123,6 +125,7 @@ impl Fleet {
             hello.preflight.generation = last.generation;
             hello.preflight.control_plane_digest = last.control_plane_digest;
             hello.preflight.kubelet_digest = last.kubelet_digest;
+            hello.preflight.api_endpoints = last.api_endpoints;
         }
         change(&mut hello);
         self.world.done(hello);
@@ -182,6 +185,8 @@ impl Fleet {
                 preflight.generation = number;
                 if kind == JobKind::UpdateKubelet {
                     preflight.kubelet_digest = applied.kubelet.digest;
+                } else if kind == JobKind::UpdateKubeconfigs {
+                    preflight.api_endpoints = vec![applied.endpoint];
                 } else {
                     preflight.control_plane_digest = applied.control_plane.digest;
                 }

@@ -235,6 +235,10 @@ fn user_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
             2 => UnlockNode { node: id }.into(),
             _ => RetryNode { node: id, automatic: b % 2 == 0 }.into(),
         },
+        36 if c % 2 == 0 => {
+            let powered_off = (b % 4 != 0).then(|| id.clone()).into_iter().collect();
+            muster_state::command::StartRemoval { nodes: [id].into(), powered_off, ..Default::default() }.into()
+        }
         36 => RemoveNode { node: id, reason: String::new(), force: true }.into(),
         37 => {
             let all = state.enrolment_tokens.keys().chain(state.bootstrap_tokens.keys());
@@ -327,7 +331,7 @@ fn bytes(state: &State) -> Vec<u8> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "longer runs at night")]
-fn config(cases: u32) -> Config {
+pub(crate) fn config(cases: u32) -> Config {
     let cases = std::env::var("PROPTEST_CASES").ok().and_then(|text| text.parse().ok()).unwrap_or(cases);
     Config { cases, failure_persistence: None, ..Config::default() }
 }

@@ -297,6 +297,16 @@ fn machine_enrolling_with_a_pool_token_after_restore_is_offered_its_previous_nam
 }
 
 #[test]
+fn only_workers_with_their_old_keys_can_be_approved_in_bulk_after_restore() {
+    let mut world = World::busy();
+    restore(&mut world);
+    for (machine, key, is_recognised) in [(4, 4, true), (5, 105, false), (1, 1, false)] {
+        let back = world.enrol_as(machine, &format!("{machine}again"), key, None).node;
+        assert_eq!(world.state.previous_name(world.node(&back)).is_some(), is_recognised, "machine {machine}");
+    }
+}
+
+#[test]
 fn restoring_a_backup_ends_the_agent_jobs_that_were_unfinished_in_it() {
     let state = samples::rich();
     assert!(state.tasks(&"c1".into()).any(|(job, _)| job.is_open()));

@@ -185,7 +185,7 @@ fn control_plane_that_reboots_while_joining_etcd_reuses_its_existing_learner_mem
         world.advance_to(&old, JobKind::JoinEtcd);
         let node = world.done(back(2, 20, None)).node;
         let refused = world.apply(replacing(&world, &node)).unwrap_err().to_string();
-        assert!(refused.contains("`muster node remove cp2`"), "{refused}");
+        assert!(refused.contains("`muster node replace cp2`"), "{refused}");
         world.done(RemoveNode { node: old.clone(), reason: String::new(), force: false });
         world.done(ApproveNode {
             name: Some(crate::world::name("cp2")),

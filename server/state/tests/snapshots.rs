@@ -1,8 +1,8 @@
 //! Tests of etcd snapshots: scheduling, validation and retention.
 
 use muster_state::{
-    ClusterId, JobId, NodeId, Refusal,
-    command::{AdoptNode, BeginSnapshot, RecordHello, RecordSnapshot, RecordSnapshotCopies, Report},
+    ClusterId, JobId, NodeId, Refusal, SecretName,
+    command::{AdoptNode, BeginSnapshot, RecordHello, RecordSnapshot, RecordSnapshotCopies, ReleaseSnapshot, Report},
     record::{Attachment, Cluster, JobKind, SnapshotContent, SnapshotKey},
 };
 
@@ -16,13 +16,20 @@ pub(crate) fn id(number: u64) -> String {
 
 pub(crate) fn begin(number: u64) -> BeginSnapshot {
     let key = SnapshotKey { id: id(number), secret: world::secret(9) };
-    BeginSnapshot { cluster: "c1".into(), node: "01node".into(), key }
+    BeginSnapshot { cluster: "c1".into(), node: "01node".into(), key, without_quorum: false }
 }
 
 /// Returns the command that records a 100-byte etcd snapshot.
 pub(crate) fn record(number: u64, ceiling_bytes: u64) -> RecordSnapshot {
-    let content =
-        SnapshotContent { bytes: 100, sha256: digest(5), revision: 77, simulated: true, stale_pki: Vec::new() };
+    let content = SnapshotContent {
+        bytes: 100,
+        sha256: digest(5),
+        revision: 77,
+        kubernetes_version: "v1.34.3".into(),
+        etcd_version: "3.6.5".into(),
+        simulated: true,
+        stale_pki: Vec::new(),
+    };
     RecordSnapshot { node: "01node".into(), id: id(number), content, server: 1, ceiling_bytes }
 }
 
@@ -125,6 +132,68 @@ fn newest_replicated_etcd_snapshot_is_kept_when_snapshots_are_deleted_to_free_sp
     take(&mut world, 7, 400);
     assert_eq!(kept(&world), [4, 5, 6, 7]);
     assert_eq!(world.state.secrets().filter(|(name, _)| name.to_string().contains("snapshot")).count(), 4);
+}
+
+fn salvage(world: &mut World, number: u64, revision: u64) {
+    world.done(BeginSnapshot { without_quorum: true, ..begin(number) });
+    let mut command = record(number, 1_000_000);
+    command.content.revision = revision;
+    world.done(command);
+}
+
+#[test]
+fn snapshot_without_quorum_is_kept_unless_its_revision_is_below_the_newest_snapshots() {
+    let mut world = formed();
+    take(&mut world, 1, 1_000_000);
+    salvage(&mut world, 2, 76);
+    let snapshots = &cluster(&world).snapshots;
+    assert_eq!(snapshots.discarded.as_ref().map(|it| (it.id.clone(), it.revision)), Some((id(2), 76)));
+    assert!(snapshots.pending.is_none() && kept(&world) == [1]);
+    salvage(&mut world, 3, 77);
+    assert_eq!(cluster(&world).snapshots.kept.iter().map(|it| it.without_quorum).collect::<Vec<_>>(), [false, true]);
+}
+
+#[test]
+fn snapshots_without_quorum_never_displace_older_snapshots_by_age() {
+    let mut world = formed();
+    for number in 1..=8 {
+        take(&mut world, number, 1_000_000);
+        world.now_ms += HOUR_MS;
+    }
+    world.now_ms += 90 * DAY_MS;
+    (9..=15).for_each(|number| salvage(&mut world, number, 80));
+    assert_eq!(kept(&world), (1..=15).collect::<Vec<_>>());
+    take(&mut world, 16, 1_000_000);
+    assert_eq!(kept(&world), (4..=16).collect::<Vec<_>>());
+}
+
+#[test]
+fn generation_is_retained_and_listed_for_resealing_while_a_snapshot_refers_to_it() {
+    let mut world = formed();
+    let publish = |world: &mut World, number| {
+        let published = &mut world.state.clusters.get_mut(&ClusterId::from("c1")).unwrap().configuration.published;
+        (published.number, published.files) = (number, Some(world::secret(11)));
+    };
+    let is_listed =
+        |world: &World| world.state.secrets().any(|(name, _)| name == SecretName::SnapshotFiles("c1".into(), 7));
+    publish(&mut world, 7);
+    take(&mut world, 1, 1_000_000);
+    publish(&mut world, 8);
+    (2..=6).for_each(|number| take(&mut world, number, 1_000_000));
+    let generation = cluster(&world).snapshot_generation(&cluster(&world).snapshots.kept[0]);
+    assert!(generation.is_some_and(|it| it.number == 7) && is_listed(&world));
+    world.now_ms += 90 * DAY_MS;
+    take(&mut world, 7, 1_000_000);
+    assert!(!is_listed(&world) && cluster(&world).snapshots.generations.len() == 1);
+}
+
+#[test]
+fn snapshot_is_not_released_to_a_node_unless_it_is_the_target_of_a_restore() {
+    let mut world = formed();
+    take(&mut world, 1, 1_000);
+    let node = Some("01node".into());
+    let refused = world.apply(ReleaseSnapshot { cluster: "c1".into(), number: 1, caller: "node/01node".into(), node });
+    assert!(refused.unwrap_err().to_string().contains("target of a running restore"));
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod drift_correction;
 mod duplicate_hardware;
 mod enrolment;
 mod etcd;
+mod etcd_restore;
 mod golden;
 mod hardware;
 mod importing;

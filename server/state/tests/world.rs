@@ -236,6 +236,7 @@ pub(crate) fn create(cluster: &str) -> CreateCluster {
         first_token_ttl_ms: DAY_MS,
         credentials: None,
         workers_only: String::new(),
+        lacks_endpoint: false,
     }
 }
 

@@ -110,6 +110,14 @@ served_certificate() { # NODE OPENSSL-OPTION…
   { in_lab openssl s_client -connect "192.0.2.1${1#n}:6443" </dev/null 2>/dev/null || true; } | openssl x509 -noout "${@:2}"
 }
 serves_name() { count "DNS:$2" served_certificate "$1" -ext subjectAltName; } # NODE NAME
+# Prints the server in a node's kubeconfig, without https://.
+server_in() { node exec "$1" sed -n 's|^ *server: https://||p' "/etc/kubernetes/$2.conf"; } # NODE NAME
+# Prints the endpoints in kubeadm-config, cluster-info and kube-proxy's ConfigMap.
+published_endpoints() {
+  { config_map kubeadm-config | sed -n 's/^controlPlaneEndpoint: //p'
+    { kubectl -n kube-public get configmap cluster-info -o 'jsonpath={.data.kubeconfig}'; config_map kube-proxy; } | sed -n 's|^ *server: https://||p'
+  } | xargs
+}
 # Prints the PIDs of the kubelet, kube-proxy and the static Pods.
 processes() { local name; for name; do node exec "$name" pgrep '^(etcd|kube-|kubelet)'; done | xargs; } # NODE…
 create_secret() { retry 30 kubectl create secret generic "$1" --from-literal "name=$1"; }               # NAME

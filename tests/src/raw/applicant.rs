@@ -194,6 +194,7 @@ impl EnrolmentStream {
             Incoming::Issued(issued) => Ok(EnrolmentOutcome::Issued(issued)),
             Incoming::Refused(refused) => Ok(EnrolmentOutcome::Refused(refused)),
             Incoming::Challenge(_) => bail!("the server sent a second challenge"),
+            Incoming::Superseded(it) => bail!("the server reports node {} as superseded", it.node_id),
         }
     }
 }

@@ -278,6 +278,7 @@ fn cluster(name: &str) -> Command {
         first_token_ttl_ms: 0,
         credentials: None,
         workers_only: String::new(),
+        lacks_endpoint: false,
     }
     .into()
 }

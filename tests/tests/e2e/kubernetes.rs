@@ -99,6 +99,12 @@ fn configuration_changes_keep_needed_encryption_keys_and_local_changes() -> Resu
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
+fn one_command_restores_a_cluster_that_has_lost_2_of_3_control_planes() -> Result<()> {
+    run_lab("1.34.3", "restore.sh", &["refusals", "quorum_lost"])
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
 fn tunnels_through_agents_support_joining_repairing_etcd_draining_and_upgrading() -> Result<()> {
     run_lab("1.33.4", "tunnel.sh", &[])
 }

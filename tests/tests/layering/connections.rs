@@ -17,8 +17,11 @@ const CONNECT_PATTERNS: [&str; 8] = [
 ];
 
 /// Paths that may contain these patterns, each with a reason.
-const EXEMPT: [(&str, &str); 2] =
-    [("proto/src/generated/", "tonic writes a `connect` that nobody calls"), ("server/src/app/sockets.rs", "listens")];
+const EXEMPT: [(&str, &str); 3] = [
+    ("proto/src/generated/", "tonic writes a `connect` that nobody calls"),
+    ("server/src/app/sockets.rs", "listens"),
+    ("server/destination/src/s3/transport.rs", "implements a trait named HttpConnector with muster-dial"),
+];
 
 #[test]
 fn only_the_muster_dial_crate_opens_network_connections() {

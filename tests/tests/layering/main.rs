@@ -28,18 +28,19 @@ const COMPONENTS: &[(&str, &str)] = &[
     // the fleet that the host leaves.
     ("server_join", "cli clock config consensus identity logging pki seal storage"),
     // Host checks for `muster doctor`. `app`: checks whether the server would refuse to start.
-    ("host", "app cli config identity"),
+    // `backup`, `offline` and `seal`: `muster server init` can restore a backup.
+    ("host", "app backup cli config identity offline seal"),
     // Operates on the data directory of a stopped server.
-    ("offline", "backup cli clock config consensus history identity logging features storage"),
+    ("offline", "backup cli clock config consensus history identity logging features seal storage"),
     // `cli`: writes the first user's context in the CLI's format.
     (
         "app",
-        "consistency_check api boot cli clock controller config consensus dashboard discovery history identity server_join kubernetes store membership \
+        "consistency_check api boot cli clock controller config consensus dashboard destination discovery history identity server_join kubernetes store membership \
          features peers pki releases seal sessions sign_in simulator storage telemetry web",
     ),
     // The client, which must not depend on server logic. `pki`: validates an import before sending
     // it.
-    ("cli", "audit backup kubeadm pki suggestion"),
+    ("cli", "audit backup destination kubeadm pki suggestion"),
     // Server logic. `kubernetes`: inspects a cluster before importing it.
     ("api", "backup clock kubeadm kubernetes store features peers pki releases sessions sign_in telemetry web"),
     // Above `api`: makes in-process calls on behalf of the signed-in user. `cli`: shares the CLI's
@@ -58,13 +59,14 @@ const COMPONENTS: &[(&str, &str)] = &[
     // Only `app` refers to it, and passes it to the others as a trait object.
     ("simulator", "features kubeadm kubernetes"),
     // The logic of all features, and the `context` that they share.
-    ("features", "audit backup clock history kubeadm store peers pki releases seal sessions sign_in"),
+    ("features", "audit backup clock destination history kubeadm store peers pki releases seal sessions sign_in"),
     // Infrastructure.
     ("store", "consensus process telemetry"),
     ("peers", "consensus process sessions telemetry"),
     ("consensus", "process storage"),
     ("identity", "config pki seal storage"),
     ("pki", "seal"),
+    ("destination", "backup"),
     ("backup", "seal"),
     ("audit", ""),
     ("storage", "process"),
@@ -80,7 +82,7 @@ const COMPONENTS: &[(&str, &str)] = &[
     ("web", "clock pki telemetry"),
     ("telemetry", "clock"),
     ("logging", "config telemetry"),
-    ("config", "suggestion"),
+    ("config", "backup destination suggestion"),
     ("clock", ""),
     ("suggestion", ""),
 ];
@@ -88,7 +90,7 @@ const COMPONENTS: &[(&str, &str)] = &[
 /// The top-level modules of `muster-server` that hold one feature each. A submodule named `api`,
 /// `wire`, `controller`, `kubernetes` or `config` belongs to the component of that name. All other
 /// submodules belong to the component `features`.
-const FEATURES: &str = "audit certificate_renewal clusters context enrolment etcd_backup fleet jobs join maintenance \
+const FEATURES: &str = "audit certificate_renewal clusters context enrolment etcd_backup fleet jobs join maintenance restore \
                         nodes servers users";
 
 /// Packages under `server/` that are components, each with its modules that count as separate
@@ -97,6 +99,7 @@ const COMPONENT_PACKAGES: &[(&str, &[&str])] = &[
     ("storage", &["process"]),
     ("consensus", &[]),
     ("secrets", &["audit", "backup", "pki", "seal"]),
+    ("destination", &[]),
     ("kubeadm", &["suggestion"]),
     ("cli", &[]),
 ];
@@ -123,6 +126,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("agent/src/host/sockets.rs", "the one call of the container runtime's API"),
     ("agent/src/client", "creates tonic's channel"),
     ("agent/src/etcd_backup/upload.rs", "uploads snapshots"),
+    ("agent/src/etcd_backup/download.rs", "downloads snapshots"),
     ("agent/src/etcd.rs", "the calls of etcd's own API"),
     ("agent/src/kubeadm/tunnel_targets.rs", "maps the targets of tunnels to local addresses"),
     ("server/src/kubernetes/etcd/", "etcd's own API, and the targets of tunnels to it"),

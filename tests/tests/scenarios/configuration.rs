@@ -128,6 +128,45 @@ fn waiting_for_a_ready_cluster_fails_if_its_rollout_is_stopped_or_cancelled() ->
 
 #[test]
 #[ignore = "e2e: slow"]
+fn new_endpoint_takes_effect_after_its_rollout_and_the_former_one_stays_until_it_is_dropped() -> Result<()> {
+    const NEXT: &str = "next.site.example:6443";
+    let fleet = Fleet::of(1)?;
+    let (machines, _) = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;
+    let field = |name: &str| anyhow::Ok(fleet.json(&["get", "clusters"])?["items"][0]["configuration"][name].clone());
+    let old = field("endpoint")?.as_str().context("the cluster has no endpoint")?.to_owned();
+    let file = cluster_file(&["w1"]).replace(&old, NEXT);
+    let plan = apply_ok(&fleet, &file, &["--dry-run"])?;
+    let steps = ["add next.site.example to", "check from each node", "without drains: cp1, w1", "cluster-info"];
+    ensure!(steps.iter().all(|step| plan.contains(step)), "{plan}");
+
+    machines[1].set_fault("Fails=prepare-update")?;
+    apply_ok(&fleet, &file, &["--yes"])?;
+    assert_eq!(fleet.muster(&WAIT)?.code, 1);
+    ensure!(nodes_with_job(&fleet, "update-kubeconfigs")?.is_empty());
+    let join = ["join-command", "--cluster", "prod"];
+    ensure!(fleet.run_ok(&join)?.contains(&old));
+
+    machines[1].set_fault("")?;
+    fleet.run_ok(&["node", "retry", "--all"])?;
+    fleet.run_ok(&WAIT)?;
+    assert_eq!(nodes_with_job(&fleet, "update-kubeconfigs")?, ["cp1", "w1"]);
+    ensure!(nodes_with_job(&fleet, "update-kubelet")?.is_empty());
+    ensure!(fleet.run_ok(&join)?.contains(NEXT));
+    ensure!(apply_ok(&fleet, &file, &[])?.contains("unchanged"));
+
+    let host = old.trim_end_matches(":6443");
+    let listed = format!("{file}  kubeadm: {{ cluster: {{ apiServer: {{ certSANs: [{host}] }} }} }}\n");
+    apply_ok(&fleet, &listed, &[])?;
+    assert_eq!(field("formerEndpoints")?, serde_json::json!([old]));
+    apply_ok(&fleet, &file, &["--yes"])?;
+    fleet.run_ok(&WAIT)?;
+    assert_eq!((field("endpoint")?, field("formerEndpoints")?), (NEXT.into(), Value::Null));
+    assert_eq!(nodes_with_job(&fleet, "update-control-plane")?, ["cp1", "cp1"]);
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
 fn cluster_file_that_changes_an_immutable_field_is_rejected_without_applying_other_changes() -> Result<()> {
     let fleet = Fleet::of(1)?;
     let _machines = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;

@@ -43,6 +43,6 @@ fn muster_detects_and_adapts_to_a_cluster_that_was_upgraded_manually() -> Result
     first.set_fault("Runs=v1.37.0 Approves NoNode=cp2")?;
     second.kill()?;
     let status = wait_for_output(&server, &["status"], "member cp2 of the etcd of prod has no Node")?;
-    ensure!(status.contains("muster etcd remove prod "), "{status}");
+    ensure!(status.contains("muster node remove cp2"), "{status}");
     Ok(())
 }

@@ -91,7 +91,7 @@ fn removed_machine_resets_and_rejoins_under_new_name() -> Result<()> {
     let node = wait_node(&server, &worker, "Ready")?;
     assert_eq!(worker.simulated_steps(), JOINED);
 
-    server.done(&["node", "remove", node["id"].as_str().context("no id")?, "--yes"])?;
+    server.done(&["node", "remove", node["id"].as_str().context("no id")?, "--forget", "--yes"])?;
     worker.wait_log(MEDIUM_TIMEOUT, &["waiting for approval"])?;
     let again = eventually("the machine in the queue", MEDIUM_TIMEOUT, || match server.nodes() {
         Ok(nodes) => {

@@ -269,7 +269,7 @@ fn quarantined_node_runs_no_join_steps_until_the_quarantine_is_lifted() -> Resul
     machine.run(&endpoint, None, &["--once"])?;
     assert_eq!(machine.wait_for_exit(MEDIUM_TIMEOUT)?, 0, "{}", machine.log());
 
-    server.done(&["node", "remove", "cp-1", "--yes", "--force"])?;
+    server.done(&["node", "remove", "cp-1", "--forget", "--yes", "--force"])?;
     machine.run(&endpoint, None, &["--once"])?;
     machine.wait_log(MEDIUM_TIMEOUT, &["waiting for approval"])?;
     Ok(())

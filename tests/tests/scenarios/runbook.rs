@@ -30,6 +30,9 @@ const PROCEDURES: [(&str, &str); 11] = [
 /// Read-only commands, which are retried until they print the expected output.
 const READ_ONLY_COMMANDS: [&str; 6] = ["status", "list", "doctor", "get", "verify", "journalctl"];
 
+/// The command that restores a backup and starts the service.
+const INIT_FROM_BACKUP: &str = "muster server init --restore";
+
 /// A function that injects a fault.
 type Fault = fn(&mut Scenario) -> Result<()>;
 
@@ -121,6 +124,12 @@ impl Scenario {
             Action::Settings(settings) => self.apply_settings(settings),
             Action::Command { host, text, .. } if text.starts_with("systemctl ") || text == "muster server init" => {
                 self.systemctl(host, text)
+            }
+            // The test hosts have no systemd, so the 2 halves of this command run separately.
+            Action::Command { host, text, expected_output, .. } if text.starts_with(INIT_FROM_BACKUP) => {
+                let restore = text.replace(INIT_FROM_BACKUP, "muster-on-disk restore");
+                run_and_check(&self.shell(host)?, &restore, 0, expected_output)?;
+                self.systemctl(host, "muster server init")
             }
             Action::Command { host, text, comment, expected_output } => {
                 let shell = self.shell(host)?;

@@ -117,6 +117,22 @@ fn etcd_snapshot_remains_available_when_one_of_its_copies_is_corrupted_or_lost()
 }
 
 #[test]
+#[ignore = "e2e: slow"]
+fn snapshot_without_quorum_is_taken_by_the_chosen_control_plane() -> Result<()> {
+    let server = Server::bootstrap()?;
+    let mut machine = server.machine("cp1")?;
+    machine.paste(&cluster_file().apply(&server)?[0].line, "")?;
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
+    server.done(&["cluster", "snapshot", "take", "prod"])?;
+    let salvage = ["cluster", "snapshot", "take", "prod", "--without-quorum", "--node"];
+    let refused = server.muster(&[salvage.as_slice(), &["cp9"]].concat())?;
+    ensure!(refused.code != 0 && refused.stderr.contains("there is no node"), "{refused:?}");
+    let taken = server.done(&[salvage.as_slice(), &["cp1"]].concat())?;
+    ensure!(taken.contains("(without quorum)") && taken.contains("v1."), "{taken}");
+    wait_for_json(&server, &LIST, "/items/1/withoutQuorum", &json!(true))
+}
+
+#[test]
 #[ignore = "e2e: needs age"]
 fn backups_and_etcd_snapshots_can_be_extracted_with_the_standard_age_and_tar_tools() -> Result<()> {
     let server = Server::bootstrap()?;
@@ -171,12 +187,4 @@ fn status_reports_a_cluster_that_has_had_no_etcd_snapshot_for_hours() -> Result<
     let off = file.text().replace("spec:\n", "spec:\n  etcdSnapshots: false\n");
     ensure!(voter.muster_with(&["cluster", "apply", "-f", "-"], &off)?.code == 0 && !is_reported()?);
     export_and_check(voter, "kept.tar")
-}
-
-#[test]
-#[ignore = "e2e: needs root and etcd"]
-fn lab_each_documented_etcd_restore_yields_a_new_id_and_a_higher_revision() -> Result<()> {
-    let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/lab/restore-etcd.sh")).output()?;
-    ensure!(output.status.success(), "{output:?}");
-    Ok(())
 }

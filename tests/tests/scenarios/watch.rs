@@ -84,7 +84,7 @@ fn documented_grpcurl_watch_commands_work() -> Result<()> {
     let _following = shell.spawn_line(&script, &log)?;
     // Wait for all lines except the last, which reports the removal.
     wait_for_lines(&log, &expected[..expected.len() - 1])?;
-    server.done(&["node", "remove", "cp-1", "--force", "--yes"])?;
+    server.done(&["node", "remove", "cp-1", "--forget", "--force", "--yes"])?;
     wait_for_lines(&log, &expected)?;
     let all = fs::read_to_string(&log)?;
     ensure!(all.matches(r#"{"reset":"#).count() == 1, "the second watch did not resume from its revision: {all}");

@@ -49,6 +49,9 @@ const DISKS: [(&str, u64); 3] = [(KUBELET_DIR, 10), ("/var/lib/containerd", 15),
 const FREE_INODES_PERCENT: u64 = 5;
 const KUBELET_DIR: &str = "/var/lib/kubelet";
 
+/// The name of the check that a control plane can hold the virtual IP.
+const VIRTUAL_IP: &str = "VirtualIP";
+
 /// The maximum number of file names listed in one finding.
 const NAMES_MAX: usize = 5;
 
@@ -70,6 +73,12 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
     checks.network();
     checks.system();
     checks.reach().await;
+    if let Some(required) = &requirements.virtual_ip
+        && let Err(message) = Box::pin(crate::virtual_ip::preflight::check(host, required)).await
+    {
+        let (check, fatal) = (VIRTUAL_IP.to_owned(), !requirements.ignores(VIRTUAL_IP));
+        checks.findings.push(Finding { check, message, fatal });
+    }
     checks.findings
 }
 

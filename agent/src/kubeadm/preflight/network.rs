@@ -9,7 +9,7 @@ use super::machine::Checks;
 use crate::host::Proxy;
 
 /// Name prefixes of the interfaces created by network plugins and kube-proxy.
-const CNI_INTERFACE_PREFIXES: [&str; 8] =
+pub(in crate::kubeadm) const CNI_INTERFACE_PREFIXES: [&str; 8] =
     ["cni0", "flannel", "cali", "tunl0", "vxlan.calico", "cilium_", "weave", "kube-"];
 /// The maximum number of DNS servers in a Pod's `resolv.conf`.
 const NAME_SERVERS_MAX: usize = 3;
@@ -29,7 +29,7 @@ pub(super) fn split(authority: &str) -> Option<(&str, u16)> {
     Some((host.trim_matches(['[', ']']), port.parse().ok()?))
 }
 
-fn subnets(list: &str) -> impl Iterator<Item = IpNet> {
+pub(in crate::kubeadm) fn subnets(list: &str) -> impl Iterator<Item = IpNet> {
     list.split(',').filter_map(|subnet| subnet.trim().parse().ok())
 }
 

@@ -88,6 +88,7 @@ impl Checks<'_> {
         let Some(port) = addresses.first().map(SocketAddr::port) else { return };
         let fix = match requirements.stage {
             Stage::Later => "open this port in any firewalls, and check the load balancer and the API servers",
+            Stage::First if requirements.virtual_ip.is_some() => return,
             // The API server will listen there, or a static Pod may provide the address.
             Stage::First if (is_own && port == requirements.api_port) || self.static_pods() => return,
             Stage::First => {

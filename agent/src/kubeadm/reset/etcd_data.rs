@@ -7,7 +7,7 @@
 use std::io;
 
 use super::guard::ResetProof;
-use crate::host::{EntryKind, Host};
+use crate::host::{EntryKind, Host, relocate};
 use crate::kubeadm::membership::{LocalMember, MANIFEST};
 
 /// The directory that holds backups of etcd's data from resets, and the audit log of forced resets.
@@ -68,24 +68,4 @@ pub(super) fn audit(host: &dyn Host, user: &str) -> io::Result<()> {
 fn unused_path(host: &dyn Host, dir: &str) -> String {
     let mut paths = (host.unix_ms()..).map(|time| format!("{dir}/{DETACHED}{time}"));
     paths.find(|path| !host.exists(path)).unwrap_or_default()
-}
-
-/// Moves a directory. Across file systems, the source is removed only after the copy is durable.
-fn relocate(host: &dyn Host, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
-    match host.rename(from, to) {
-        Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
-            copy_tree(host, from, to, kind)?;
-            host.sync_dirs(&[to])?;
-            host.remove_all(from)
-        }
-        renamed => renamed,
-    }
-}
-
-fn copy_tree(host: &dyn Host, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
-    host.copy(from, to, kind)?;
-    let entries = if kind == EntryKind::File { Vec::new() } else { host.entries(from)? };
-    entries
-        .iter()
-        .try_for_each(|it| copy_tree(host, &format!("{from}/{}", it.name), &format!("{to}/{}", it.name), it.kind))
 }

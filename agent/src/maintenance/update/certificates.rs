@@ -105,8 +105,14 @@ impl Upgrade<'_> {
             let generated = Box::pin(self.generate(certificate, &names, &next.cluster)).await;
             self.host.remove_all(WORK).map_err(write_failure(WORK))?;
             let (new, key) = generated?;
+            let issued = sans(&new).unwrap_or_default();
+            // kubeadm skips a name that it considers invalid, and still succeeds.
+            if let Some(name) = wanted.get(leaf.file).into_iter().flatten().find(|name| !issued.contains(*name)) {
+                let message = format!("kubeadm generated {} without the SAN {name}: correct that name", leaf.file);
+                return Err(failed(Cause::InvalidConfiguration, message));
+            }
             // A name that left the configuration may be one that kubeadm always adds.
-            if sans(&new).as_ref() != Some(&present) {
+            if issued != present {
                 change.write(&path, 0o644, &new);
                 change.write(&path.replace(".crt", ".key"), 0o600, &key);
                 change.restart(certificate.pod);

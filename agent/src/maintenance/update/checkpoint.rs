@@ -25,7 +25,7 @@ pub(super) const KUBELET_FILES: &str = "/etc/kubernetes/pki/muster-before-upgrad
 /// kubeadm's temporary directory, which it never cleans up.
 pub(super) const TMP: &str = "/etc/kubernetes/tmp";
 /// The file with the kubelet flags that kubeadm generates.
-pub(super) const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
+pub(crate) const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 
 /// The file that backs up the kubelet's configuration and flags from before the upgrade, for
 /// rollback.

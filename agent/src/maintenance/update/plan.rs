@@ -31,7 +31,7 @@ impl Upgrade<'_> {
     /// an empty configuration with only the kubeadm patches that the job specifies.
     fn applied(&self) -> NodeConfiguration {
         let part = Part { patches: self.target.patches.clone(), ..Part::default() };
-        let fallback = NodeConfiguration { node_name: String::new(), control_plane: part.clone(), kubelet: part };
+        let fallback = NodeConfiguration { control_plane: part.clone(), kubelet: part, ..NodeConfiguration::default() };
         configuration::applied(self.host).unwrap_or(fallback)
     }
 
@@ -89,8 +89,7 @@ impl Upgrade<'_> {
     /// Plans how to apply the new configuration in the job's payload to `scope` (the control plane
     /// or the kubelet), and pulls the images that it needs.
     pub(super) async fn plan_configuration(&self, scope: Scope) -> Result<Change, JobResult> {
-        let input: ConfigurationChange = serde_json::from_slice(&self.payload_file(CHANGE_PATH)?.content)
-            .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent an invalid configuration change"))?;
+        let input = self.configuration_change()?;
         let (applied, stored) = (self.applied(), Baseline::load(self.host));
         let has_drift = || !stored.is_current(self.host) || !stored.drift(self.host, scope, &applied).is_empty();
         let is_affected = scope.part(&applied).digest != scope.part(&input.node).digest
@@ -144,6 +143,12 @@ impl Upgrade<'_> {
             Box::pin(self.ensure_new_images(&change)).await?;
         }
         Ok(change)
+    }
+
+    /// Parses the configuration change in the job's payload.
+    pub(super) fn configuration_change(&self) -> Result<ConfigurationChange, JobResult> {
+        serde_json::from_slice(&self.payload_file(CHANGE_PATH)?.content)
+            .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent an invalid configuration change"))
     }
 
     fn payload_file(&self, path: &str) -> Result<&PayloadFile, JobResult> {

@@ -40,7 +40,7 @@ pub(crate) type Rendered = BTreeMap<String, String>;
 
 /// Returns the image of the Pod's main container, ignoring sidecar containers that kubeadm patches
 /// added.
-pub(super) fn image(manifest: &str, pod: Pod) -> Option<String> {
+pub(crate) fn image(manifest: &str, pod: Pod) -> Option<String> {
     let manifest = parse(manifest);
     let own = manifest["spec"]["containers"].as_array()?.iter().find(|container| container["name"] == pod.name)?;
     own["image"].as_str().map(str::to_owned)
@@ -52,13 +52,13 @@ pub(super) fn current_image(host: &dyn Host, pod: Pod) -> Option<String> {
 }
 
 /// Splits an image reference (`HOST:PORT/NAME:TAG@DIGEST`) into name and tag, dropping the digest.
-pub(super) fn name_and_tag(image: &str) -> (&str, &str) {
+pub(crate) fn name_and_tag(image: &str) -> (&str, &str) {
     let image = image.split('@').next().unwrap_or_default();
     image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((image, ""))
 }
 
 /// Parses the version in an image's tag.
-pub(super) fn version(image: Option<String>) -> Option<VersionNumbers> {
+pub(crate) fn version(image: Option<String>) -> Option<VersionNumbers> {
     VersionNumbers::of(name_and_tag(&image?).1)
 }
 

@@ -143,6 +143,9 @@ impl Upgrade<'_> {
         self.phase("restart");
         self.reporter.line(format!("[restart] {}", [&["kubelet"], &names[..]].concat().join(", ")));
         let leases = Box::pin(self.held_leases(pods)).await;
+        if names.contains(&API.name) {
+            crate::virtual_ip::release(self.host, self.reporter).await;
+        }
         let mark =
             |pids: String| self.host.write_atomic(STOPPED, 0o600, pids.as_bytes()).map_err(write_failure(STOPPED));
         mark(String::new())?;

@@ -3,6 +3,7 @@
 
 mod configuration_changes;
 mod downloads;
+mod kubeconfigs;
 mod rollbacks;
 mod scripted;
 

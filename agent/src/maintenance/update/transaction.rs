@@ -71,6 +71,13 @@ impl Change {
         }
     }
 
+    /// Returns the names of the components that the change restarts, or `nothing`.
+    pub(super) fn describe_restarts(&self) -> String {
+        let mut restarted: Vec<&str> = self.pods.iter().map(|pod| pod.name).collect();
+        restarted.extend(self.restarts_kubelet.then_some("kubelet"));
+        if restarted.is_empty() { "nothing".to_owned() } else { restarted.join(", ") }
+    }
+
     /// Returns the content that a file has after the change.
     pub(super) fn read(&self, host: &dyn Host, path: &str) -> Option<Content> {
         match self.files.get(path) {

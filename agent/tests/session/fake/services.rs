@@ -106,6 +106,10 @@ impl Service {
         }
         let key_fingerprint = muster_trust::Pin::from_spki(&spki).to_string();
         let node_id = format!("node-{}-{}", &key_fingerprint[7..15], self.shared.lock().removals);
+        let superseded = self.shared.lock().superseded.clone();
+        if let Some(node_id) = superseded {
+            answer(Answer::Superseded(enrolment::Superseded { node_id, removed_ms: 0 })).await?;
+        }
         let mut changed = self.shared.changed.subscribe();
         while !self.shared.lock().approved {
             let pending = enrolment::Pending {
@@ -171,6 +175,15 @@ impl JoinService for Service {
     type AttachStream = Replies<join::ServerMessage>;
 
     type TunnelStream = Replies<join::TunnelFrame>;
+
+    type GetSnapshotStream = Replies<join::SnapshotPart>;
+
+    async fn get_snapshot(
+        &self,
+        _: Request<join::GetSnapshotRequest>,
+    ) -> Result<Response<Self::GetSnapshotStream>, Status> {
+        Err(Status::unimplemented("this server stores no snapshot"))
+    }
 
     async fn tunnel(
         &self,
@@ -349,6 +362,7 @@ fn instruction(world: &World, id: &str, revision: u64) -> join::Instruction {
         message: "scripted".to_owned(),
         hold: world.hold,
         wants_tunnel: world.wants_tunnel,
+        virtual_ips_json: String::new(),
         removed_servers: world.removed_servers.clone(),
         complete: !steps.is_empty() && steps.iter().all(|step| step.done),
         steps,

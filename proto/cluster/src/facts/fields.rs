@@ -213,6 +213,32 @@ impl Value for Difference {
     }
 }
 
+impl Value for crate::virtual_ip::Status {
+    fn display_rows(&self) -> Vec<String> {
+        let state = match (self.held, self.running) {
+            (true, _) => "held",
+            (false, true) => "standby",
+            (false, false) => "not running",
+        };
+        let problem = if self.problem.is_empty() { String::new() } else { format!(": {}", self.problem) };
+        vec![format!("{} ({state}{problem})", self.address)]
+    }
+
+    fn texts(&self) -> Vec<&str> {
+        vec![self.mac.as_str(), &self.problem]
+    }
+
+    fn identifying_texts(&self) -> Vec<&str> {
+        self.mac.texts()
+    }
+
+    fn cut(&mut self, list_max: usize) {
+        self.mac.cut(list_max);
+        self.peers.truncate(list_max);
+        self.problem = clip_to(&self.problem, TEXT_MAX);
+    }
+}
+
 impl Value for CertificateValidity {
     fn display_rows(&self) -> Vec<String> {
         self.name.display_rows()

@@ -106,6 +106,12 @@ fn cluster_option_agrees(name: Option<&str>, chosen: Option<&str>) -> bool {
     name.is_none() || name == chosen
 }
 
+/// Returns the global options of an offline command that takes the fleet's pin from `--ca`, or else
+/// from the context.
+fn pinned(ca: &Option<String>) -> &'static [&'static str] {
+    if ca.is_some() { LOCAL } else { &["timeout", "quiet", "no_color", "config", "context"] }
+}
+
 /// Returns the options that `command` accepts. `chosen` is the value of `--cluster`.
 ///
 /// The `match` expressions have no wildcard arm, so each new command must be listed explicitly.
@@ -119,15 +125,13 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Storage(StorageCommand::ForceNewCluster(_)) => accepts(HOST, TEXT),
         Command::Restore(_) => accepts(CONFIGURED, TEXT),
         Command::Backup(args) => match &args.command {
-            Some(BackupCommand::Verify(args)) if args.ca.is_some() => accepts(LOCAL, DOCUMENT),
-            Some(BackupCommand::Verify(_)) => accepts(&["timeout", "quiet", "no_color", "config", "context"], DOCUMENT),
-            None => client(DOCUMENT),
+            Some(BackupCommand::Key(args)) => accepts(pinned(&args.ca), TEXT),
+            Some(BackupCommand::List(args)) => accepts(pinned(&args.ca), DOCUMENT),
+            Some(BackupCommand::Verify(args)) => accepts(pinned(&args.open.ca), DOCUMENT),
+            Some(BackupCommand::Now) | None => client(DOCUMENT),
         },
         Command::Audit(AuditCommand::Export) => client(&[Format::Json]),
-        Command::Audit(AuditCommand::Verify(args)) if args.ca.is_some() => accepts(LOCAL, DOCUMENT),
-        Command::Audit(AuditCommand::Verify(_)) => {
-            accepts(&["timeout", "quiet", "no_color", "config", "context"], DOCUMENT)
-        }
+        Command::Audit(AuditCommand::Verify(args)) => accepts(pinned(&args.ca), DOCUMENT),
         Command::Audit(AuditCommand::List(_)) | Command::Seal(_) | Command::Ca(_) | Command::Snippet(_) => {
             client(DOCUMENT)
         }
@@ -197,8 +201,11 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         | ClusterCommand::Pause { name }
         | ClusterCommand::Resume { name } => optional(name),
         ClusterCommand::Upgrade(args) => optional(&args.name),
+        ClusterCommand::Restore(args) => named(&args.name, NAMED),
         ClusterCommand::Delete(args) => named(&args.name, NAMED),
-        ClusterCommand::Snapshot(SnapshotCommand::Take { name } | SnapshotCommand::List { name }) => named(name, TABLE),
+        ClusterCommand::Snapshot(SnapshotCommand::Take { name, .. } | SnapshotCommand::List { name }) => {
+            named(name, TABLE)
+        }
         ClusterCommand::Snapshot(SnapshotCommand::Export { name, .. }) => named(name, NAMED),
     }
 }
@@ -218,12 +225,25 @@ fn for_server(command: &ServerCommand) -> AcceptedOptions {
 }
 
 fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
+    /// The options of `muster node remove` that apply only if nodes are drained and reset.
+    const REMOVAL_ONLY: &[&str] = &[
+        "now",
+        "no_wait",
+        "disable_eviction",
+        "delete_emptydir_data",
+        "grace_period",
+        "drain_timeout",
+        "skip_wait_for_delete_timeout",
+        "pod_selector",
+        "skip_drain",
+    ];
     let in_cluster = accepts(CLIENT, NAMED).cluster(true);
     match command {
         NodeCommand::List(args) => for_get(args, chosen),
         NodeCommand::Describe { .. } => in_cluster,
         NodeCommand::Import(_) => accepts(CLIENT, DOCUMENT).cluster(true),
-        NodeCommand::Remove(args) if args.waiting => accepts(CLIENT, DOCUMENT),
+        NodeCommand::Remove(args) if args.waiting => accepts(CLIENT, DOCUMENT).ignoring(REMOVAL_ONLY),
+        NodeCommand::Remove(args) if args.forget => in_cluster.ignoring(REMOVAL_ONLY),
         NodeCommand::Unlock(_) => in_cluster.ignoring(&["reason"]),
         NodeCommand::Drain(_) => in_cluster.ignoring(&["skip_drain"]),
         NodeCommand::Approve(_)
@@ -233,6 +253,7 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
         | NodeCommand::Uncordon(_)
         | NodeCommand::Skip(_)
         | NodeCommand::Remove(_)
+        | NodeCommand::Replace(_)
         | NodeCommand::Lock(_)
         | NodeCommand::Adopt(_) => in_cluster,
     }

@@ -194,7 +194,10 @@ fn node_subcommands_parse() {
     check_refused("node remove 7f --waiting", "cannot be used with");
     check_refused("node remove --waiting --from rack7", "192.0.2.0/24");
     let Command::Node(NodeCommand::Remove(args)) = command("node remove 7f --reason broken --yes") else { panic!() };
-    assert_eq!((args.nodes[0].as_str(), args.reason.as_deref(), args.yes), ("7f", Some("broken"), true));
+    assert_eq!(
+        (args.nodes[0].as_str(), args.removal.reason.as_deref(), args.removal.yes),
+        ("7f", Some("broken"), true)
+    );
     for action in ["deny", "lock", "unlock"] {
         let line = format!("node {action} 7f --reason broken --yes");
         let (Command::Node(NodeCommand::Deny(args))

@@ -4,9 +4,12 @@
 use std::path::{Path, PathBuf};
 
 use muster_secrets::backup::BackupKey;
+use muster_trust::Pin;
 
-use crate::args::BackupKeyArgs;
+use crate::args::{BackupKeyArgs, CreateBackupKeyArgs, Globals};
 use crate::console::Console;
+use crate::context;
+use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
 /// A guard that deletes a newly created backup key file on drop, unless `keep` was called.
@@ -14,6 +17,11 @@ use crate::exit::{Exit, Failure};
 pub(crate) struct NewKeyFile(Option<PathBuf>);
 
 impl NewKeyFile {
+    /// Records the fleet's pin in the key file, if one was created.
+    pub(super) fn record_pin(&self, pin: Pin) -> Result<(), Failure> {
+        self.0.iter().try_for_each(|path| BackupKey::record_pin(path, pin)).map_err(|error| invalid(&error))
+    }
+
     pub(crate) fn keep(mut self, console: &mut Console) {
         if let Some(path) = self.0.take() {
             console.warn(&format!("created {}: the output cannot be decrypted without this key file", path.display()));
@@ -26,6 +34,41 @@ impl Drop for NewKeyFile {
         // A failed removal is harmless, because the key decrypts nothing.
         let _removed = self.0.take().map(std::fs::remove_file);
     }
+}
+
+/// Creates a key file if it is missing, records `pin` in it, and prints its recipient.
+pub(super) fn create(args: &CreateBackupKeyArgs, pin: Pin, console: &mut Console) -> Result<Exit, Failure> {
+    let (path, shown) = (&args.file, args.file.display());
+    let key = if path.exists() { BackupKey::from_key_file(path) } else { BackupKey::new_file(path) };
+    let key = key.map_err(|error| invalid(&error))?;
+    let other = BackupKey::recorded_pin(path).map_err(|error| invalid(&error))?.filter(|recorded| *recorded != pin);
+    if let Some(other) = other.filter(|_| !args.replace_pin) {
+        return Err(Failure::new(Exit::Conflict, format!("{shown} records the pin {other}, but the fleet has {pin}"))
+            .with_next("after a rotation of the fleet's CAs, add --replace-pin; for another fleet, use another file"));
+    }
+    BackupKey::record_pin(path, pin).map_err(|error| invalid(&error))?;
+    if let Some(other) = other {
+        console.warn(&format!("update all copies of {shown}. Backups from before the rotation need --ca {other}"));
+    }
+    console.data(&key.recipient().map(ToString::to_string).unwrap_or_default())?;
+    console.next(&format!(
+        "keep {shown} away from the servers and the backups; set this public key as recipient under [backups] in each \
+         server's settings"
+    ));
+    Ok(Exit::Done)
+}
+
+/// Returns the pin that a backup's signer must have: `explicit`, or else the pin that `key_file`
+/// records, or else the context's.
+pub(super) fn trusted_pin(
+    explicit: Option<&str>,
+    key_file: Option<&Path>,
+    globals: &Globals,
+    environment: &Environment,
+) -> Result<Pin, Failure> {
+    let recorded = key_file.filter(|_| explicit.is_none()).map(BackupKey::recorded_pin).transpose();
+    let recorded = recorded.map_err(|error| invalid(&error))?.flatten();
+    recorded.map_or_else(|| context::trusted_pin(explicit, globals, environment), Ok)
 }
 
 /// Returns the encryption key for a new backup. Creates the file given with `--key-file` if it does

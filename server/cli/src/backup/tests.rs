@@ -55,10 +55,10 @@ impl BackupFixture {
         (run(&self.args(line), &session, &mut console).await, written, fake)
     }
 
-    fn verify(&self, line: &str) -> (Result<Exit, Failure>, Written) {
+    async fn verify(&self, line: &str) -> (Result<Exit, Failure>, Written) {
         let (mut console, written) = mk_console(Format::Table);
         let Some(BackupCommand::Verify(args)) = self.args(line).command else { panic!("{line}") };
-        (verify(&args, root_pin(), &mut console), written)
+        (verify(&args, root_pin(), &mut console).await, written)
     }
 }
 
@@ -103,8 +103,8 @@ async fn backup_is_readable_only_by_its_owner_and_verifies_with_its_key() {
     assert_eq!(std::fs::metadata(fixture.backup()).unwrap().permissions().mode() & 0o777, 0o600);
     assert!(written.out().contains("written; fleet fleet at 2026-11-22T00:00:00Z (log entry 42"), "{}", written.out());
     assert!(written.err().contains("cannot be decrypted without this key"), "{}", written.err());
-    assert!(written.err().contains(&format!("--ca {}", root_pin())), "{}", written.err());
-    let (outcome, written) = fixture.verify("backup verify FILE --key-file KEY");
+    assert_eq!(BackupKey::recorded_pin(&fixture.path("key")).unwrap(), Some(root_pin()));
+    let (outcome, written) = fixture.verify("backup verify FILE --key-file KEY").await;
     assert_eq!(outcome, Ok(Exit::Done));
     assert!(written.out().contains("and decrypted: 1 clusters, 0 nodes, 5 secrets"), "{}", written.out());
 }
@@ -115,16 +115,17 @@ async fn passphrase_is_read_from_file_stdin_or_prompt() {
     let fixture = BackupFixture::new();
     fixture.write_passphrase("correct horse battery\nsecond line");
     fixture.run("backup FILE --passphrase-file WORDS", mk_world(parts)).await.0.unwrap();
-    assert_eq!(fixture.verify("backup verify FILE --passphrase-file WORDS").0, Ok(Exit::Done));
+    assert_eq!(fixture.verify("backup verify FILE --passphrase-file WORDS").await.0, Ok(Exit::Done));
     fixture.write_passphrase("incorrect horse battery");
-    let failure = fixture.verify("backup verify FILE --passphrase-file WORDS").0.unwrap_err();
+    let failure = fixture.verify("backup verify FILE --passphrase-file WORDS").await.0.unwrap_err();
     assert_eq!(failure.exit, Exit::Invalid);
     assert!(failure.message.contains("another key file or passphrase"), "{failure}");
     let (mut console, _) = mk_terminal("correct horse battery\n");
-    open(&fixture.backup(), &BackupKeyArgs::default(), root_pin(), &mut console).unwrap();
+    open(&fixture.backup(), &OpenBackupArgs::default(), root_pin(), &mut console).await.unwrap();
     let (mut console, _) = mk_terminal("correct horse battery");
     let piped = BackupKeyArgs { passphrase_file: Some("-".into()), ..BackupKeyArgs::default() };
-    open(&fixture.backup(), &piped, root_pin(), &mut console).unwrap();
+    let piped = OpenBackupArgs { key: piped, ..OpenBackupArgs::default() };
+    open(&fixture.backup(), &piped, root_pin(), &mut console).await.unwrap();
     assert_eq!(fixture.names(), ["fleet.muster", "words"], "no temporary file remains");
 }
 
@@ -174,20 +175,37 @@ async fn backup_verification_distinguishes_corrupt_truncated_forged_and_unrelate
     let fixture = BackupFixture::new();
     fixture.run("backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
     let whole = std::fs::read(fixture.backup()).unwrap();
-    let says = |bytes: &[u8], says: &str| {
+    let says = async |bytes: &[u8], says: &str| {
         std::fs::write(fixture.backup(), bytes).unwrap();
-        let failure = fixture.verify("backup verify FILE --key-file KEY").0.unwrap_err();
+        let failure = fixture.verify("backup verify FILE --key-file KEY").await.0.unwrap_err();
         assert_eq!(failure.exit, Exit::Invalid);
         assert!(failure.message.contains(says), "{failure}");
     };
-    says(&whole[..whole.len() - 1], "truncated");
+    says(&whole[..whole.len() - 1], "truncated").await;
     let mut damaged = whole.clone();
     damaged[1000] ^= 1;
-    says(&damaged, "damaged");
+    says(&damaged, "damaged").await;
     let (key, state) = (BackupKey::from_key_file(&fixture.path("key")).unwrap(), mk_snapshot(1));
     let root_key = rcgen::KeyPair::generate().unwrap().serialize_der().into();
-    says(&backup_bytes(key.recipient().unwrap(), ArchiveInput { root_key, ..archive_input(&state) }, &[]), "forged");
-    says(b"PK\x03\x04 something else", "not a Muster backup");
+    says(&backup_bytes(key.recipient().unwrap(), ArchiveInput { root_key, ..archive_input(&state) }, &[]), "forged")
+        .await;
+    says(b"PK\x03\x04 something else", "not a Muster backup").await;
     std::fs::remove_file(fixture.backup()).unwrap();
-    assert_eq!(fixture.verify("backup verify FILE --key-file KEY").0.unwrap_err().exit, Exit::Conflict);
+    assert_eq!(fixture.verify("backup verify FILE --key-file KEY").await.0.unwrap_err().exit, Exit::Conflict);
+}
+
+#[test]
+fn key_command_keeps_the_key_and_replaces_another_pin_only_on_request() {
+    let (fixture, rotated) = (BackupFixture::new(), Pin::from_spki(b"rotated"));
+    let create = |line: &str, pin| {
+        let (mut console, written) = mk_console(Format::Table);
+        let Some(BackupCommand::Key(args)) = fixture.args(line).command else { panic!("{line}") };
+        key::create(&args, pin, &mut console).map(|_| written.out())
+    };
+    let recipient = create("backup key KEY", root_pin()).unwrap();
+    assert!(recipient.trim().parse::<Recipient>().is_ok(), "{recipient}");
+    assert_eq!(create("backup key KEY", rotated).unwrap_err().exit, Exit::Conflict);
+    assert_eq!(BackupKey::recorded_pin(&fixture.path("key")).unwrap(), Some(root_pin()));
+    assert_eq!(create("backup key KEY --replace-pin", rotated).unwrap(), recipient);
+    assert_eq!(BackupKey::recorded_pin(&fixture.path("key")).unwrap(), Some(rotated));
 }

@@ -33,6 +33,8 @@ impl AdminService for Fake {
     type WatchEventsStream = Items<Event>;
     type FollowLogsStream = Items<LogLine>;
     type PlanUpgradeStream = Items<RolloutPlan>;
+    type RestoreClusterStream = Items<RestorePlan>;
+    type RunScheduledBackupStream = Items<muster_proto::admin::v1::ScheduledBackups>;
     type TakeBackupStream = Items<BackupPart>;
     type ExportAuditStream = Items<AuditLine>;
     type TakeEtcdSnapshotStream = Items<EtcdSnapshot>;
@@ -137,8 +139,12 @@ impl AdminService for Fake {
         self.node("retry", request.into_inner())
     }
 
-    async fn remove_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        self.node("remove", request.into_inner())
+    async fn remove_nodes(&self, _: Request<RemoveNodesRequest>) -> RpcResult<RemoveNodesResponse> {
+        Err(tonic::Status::unimplemented("tested against a real server"))
+    }
+
+    async fn forget_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
+        self.node("forget", request.into_inner())
     }
 
     async fn remove_pending_nodes(
@@ -215,6 +221,10 @@ impl AdminService for Fake {
     }
 
     async fn renew_certificates(&self, _: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn restore_cluster(&self, _: Request<RestoreClusterRequest>) -> RpcResult<Items<RestorePlan>> {
         Err(Refusal::unimplemented("tested against a real server"))
     }
 
@@ -407,6 +417,13 @@ impl AdminService for Fake {
 
     async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         self.node("adopt", request.into_inner())
+    }
+
+    async fn run_scheduled_backup(
+        &self,
+        _: Request<muster_proto::admin::v1::RunScheduledBackupRequest>,
+    ) -> RpcResult<Self::RunScheduledBackupStream> {
+        Err(tonic::Status::unimplemented("the scenarios test scheduled backups with real servers"))
     }
 
     async fn take_backup(&self, request: Request<TakeBackupRequest>) -> RpcResult<Items<BackupPart>> {

@@ -59,6 +59,8 @@ pub enum ClusterCommand {
     /// Upgrade Kubernetes on all nodes, after confirming the plan
     Upgrade(crate::args::UpgradeArgs),
     /// Cancel the running rollout; each node keeps its current version and configuration
+    ///
+    /// This also cancels a restore that has not yet stopped a control plane.
     Cancel {
         /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
@@ -84,6 +86,13 @@ pub enum ClusterCommand {
     /// Take, list and export etcd snapshots; Muster takes one every hour
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
+    /// Restore a cluster that has lost etcd quorum, or return it to an earlier snapshot
+    ///
+    /// The command saves the data of surviving control planes, selects the newest data, and prints
+    /// what will be lost before it prompts. It then stops the old control planes, starts one on the
+    /// restored data, and joins the others to it. Workers and their Pods keep running. Repeat the
+    /// command to follow a restore that is already running.
+    Restore(super::restore::RestoreClusterArgs),
 }
 
 /// Subcommands of `muster cluster snapshot`.
@@ -93,13 +102,19 @@ pub enum SnapshotCommand {
     Take {
         /// Cluster name or ID
         name: String,
+        /// Control plane node that takes the snapshot [default: the next in turn]
+        #[arg(long)]
+        node: Option<String>,
+        /// Copy the node's etcd data even if its member has no quorum or is not running
+        #[arg(long, requires = "node")]
+        without_quorum: bool,
     },
     /// List etcd snapshots and the servers that hold a copy
     List {
         /// Cluster name or ID
         name: String,
     },
-    /// Export a snapshot and the cluster's keys for a manual restore
+    /// Export a snapshot, with its keys and configuration, for a manual restore
     ///
     /// The archive is unencrypted, unless --key-file or --passphrase-file encrypts it with age.
     Export {

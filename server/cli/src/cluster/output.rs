@@ -56,7 +56,7 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
         let cells = [
             spec.name,
             running_version(cluster).to_owned(),
-            spec.kubernetes.endpoint,
+            endpoint(cluster),
             ready(cluster.control_planes_ready, cluster.control_planes_desired)
                 + &disconnected(cluster.control_planes_disconnected),
             ready(cluster.workers_ready, cluster.workers_desired) + &disconnected(cluster.workers_disconnected),
@@ -91,6 +91,12 @@ fn count(are_ready: u32, wanted: u32, are_disconnected: u32) -> String {
 /// Returns the cluster's spec, ignoring fields that this version of the CLI does not recognize.
 pub(crate) fn spec(cluster: &Cluster) -> ClusterSpec {
     cluster.spec.as_ref().map(|spec| spec.read()).unwrap_or_default()
+}
+
+/// Returns the control plane endpoint that the cluster uses now, as `HOST:PORT`.
+pub(crate) fn endpoint(cluster: &Cluster) -> String {
+    let in_effect = cluster.configuration.as_ref().map(|it| it.endpoint.clone()).filter(|it| !it.is_empty());
+    in_effect.unwrap_or_else(|| spec(cluster).kubernetes.endpoint)
 }
 
 /// Returns the cluster's name, or its ID if it has none.
@@ -155,7 +161,8 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         .add("cluster-info", cluster_info(cluster, &spec))
         .add("Kubernetes", versions(cluster, &spec.kubernetes.version))
         .add("API servers", api_servers(cluster))
-        .add("Endpoint", spec.kubernetes.endpoint.clone())
+        .add("Endpoint", endpoint(cluster))
+        .add("Virtual IP", spec.kubernetes.virtual_ip.clone())
         .add("Pod subnet", spec.kubernetes.pod_subnet.clone())
         .add("Service subnet", spec.kubernetes.service_subnet.clone())
         .add("DNS domain", spec.kubernetes.dns_domain.clone())

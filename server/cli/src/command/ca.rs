@@ -40,6 +40,7 @@ pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Co
             warn_about_lost_access(&before, console);
             console
                 .info("Create a new backup: earlier backups restore the old root CA, which machines no longer trust.");
+            console.info("Record the new pin in your backup key file: muster backup key FILE --replace-pin");
             console.next(CLUSTER_CA_HINT);
         }
     }

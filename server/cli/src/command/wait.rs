@@ -226,6 +226,9 @@ impl ClusterGoal {
             kind.affects_control_plane() || matches!(kind, ClusterCondition::ApiAccess | ClusterCondition::DnsReady)
         });
         needed.try_for_each(|kind| healthy(kind).map(drop))?;
+        if show::find_condition(&cluster.conditions, ClusterCondition::VirtualIpReady).is_some() {
+            healthy(ClusterCondition::VirtualIpReady)?;
+        }
         if self.includes_configuration() {
             for kind in [ClusterCondition::ConfigurationApplied, ClusterCondition::Drifted] {
                 check(&cluster.conditions, kind.into()).map_err(|summary| {

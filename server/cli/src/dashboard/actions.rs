@@ -15,6 +15,7 @@ use super::notices::Notices;
 use crate::client::{Session, request_id};
 use crate::command::{EnrolmentEndpoint, NodeAction, approval_note, create_token};
 use crate::exit::{Exit, Failure};
+use crate::node::is_being_removed;
 
 /// Capacity of the action queue. Users start one action at a time.
 const QUEUE_CAPACITY: usize = 16;
@@ -82,8 +83,8 @@ impl Undo {
             _ if self.nodes.is_empty() => None,
             (None, Role::Admin) => Some((
                 NodeAction::Remove,
-                "Each machine is removed and requests approval again. If kubeadm has run on it, it stays in its \
-                 cluster until you reset it.",
+                "Each machine is removed and requests approval again. One that has already joined is first \
+                 drained and reset.",
             )),
             (None, _) => {
                 Some((NodeAction::Lock, "Each machine is locked: its join stops. An administrator can remove it."))
@@ -236,6 +237,10 @@ async fn decide(session: &Session, operation: NodeAction, all: Vec<NodeRequest>)
     }
     let words = match &done[..] {
         [] => Vec::new(),
+        [one] if is_being_removed(one) => vec![format!("{} is being removed.", display_name(one))],
+        several if several.iter().any(is_being_removed) => {
+            vec![format!("{} machines are being removed.", several.len())]
+        }
         [one] => vec![format!("{} was {}.", display_name(one), operation.done())],
         several => vec![format!("{} machines were {}.", several.len(), operation.done())],
     };

@@ -175,8 +175,8 @@ pub(super) fn consequence(operation: NodeAction, node: &Node) -> &'static str {
             "The node is deleted from the fleet, and its machine requests approval again."
         }
         NodeAction::Remove => {
-            "The node is deleted from the fleet, and its machine requests approval again. To remove it from its \
-             cluster, run `muster-agent reset` on it, and `kubectl delete node`."
+            "The node is drained, a control plane leaves etcd, the machine is reset, and its Node is deleted. This \
+             cannot be undone. For a machine that is off, use `muster node remove --powered-off`."
         }
     }
 }

@@ -126,6 +126,7 @@ impl Fleet {
             Kind::ClusterUnhealthy | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => "clusters",
             Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause => "clusters",
             Kind::ConfigurationMismatch => "clusters",
+            Kind::BackupOld | Kind::BackupFailed | Kind::BackupSettingsMismatch => "backups",
             _ => "servers",
         };
         let mut servers = self.status.iter().flat_map(|status| &status.servers);
@@ -282,14 +283,16 @@ impl Fleet {
     fn backup(&self, diagnosis: &mut Diagnosis) {
         let age = |event: &Event| event.at.as_ref().map_or(0, |at| self.now.as_second() - at.seconds);
         let is_recent = |event: &Event| event.reason() == Reason::BackupExported && age(event) < BACKUP_S;
-        if self.clusters.is_empty() || self.events.iter().any(is_recent) {
+        // The verdict reports the age of scheduled backups.
+        let is_scheduled = self.status.as_ref().is_some_and(|status| status.backups.is_some());
+        if is_scheduled || self.clusters.is_empty() || self.events.iter().any(is_recent) {
             return diagnosis.record_checked("backups", None);
         }
         if !self.events.first().is_some_and(|first| first.sequence <= 1 || age(first) > BACKUP_S) {
             return diagnosis.record_skipped("backups", "the retained events do not cover the last 30 days");
         }
         let why = "if most servers are lost, the keys of all clusters are lost with them";
-        let fix = "muster backup FILE --key-file KEY; keep both apart from the servers";
+        let fix = "schedule backups (docs/admin/backup.md), or: muster backup FILE --key-file KEY";
         diagnosis.record_checked(
             "backups",
             [Finding::warning("backups", "no backup was made in the last 30 days", why, fix)],

@@ -198,7 +198,7 @@ async fn fetch_lists(fleet: &mut Fleet, session: &Session) {
 
 async fn endpoint(cluster: &Cluster) -> Option<Endpoint> {
     let spec = show::spec(cluster);
-    let uri = address::parse(&spec.kubernetes.endpoint).ok()?;
+    let uri = address::parse(&show::endpoint(cluster)).ok()?;
     let (host, port) = host_and_port(&uri);
     let reached = reach(host, port).await;
     Some(Endpoint { cluster: spec.name, host: host.to_owned(), port, initialised: cluster.initialised, reached })

@@ -8,13 +8,16 @@ use crate::console::{Table, age, format_timestamp};
 
 /// Builds the table for `cluster snapshot list`.
 pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Table {
-    let mut table = Table::new(["NUMBER", "TAKEN", "AGE", "NODE", "REVISION", "SIZE", "SERVERS"]);
+    let mut table =
+        Table::new(["NUMBER", "TAKEN", "AGE", "NODE", "VERSION", "GENERATION", "REVISION", "SIZE", "SERVERS"]);
     for snapshot in snapshots {
         table.row([
             snapshot.number.to_string(),
             format_timestamp(snapshot.taken.as_ref()),
             age(snapshot.taken.as_ref(), now),
             node(snapshot),
+            snapshot.kubernetes_version.clone(),
+            snapshot.generation.to_string(),
             snapshot.revision.to_string(),
             HumanBytes(snapshot.bytes).to_string(),
             servers(snapshot),
@@ -24,7 +27,8 @@ pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Tabl
 }
 
 fn node(snapshot: &EtcdSnapshot) -> String {
-    format!("{}{}", snapshot.node_name, if snapshot.simulated { " (simulated)" } else { "" })
+    let simulated = if snapshot.simulated { " (simulated)" } else { "" };
+    format!("{}{simulated}{}", snapshot.node_name, if snapshot.without_quorum { " (without quorum)" } else { "" })
 }
 
 fn servers(snapshot: &EtcdSnapshot) -> String {

@@ -106,8 +106,8 @@ pub(crate) fn api_outage(cluster: &Cluster, node: &Node) -> Option<String> {
 
 /// Checks whether the cluster's endpoint is the name or the address of `node`.
 fn is_endpoint(cluster: &Cluster, node: &Node) -> bool {
-    let spec = show::spec(cluster);
-    let (host, facts) = (spec.endpoint_host(), node.facts.as_deref());
+    let (spec, endpoint) = (show::spec(cluster), show::endpoint(cluster));
+    let (host, facts) = (muster_cluster::configuration::endpoint::host(&endpoint), node.facts.as_deref());
     let Ok(address) = host.parse::<IpAddr>() else {
         let first_label = host.split('.').next().unwrap_or(host);
         let is_host = |name: &String| name.eq_ignore_ascii_case(host) || name.eq_ignore_ascii_case(first_label);
@@ -126,6 +126,13 @@ pub(crate) fn add_configuration(fields: &mut Fields, cluster: &Cluster) {
         .section("Configuration")
         .below("Generation", configuration.generation.to_string())
         .below("Rolled out", configuration.published_generation.to_string());
+    let desired = show::spec(cluster).kubernetes.endpoint;
+    if desired != show::endpoint(cluster) {
+        fields.below("Next endpoint", desired);
+    }
+    for endpoint in &configuration.former_endpoints {
+        fields.below("Former endpoint", endpoint.clone());
+    }
     for line in &configuration.drift {
         fields.below("Drift", line.clone());
     }

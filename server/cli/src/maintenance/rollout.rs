@@ -7,6 +7,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use muster_cluster::{maintenance::upgrade::NamedFile, release::VersionNumbers};
+use muster_proto::admin::v1::cluster_restore::Stage as RestoreStage;
 use muster_proto::admin::v1::{
     Cluster, Kind, MaintenanceRequest, RolloutPlan, UpgradeClusterRequest, UpgradeRelease, WatchRequest, put::Item,
 };
@@ -154,7 +155,10 @@ pub(crate) async fn cancel(
 ) -> Result<(), Failure> {
     let cluster = session.chosen_cluster(name).await?;
     let name = plain(&show::cluster_name(&cluster));
-    let question = format!("Cancel the rollout of {name}? Each node keeps its current version and configuration.");
+    let question = match cluster.restore.as_ref().is_some_and(|it| it.stage() < RestoreStage::Rejoin) {
+        true => format!("Cancel the restore of {name}?"),
+        false => format!("Cancel the rollout of {name}? Each node keeps its current version and configuration."),
+    };
     console.confirm(&question, yes)?;
     send_maintenance_action(Some(&cluster.id), Action::CancelRollout, session, console).await
 }
@@ -186,7 +190,7 @@ pub(crate) async fn send_maintenance_action(
     let done = match action {
         Action::Pause => "is paused; operations in progress run to completion",
         Action::Resume => "is resumed",
-        Action::CancelRollout => "has no rollout any more; running jobs run to completion",
+        Action::CancelRollout => "has no rollout or restore any more; running jobs run to completion",
     };
     console.print_result("Cluster", &cluster, &name, &format!("{name} {done}"))
 }

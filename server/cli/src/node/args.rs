@@ -9,6 +9,9 @@ use ipnet::IpNet;
 use crate::args::help;
 use crate::args::values::LabelQuery;
 
+const FORCE_HELP: &str =
+    "Also evict Pods that are not managed by a controller; with --forget, allow the only control plane";
+
 /// Subcommands of `muster node`.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
@@ -35,12 +38,17 @@ pub enum NodeCommand {
     Drain(crate::args::DrainArgs),
     /// Drain, reboot and uncordon nodes, as many at a time as their pools allow
     Reboot(crate::args::DrainArgs),
-    /// Remove Muster's cordon, or cancel a drain or reboot; other cordons remain
+    /// Remove Muster's cordon, or cancel a drain, reboot or removal; other cordons remain
     Uncordon(crate::args::MaintainedNodes),
     /// Exclude workers from the running rollout so that it continues without them
     Skip(crate::args::MaintainedNodes),
-    /// Remove nodes and invalidate their certificates, or clear the approval queue
+    /// Remove nodes from their cluster: drain, leave etcd, reset the machine, delete the Node
+    ///
+    /// Prints a plan first. `muster node uncordon` cancels a removal until its drain has ended.
+    #[command(mut_arg("force", |arg| arg.help(FORCE_HELP)))]
     Remove(RemoveNodeArgs),
+    /// Remove a control plane, then join a machine that is pending approval in its place
+    Replace(ReplaceNodeArgs),
     /// Quarantine a node so that it receives no work or secrets until unlocked
     Lock(NodeArgs),
     /// Unlock a locked node
@@ -88,7 +96,7 @@ pub struct ApproveArgs {
     /// Approve all workers that re-enrolled after losing their keys
     ///
     /// Each machine takes over its former node. Use this for diskless machines after a power
-    /// outage, or for a reinstalled rack. Lists the machines and how each differs from its former
+    /// outage, for a reinstalled rack, or after restoring the fleet from a backup. Lists the machines and how each differs from its former
     /// node.
     #[arg(long, conflicts_with_all = ["matching", "nodes", "fingerprint", "role", "pool", "name", "replace", "alongside"])]
     pub returned: bool,
@@ -115,6 +123,8 @@ pub struct ApproveArgs {
     #[arg(long)]
     pub name: Option<String>,
     /// Let a re-imaged machine take over the existing node with the same hardware
+    ///
+    /// For a control plane that still has an etcd member, use `muster node replace`.
     #[arg(long)]
     pub replace: bool,
     /// Approve as a separate node, although another node reports the same hardware
@@ -199,20 +209,69 @@ pub struct RemoveNodeArgs {
     #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with = "nodes")]
     pub selector: Option<LabelQuery>,
     /// Remove all machines pending approval; those still running will enrol again
-    #[arg(long, conflicts_with_all = ["nodes", "selector", "reason", "force"])]
+    #[arg(long, conflicts_with_all = ["nodes", "selector", "reason", "force", "powered_off", "dry_run"])]
     pub waiting: bool,
     /// Limit --waiting to this source address or network, e.g. 192.0.2.0/24
     #[arg(long, conflicts_with_all = ["nodes", "selector"], value_name = "NETWORK", value_parser = parse_network)]
     pub from: Option<IpNet>,
+    /// Only drop Muster's record, and leave the machine, its Node and its etcd member as they are
+    ///
+    /// The machine requests approval again, and `muster node approve --undo` restores its node.
+    #[arg(long, conflicts_with_all = ["waiting", "powered_off", "dry_run"])]
+    pub forget: bool,
+    /// The options of the removal.
+    #[command(flatten)]
+    pub removal: RemovalArgs,
+}
+
+/// Arguments of `muster node replace`.
+#[derive(Debug, Args)]
+pub struct ReplaceNodeArgs {
+    /// Name, ID, or ID prefix of the control plane to remove
+    pub node: String,
+    /// ID or hostname of the new machine [default: the only one that is pending approval]
+    ///
+    /// With --yes, a hostname or the default is accepted only together with --fingerprint.
+    #[arg(long, value_name = "MACHINE")]
+    pub with: Option<String>,
+    /// Full key fingerprint from the new machine's console
+    #[arg(long, value_name = "sha256:HEX")]
+    pub fingerprint: Option<String>,
+    /// Name of the new Kubernetes node, which may be the old one's [default: as for `node approve`]
+    #[arg(long)]
+    pub name: Option<String>,
+    /// The options of the removal.
+    #[command(flatten)]
+    pub removal: RemovalArgs,
+}
+
+/// The options that `muster node remove` and `muster node replace` share.
+#[derive(Debug, Args)]
+pub struct RemovalArgs {
+    /// Confirm that the machines are powered off, so that they are neither drained nor reset
+    ///
+    /// --yes does not confirm this. Also continues a removal whose machine has failed.
+    #[arg(long)]
+    pub powered_off: bool,
     /// Reason to record in the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Remove the node even if it is the cluster's only control plane node
+    /// Print the plan without changing anything
     #[arg(long)]
-    pub force: bool,
+    pub dry_run: bool,
+    /// Start even if the pool's maxUnavailable is reached, the cluster is paused or other nodes
+    /// have failed
+    #[arg(long)]
+    pub now: bool,
+    /// Return immediately; the operation continues on the servers
+    #[arg(long)]
+    pub no_wait: bool,
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// The options of the drain.
+    #[command(flatten)]
+    pub drain: crate::args::DrainOptionArgs,
 }
 
 fn parse_network(text: &str) -> Result<IpNet, &'static str> {

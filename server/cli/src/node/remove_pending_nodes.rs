@@ -20,7 +20,8 @@ pub(crate) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut 
     };
     let nodes: Vec<String> = waiting.into_iter().filter(is_selected).map(|node| node.id).collect();
     let from = args.from.map(|network| format!(" from {network}")).unwrap_or_default();
-    console.confirm(&format!("Remove {} pending machines{from}?", nodes.len()), args.yes || nodes.is_empty())?;
+    console
+        .confirm(&format!("Remove {} pending machines{from}?", nodes.len()), args.removal.yes || nodes.is_empty())?;
     let request = RemovePendingNodesRequest { request_id: request_id(), nodes };
     let done = session.call(async |mut client| client.remove_pending_nodes(request.clone()).await).await?;
     console.print_result(

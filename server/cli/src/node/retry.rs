@@ -44,7 +44,7 @@ pub(super) async fn run(
             console.next(&plain(&RETRY.next(first)));
         }
     }
-    call_for_each(RETRY, &others, "", false, session, console).await
+    call_for_each(RETRY, &others, "", session, console).await
 }
 
 /// Returns the named nodes, or else the cluster's failed nodes that match `--pool` and `-l`.

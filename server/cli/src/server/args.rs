@@ -68,11 +68,17 @@ pub struct FinishCaRotationArgs {
 }
 
 /// Options of `muster server init`.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, Args)]
 pub struct InitServerArgs {
-    /// Create only the seal key, so that this host can first join a fleet or restore a backup
+    /// Create only the seal key, so that this host can first join a fleet
     #[arg(long)]
     pub no_start: bool,
+    /// Start from a backup: a file, or the newest backup in a directory or at an S3 URL
+    #[arg(long, value_name = "SOURCE", conflicts_with = "no_start")]
+    pub restore: Option<PathBuf>,
+    /// The options that select, verify and decrypt the backup.
+    #[command(flatten)]
+    pub open: crate::args::OpenBackupArgs,
 }
 
 /// Arguments of `muster server join`.

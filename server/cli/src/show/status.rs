@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{CertificateExpiry, Status};
 
 use super::{Fields, Voters, server_table};
-use crate::console::{Table, span};
+use crate::console::{Table, age, span};
 use crate::exit::Exit;
 use crate::verdict::Verdict;
 
@@ -65,6 +65,7 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
         .add("Applied index", status.applied_index.to_string())
         .add("Root pin", status.root_pin.clone())
         .add("Enrolment", status.enrolment_urls.join(", "))
+        .add("Last backup", last_backup(status, now))
         .add("Clock", clock(status, now))
         .add("Agents", format!("{} connected", status.connected_agents))
         .add("Tokens", format!("{} live", status.tokens_live));
@@ -88,6 +89,15 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
         fields.section("Certificates").block(&table.render(false));
     }
     fields
+}
+
+/// Describes the last scheduled backup. Returns an empty string if none are scheduled.
+fn last_backup(status: &Status, now: Timestamp) -> String {
+    match status.backups.as_ref().map(|backups| &backups.last) {
+        None => String::new(),
+        Some(None) => "none yet".to_owned(),
+        Some(Some(last)) => format!("{} ago, in {}", age(last.taken.as_ref(), now), last.destination),
+    }
 }
 
 fn expires_in(certificate: &CertificateExpiry, now: Timestamp) -> String {

@@ -39,6 +39,8 @@ impl Anonymizer {
             let spec = show::spec(cluster);
             self.add("cluster", &spec.name);
             self.add_url(&spec.kubernetes.endpoint);
+            let used = cluster.configuration.iter().flat_map(|it| it.former_endpoints.iter().chain([&it.endpoint]));
+            used.for_each(|endpoint| self.add_url(endpoint));
             let names = spec.kubeadm.cluster["apiServer"]["certSANs"].as_array().into_iter().flatten();
             names.filter_map(|name| name.as_str()).for_each(|name| self.add_host(name));
             for pool in &spec.pools {

@@ -62,6 +62,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         (Type::ApiServersReady, "Untrusted") => format!("the API server of {name} has an untrusted certificate{on}"),
         (Type::ApiServersReady, _) => format!("the API server of {name} is not ready{on}"),
         (Type::ApiAccess, _) => format!("the leader can't use the API of {name}"),
+        (Type::VirtualIpReady, reason) => virtual_ip_headline(reason, name, &on),
         (Type::EndpointReady, "EndpointNotReady") => {
             format!("the endpoint of {name} has no ready API server behind it")
         }
@@ -84,7 +85,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
 }
 
 fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
-    let (name, endpoint) = (cluster_name(cluster), show::spec(cluster).kubernetes.endpoint);
+    let (name, endpoint) = (cluster_name(cluster), show::endpoint(cluster));
     let node = condition.nodes.first().map_or("NAME", String::as_str);
     match (kind, condition.reason.as_str()) {
         (Type::CertificatesValid, _) => fix_certificates(cluster, condition),
@@ -99,28 +100,18 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
                                   crictl ps -a --name etcd, then crictl logs ID"
                 .to_owned()
         }
-        (Type::EtcdWritable, "NoSpace") => "on a control plane: etcdctl compact REVISION, etcdctl defrag --cluster, \
-                                            then etcdctl alarm disarm (docs/troubleshooting/etcd-space.md)"
-            .to_owned(),
-        (Type::EtcdWritable, "Corrupt") => {
-            "replace that member (docs/clusters/replace-control-plane.md), then on a control plane: etcdctl alarm \
-             disarm"
-                .to_owned()
-        }
-        (Type::EtcdWritable, _) => "on a control plane: etcdctl alarm list (docs/reference/conditions.md)".to_owned(),
+        (Type::EtcdWritable, reason) => fix_alarm(reason),
         (Type::EtcdMembersReady, "MemberWithoutNode") => format!(
-            "to remove it: {}{}. kubeadm reset does not remove a member once its Node is deleted. To keep it, on \
+            "to remove it: {}. kubeadm reset does not remove a member once its Node is deleted. To keep it, on \
              the machine: systemctl restart kubelet",
-            control_planes::remove_member_command(cluster, node),
-            control_planes::remove_node_step(known, cluster, node)
+            control_planes::member_removal(known, cluster, node)
         ),
         (Type::EtcdMembersReady, "LearnerNotPromoted") => {
             let remove = control_planes::remove_member_command(cluster, node);
             format!("finish the join of its machine; if that is gone: {remove}")
         }
         (Type::EtcdMembersReady, _) => format!(
-            "start its machine, or there: crictl ps -a --name etcd; if it is gone for good: {}, and let another control \
-             plane join",
+            "start its machine, or there: crictl ps -a --name etcd; if it is gone for good: {}",
             control_planes::removal(known, cluster, node)
         ),
         (Type::EtcdSpaceAvailable, _) => "on a control plane: etcdctl defrag --cluster; if that frees too little, \
@@ -138,12 +129,13 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
         (Type::ApiAccess, _) => {
             "check the load and the log of the API servers: crictl logs ID on a control plane".to_owned()
         }
+        (Type::VirtualIpReady, reason) => fix_virtual_ip(reason).to_owned(),
         (Type::EndpointReady, _) => {
             format!("check the load balancer, virtual IP address or DNS record of {endpoint}, and its backends")
         }
         (Type::ApiServersReady | Type::ControllerManagerReady | Type::SchedulerReady, _) => INSPECT_PODS.to_owned(),
         (Type::NodesReady, "NodeMissing") => format!(
-            "on the machine: systemctl restart kubelet; if it is gone for good: muster node remove {}",
+            "on the machine: systemctl restart kubelet; if it is gone for good: muster node remove {} --powered-off",
             claim::word(node)
         ),
         (Type::NodesReady, _) => {
@@ -153,6 +145,38 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
         (Type::DnsReady, _) => "kubectl -n kube-system describe deployment,pods -l k8s-app=kube-dns".to_owned(),
         (Type::SnapshotRecent, _) => format!("fix the cause, then: muster cluster snapshot take {name}"),
         (Type::ConfigurationApplied | Type::Drifted, _) => fix_configuration(&name, kind, condition),
+    }
+}
+
+fn fix_alarm(reason: &str) -> String {
+    match reason {
+        "NoSpace" => "on a control plane: etcdctl compact REVISION, etcdctl defrag --cluster, \
+                                            then etcdctl alarm disarm (docs/troubleshooting/etcd-space.md)"
+            .to_owned(),
+        "Corrupt" => {
+            "replace that member (docs/clusters/replace-control-plane.md), then on a control plane: etcdctl alarm \
+             disarm"
+                .to_owned()
+        }
+        _ => "on a control plane: etcdctl alarm list (docs/reference/conditions.md)".to_owned(),
+    }
+}
+
+fn virtual_ip_headline(reason: &str, name: &str, on: &str) -> String {
+    match reason {
+        "MultipleHolders" => format!("several control planes hold the virtual IP of {name}"),
+        "NoHolder" => format!("no control plane holds the virtual IP of {name}"),
+        "NotTheEndpoint" => format!("the endpoint of {name} does not use its virtual IP"),
+        _ => format!("the virtual IP of {name} is not configured{on}"),
+    }
+}
+
+fn fix_virtual_ip(reason: &str) -> &'static str {
+    match reason {
+        "MultipleHolders" => "allow VRRP (IP protocol 112) between the control planes in any firewalls",
+        "NotTheEndpoint" => "point the endpoint's DNS name at the virtual IP",
+        "Pending" => "check that the agents of all control planes are connected",
+        _ => "on a control plane: journalctl -u muster-virtual-ip (docs/provisioning/ha-endpoint.md)",
     }
 }
 

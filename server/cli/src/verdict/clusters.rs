@@ -49,13 +49,13 @@ fn certificates(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
 fn stale_pki(cluster: &Cluster) -> Option<Problem> {
     let newest = cluster.snapshots.as_ref()?.items.last().filter(|it| !it.stale_pki.is_empty())?;
     let name = cluster_name(cluster);
-    let what = format!("an export of the latest etcd snapshot of {name} is not enough for a restore");
+    let what = format!("the keys that Muster stores for {name} are outdated");
     let reason = format!(
         "{} has keys that differ from Muster's stored copies in {}",
         newest.node_name,
         newest.stale_pki.join(", ")
     );
-    let next = "back up /etc/kubernetes/pki of a control plane yourself";
-    // This is only a notice: Muster cannot detect that backup, so the problem would never clear.
+    let next = "before a control plane joins, see \"Special cases\" in docs/clusters/etcd-snapshots.md";
+    // This is only a notice: the cluster works, and its snapshots have the keys in use.
     Some(Problem { severity: Severity::Notice, ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })
 }

@@ -127,6 +127,7 @@ impl Subject<'_> {
             _ if of_cause.status() == Status::Unknown => false,
             Type::EndpointReady => is_no_answer || matches!(effect, Type::NodesReady | Type::DnsReady),
             _ if effect < cause => false,
+            Type::VirtualIpReady => effect == Type::EndpointReady,
             Type::EtcdQuorum => needs_api || matches!(effect, Type::EtcdMembersReady | Type::ApiServersReady),
             Type::EtcdWritable => {
                 matches!(
@@ -181,6 +182,10 @@ impl Subject<'_> {
             Type::DnsReady => {
                 (condition.reason == "Starting" && is_within(DNS_START_GRACE_S))
                     || (is_within(DNS_DRAIN_GRACE_S) && self.nodes.iter().any(is_draining))
+            }
+            Type::VirtualIpReady => {
+                let is_busy = |node: &&Node| self.is_restarting(node) || is_draining(node);
+                matches!(condition.reason.as_str(), "Pending" | "NoHolder") && self.planes.iter().any(is_busy)
             }
             Type::EtcdWritable => false,
             _ => (kind.affects_control_plane() || kind == Type::ApiAccess) && self.is_caused_by_muster(condition),

@@ -1,32 +1,32 @@
-//! Builds instructions for removing a permanently lost control plane node. Its Node object must be
-//! deleted last, because `kubeadm reset` uses it to find the etcd member.
+//! Builds the commands that remove a permanently lost node or etcd member.
 
-use muster_cluster::{ClusterSpec, Role, claim};
+use muster_cluster::{Role, claim};
 use muster_proto::admin::v1::{Cluster, Node};
 
 use super::FleetView;
 use super::machines::argument;
 use crate::show::cluster_name;
 
-/// Returns the steps that remove this node from its cluster, or `None` if it has no etcd member.
-pub(super) fn removal_of(known: &FleetView<'_>, node: &Node) -> Option<String> {
-    let cluster = known.clusters.iter().find(|cluster| cluster_name(cluster) == node.cluster)?;
-    let spec = cluster.spec.as_ref().and_then(|spec| ClusterSpec::from_json(&spec.json).ok());
-    if node.role != Role::ControlPlane.word() || node.attempt == 0 || spec.is_some_and(|it| it.has_external_etcd()) {
-        return None;
+/// Returns the command that removes this node, and for a control plane also the one that replaces it.
+pub(super) fn removal_of(known: &FleetView<'_>, node: &Node) -> String {
+    let name = argument(known, node);
+    let option = if node.connected || node.attempt == 0 { "" } else { " --powered-off" };
+    if node.role == Role::ControlPlane.word() && node.attempt > 0 {
+        return format!("muster node remove {name}{option}, or with a new machine: muster node replace {name}{option}");
     }
-    Some(removal(known, cluster, &node.name))
+    format!("muster node remove {name}{option}")
 }
 
-/// Lists the steps that remove the control plane node whose etcd member is called `name`.
+/// Returns the commands that remove the control plane whose etcd member is called `name`.
 pub(super) fn removal(known: &FleetView<'_>, cluster: &Cluster, name: &str) -> String {
-    format!(
-        "first remove its etcd member ({}, or muster-agent reset on it if it still runs), only then kubectl delete \
-         node {}{}",
-        remove_member_command(cluster, name),
-        claim::word(name),
-        remove_node_step(known, cluster, name)
-    )
+    let by_hand =
+        || format!("{}, then kubectl delete node {}", remove_member_command(cluster, name), claim::word(name));
+    node_of(known, cluster, name).map_or_else(by_hand, |node| removal_of(known, node))
+}
+
+/// Returns the command that removes the etcd member `name`, whose Node is already gone.
+pub(super) fn member_removal(known: &FleetView<'_>, cluster: &Cluster, name: &str) -> String {
+    node_of(known, cluster, name).map_or_else(|| remove_member_command(cluster, name), |node| removal_of(known, node))
 }
 
 /// Returns the command that removes an etcd member. A member that never started has only an ID, no
@@ -43,11 +43,4 @@ pub(super) fn remove_member_command(cluster: &Cluster, name: &str) -> String {
 pub(super) fn node_of<'a>(known: &FleetView<'a>, cluster: &Cluster, name: &str) -> Option<&'a Node> {
     let cluster = cluster_name(cluster);
     known.nodes.iter().find(|node| node.name == name && node.cluster == cluster).copied()
-}
-
-/// Returns the last step of the removal instructions for node `name`, which is to run `muster node
-/// remove`. Returns an empty string if Muster does not manage that node.
-pub(super) fn remove_node_step(known: &FleetView<'_>, cluster: &Cluster, name: &str) -> String {
-    let node = node_of(known, cluster, name);
-    node.map(|node| format!(", then muster node remove {}", argument(known, node))).unwrap_or_default()
 }

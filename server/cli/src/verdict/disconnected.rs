@@ -3,7 +3,6 @@
 
 use muster_proto::admin::v1::{Node, disconnection::Cause as DisconnectCause};
 
-use super::machines::argument;
 use super::{FleetView, Kind, LISTED_NAMES_MAX, Problem, Severity, control_planes, duration_suffix, truncated_list};
 use crate::maintenance;
 use crate::show::label;
@@ -98,9 +97,7 @@ fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, inspect_command: &str) 
     if one.node.only_control_plane {
         return format!("{inspect_command}; do not remove it: it is the only control plane of its cluster");
     }
-    let removal = control_planes::removal_of(known, one.node);
-    let removal = removal.unwrap_or_else(|| format!("muster node remove {}", argument(known, one.node)));
-    let remove = format!("if it is gone for good: {removal}");
+    let remove = format!("if it is gone for good: {}", control_planes::removal_of(known, one.node));
     if one.seconds >= GONE_S {
         format!("{remove}; otherwise {inspect_command}")
     } else {

@@ -107,6 +107,8 @@ fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind
         (Phase::PendingApproval, _) => Some(Kind::Approval),
         (Phase::Locked, _) => Some(Kind::Locked),
         (Phase::Failed, _) => Some(Kind::Failed),
+        // The cluster's maintenance reports a removal that fails or stalls.
+        _ if crate::node::is_being_removed(node) => None,
         (_, problem) if maintenance::verdict::is_rebooting(known, node) => {
             let is_down = problem == HealthProblem::KubeletDown && in_phase_s(known, node) >= KUBELET_START_S;
             is_down.then_some(Kind::KubeletDown)
@@ -184,9 +186,9 @@ fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> String {
                 .to_owned()
         }
         Kind::NodeMissing => {
-            let removal = super::control_planes::removal_of(known, node);
-            let removal = removal.unwrap_or_else(|| format!("muster node remove {name}"));
-            format!("to register it again, on the machine: systemctl restart kubelet; to remove it: {removal}")
+            format!(
+                "to register it again, on the machine: systemctl restart kubelet; to remove it: muster node remove {name}"
+            )
         }
         Kind::Adoption => format!("muster node adopt {name}, or for all such machines: muster node adopt --all"),
         Kind::KubeletDown => "on the machine: systemctl restart kubelet; journalctl -u kubelet -n 50".to_owned(),

@@ -26,7 +26,7 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
                  working. {why}"
             )),
             "on each server's host: systemctl start muster; if they run, test each with muster doctor; if all \
-             disks are lost: muster restore (docs/troubleshooting/disaster-recovery.md)",
+             disks are lost: muster server init --restore (docs/troubleshooting/disaster-recovery.md)",
         ),
         Contact::Refused(why) => (
             Kind::Refused,

@@ -33,7 +33,8 @@ pub(crate) fn mk_condition(kind: &str, status: ConditionStatus, reason: &str, no
 pub(crate) fn mk_conditions(given: &[Condition]) -> Vec<Condition> {
     let one = |kind: &ClusterCondition| {
         let healthy = mk_condition(kind.into(), ConditionStatus::True, "Ready", &[]);
-        crate::show::find_condition(given, kind).cloned().or((*kind != ClusterCondition::Drifted).then_some(healthy))
+        let is_optional = matches!(kind, ClusterCondition::Drifted | ClusterCondition::VirtualIpReady);
+        crate::show::find_condition(given, kind).cloned().or((!is_optional).then_some(healthy))
     };
     ClusterCondition::VARIANTS.iter().filter_map(one).collect()
 }
@@ -188,7 +189,7 @@ fn outdated_cluster_keys_are_reported_only_if_they_affect_the_latest_etcd_snapsh
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
         Verdict::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
-    assert!(summarize([&EtcdSnapshot::default(), &stale]).contains("is not enough for a restore"));
+    assert!(summarize([&EtcdSnapshot::default(), &stale]).contains("are outdated"));
     assert!(summarize([&stale, &EtcdSnapshot::default()]).starts_with("No problems"));
 }
 

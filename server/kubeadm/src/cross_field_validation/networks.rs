@@ -97,13 +97,28 @@ pub fn pod_subnet_mismatch(spec: &ClusterSpec, manifest: &str) -> Option<String>
     ))
 }
 
+/// Checks that no Pod or Service can get the virtual IP, and that the API servers listen on it.
+fn check_virtual_ip(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
+    let Some(address) = spec.virtual_ip() else { return };
+    if let Some((severity, problem)) = networks.address_conflict(address) {
+        // Unlike a machine's address, the virtual IP can still be changed after `kubeadm init`.
+        let severity = if severity == Severity::Warning { severity } else { Severity::Refused };
+        found.add(severity, "kubernetes.virtualIP", format!("{problem}: use an address outside of that subnet"));
+    }
+    let flags = Flags::for_component(&spec.kubeadm, API_SERVER);
+    if flags.get("bind-address").is_some_and(|bound| !bound.parse().is_ok_and(|it: IpAddr| it.is_unspecified())) {
+        found.refuse(&flags.path_of("bind-address"), "keeps the API servers from listening on virtualIP: remove it");
+    }
+}
+
 pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     let networks = Networks::of(spec);
     let field =
         configured_subnets(spec)[0].map_or("kubernetes.podSubnet", |(field, _)| field.trim_start_matches("spec."));
     check_subnet_compatibility(&networks, field, found);
+    check_virtual_ip(spec, &networks, found);
     if let Ok(address) = spec.endpoint_host().parse::<IpAddr>() {
-        if let Some((severity, problem)) = networks.address_conflict(address) {
+        if let Some((severity, problem)) = networks.address_conflict(address).filter(|_| spec.virtual_ip().is_none()) {
             found.add(severity, "kubernetes.endpoint", format!("{problem}: {SUBNET_OVERLAP_HINT}"));
         }
         if networks.services.iter().all(|subnet| is_ipv6(subnet) != address.is_ipv6()) {

@@ -368,3 +368,11 @@ fn flags_that_kubernetes_1_37_removed_are_rejected() {
     };
     assert_eq!(["v1.36.2", "v1.37.0"].map(refused), [0, 2]);
 }
+
+#[test]
+fn virtual_ip_is_refused_in_a_cluster_subnet_or_if_the_api_servers_do_not_listen_on_it() {
+    let field = |address| format!("kubernetes: {{ virtualIP: {address} }}");
+    let bound = format!("{}, {}", field("192.0.2.100"), flags("apiServer", "bind-address: 127.0.0.1"));
+    assert_refused(&[(field("10.96.0.100"), "virtualIP"), (bound, "bind-address")]);
+    assert_eq!(refusals(&spec(&field("192.0.2.100")), None), []);
+}

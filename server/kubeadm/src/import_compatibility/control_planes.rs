@@ -33,11 +33,6 @@ pub(super) fn check_control_plane_compatibility(
     fields: &KubeadmFields,
     verdict: &mut CompatibilityReport,
 ) {
-    if written.endpoint().is_none() {
-        let why = "the cluster has no controlPlaneEndpoint, which kubeadm needs to add a control plane: set one in the \
-             ConfigMap kubeadm-config, and add it to the API server certificates";
-        verdict.workers_only.push(why.to_owned());
-    }
     let directory = written.whole["certificatesDir"].as_str().unwrap_or_default().trim_end_matches('/');
     if !directory.is_empty() && directory != DEFAULT_CERTIFICATES_DIR {
         verdict.workers_only.push(format!(

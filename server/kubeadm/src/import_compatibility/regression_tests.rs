@@ -95,8 +95,6 @@ fn non_kubeadm_distribution_is_rejected_and_named_in_the_error() {
 fn imported_cluster_accepts_only_workers_if_muster_cannot_reproduce_its_control_plane_setup() {
     let cluster_api = json!({ "metadata": { "annotations": { "cluster.x-k8s.io/machine": "m1" } } });
     for (survey, why) in [
-        (written("controlPlaneEndpoint", "other"), "no controlPlaneEndpoint"),
-        (written("controlPlaneEndpoint", "other"), "set one in the ConfigMap kubeadm-config"),
         (written("v1.34.3", "v1.34.1"), "runs v1.34.3, but kubeadm-config says v1.34.1"),
         (written("/etc/kubernetes/pki", "/var/lib/minikube/certs"), "certificatesDir"),
         (written("10.96.0.0", "10.32.0.0"), "not in the service subnet"),
@@ -113,6 +111,12 @@ fn imported_cluster_accepts_only_workers_if_muster_cannot_reproduce_its_control_
         let CompatibilityReport { workers_only, .. } = survey.verdict(true);
         assert!(workers_only.len() == 1 && workers_only[0].contains(why), "{why}: {workers_only:#?}");
     }
+}
+
+#[test]
+fn missing_control_plane_endpoint_is_detected() {
+    assert!(written("controlPlaneEndpoint", "other").lacks_endpoint());
+    assert!(!plain().lacks_endpoint());
 }
 
 #[test]

@@ -11,6 +11,7 @@ use age::secrecy::ExposeSecret as _;
 use age::stream::{StreamReader, StreamWriter};
 use age::{pq, scrypt, x25519};
 use aws_lc_rs::hmac;
+use muster_trust::Pin;
 use muster_trust::sealing::{self, SealingPublicKey};
 use zeroize::Zeroizing;
 
@@ -25,6 +26,9 @@ const WORK_FACTOR: u8 = 18;
 /// The base-2 logarithm of the highest scrypt cost accepted from a file. It limits memory use to 1
 /// GiB.
 const WORK_FACTOR_MAX: u8 = 20;
+
+/// The start of the comment line that records the fleet's pin in a key file.
+const PIN_COMMENT: &str = "# muster pin: ";
 
 /// An age recipient (`age1…`): the public key with which a backup is encrypted.
 #[derive(Clone)]
@@ -135,6 +139,29 @@ impl BackupKey {
         let identity = x25519::Identity::generate();
         create_private(path, identity_file(&identity).as_bytes())?;
         Ok(Self::from_identity(identity))
+    }
+
+    /// Returns the fleet's pin that a key file records, if any.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read, or the recorded pin is malformed.
+    pub fn recorded_pin(path: &Path) -> Result<Option<Pin>, KeySourceError> {
+        let (text, malformed) = (read_private(path)?, || KeySourceError::NotAnIdentity { path: path.to_owned() });
+        let mut lines = std::str::from_utf8(&text).map_err(|_| malformed())?.lines();
+        let pin = lines.find_map(|line| line.strip_prefix(PIN_COMMENT));
+        pin.map(|pin| pin.trim().parse().map_err(|_| malformed())).transpose()
+    }
+
+    /// Records the fleet's pin in a key file, as a comment that age ignores. Replaces an earlier pin.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read or replaced.
+    pub fn record_pin(path: &Path, pin: Pin) -> Result<(), KeySourceError> {
+        let (text, comment) = (read_private(path)?, format!("{PIN_COMMENT}{pin}\n"));
+        let rest = text.split_inclusive(|byte| *byte == b'\n').filter(|line| !line.starts_with(PIN_COMMENT.as_bytes()));
+        let text = Zeroizing::new(iter::once(comment.as_bytes()).chain(rest).collect::<Vec<_>>().concat());
+        let replaced = path.canonicalize().and_then(|target| muster_common::files::replace(&target, 0o600, &text));
+        replaced.map_err(|error| KeySourceError::Unwritable { path: path.to_owned(), cause: error.to_string() })
     }
 
     /// Loads a passphrase from the first line of a file that only its owner can access.

@@ -63,15 +63,12 @@ struct FormatOnly {
 impl Manifest {
     /// Signs the manifest with the root CA's PKCS#8 key. Returns the [`SIGNED_MANIFEST`] files.
     ///
-    /// Reusing the CA key is safe: everything else that it signs is a DER certificate, which cannot
-    /// be mistaken for the JSON manifest.
+    /// Reusing the CA key is safe: everything else that it signs is a DER certificate or a prefixed
+    /// receipt, and neither can be mistaken for the JSON manifest.
     pub(super) fn sign(&self, root_key: &[u8]) -> Result<[Vec<u8>; 3], BackupError> {
-        let key = PrivatePkcs8KeyDer::from(root_key);
-        let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &rcgen::PKCS_ECDSA_P256_SHA256);
-        let key = key.map_err(|_| BackupError::Signing)?;
         let json = serde_json::to_vec_pretty(self).map_err(|_| BackupError::Signing)?;
-        let signature = key.sign(&json).map_err(|_| BackupError::Signing)?;
-        Ok([json, signature, key.public_key_pem().into_bytes()])
+        let (signature, public_key) = sign(&json, root_key)?;
+        Ok([json, signature, public_key.into_bytes()])
     }
 
     /// Verifies the [`SIGNED_MANIFEST`] files. Returns the manifest and the signer's pin.
@@ -79,15 +76,7 @@ impl Manifest {
         [json, signature, public_key]: &[Vec<u8>; 3],
         expected: ExpectedSigner,
     ) -> Result<(Self, Pin), BackupError> {
-        let public_key = SubjectPublicKeyInfoDer::from_pem_slice(public_key).map_err(|_| BackupError::Forged)?;
-        let signer = Pin::from_spki(&public_key);
-        if let ExpectedSigner::Pin(expected) = expected
-            && expected != signer
-        {
-            return Err(BackupError::UnknownSigner { expected });
-        }
-        let verified = UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, &public_key).verify(json, signature);
-        verified.map_err(|_| BackupError::Forged)?;
+        let signer = signer_of(json, signature, public_key, expected)?;
         match serde_json::from_slice(json).map_err(|_| BackupError::NotABackup)? {
             FormatOnly { format: FORMAT } => {
                 Ok((serde_json::from_slice(json).map_err(|_| BackupError::NotABackup)?, signer))
@@ -95,4 +84,30 @@ impl Manifest {
             FormatOnly { format } => Err(BackupError::Format { found: format }),
         }
     }
+}
+
+/// Signs `message` with the root CA's PKCS#8 key. Returns the DER signature and the PEM public key.
+pub(super) fn sign(message: &[u8], root_key: &[u8]) -> Result<(Vec<u8>, String), BackupError> {
+    let key = PrivatePkcs8KeyDer::from(root_key);
+    let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &rcgen::PKCS_ECDSA_P256_SHA256);
+    let key = key.map_err(|_| BackupError::Signing)?;
+    Ok((key.sign(message).map_err(|_| BackupError::Signing)?, key.public_key_pem()))
+}
+
+/// Verifies the output of [`sign`], and returns the signer's pin.
+pub(super) fn signer_of(
+    message: &[u8],
+    signature: &[u8],
+    public_key: &[u8],
+    expected: ExpectedSigner,
+) -> Result<Pin, BackupError> {
+    let public_key = SubjectPublicKeyInfoDer::from_pem_slice(public_key).map_err(|_| BackupError::Forged)?;
+    let signer = Pin::from_spki(&public_key);
+    if let ExpectedSigner::Pin(expected) = expected
+        && expected != signer
+    {
+        return Err(BackupError::UnknownSigner { expected });
+    }
+    let verified = UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, &public_key).verify(message, signature);
+    verified.map(|()| signer).map_err(|_| BackupError::Forged)
 }

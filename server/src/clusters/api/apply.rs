@@ -4,6 +4,7 @@
 mod impact;
 mod rollout;
 mod running_cluster_check;
+mod virtual_ip;
 
 use muster_cluster::release::Release;
 use muster_kubeadm::{import_compatibility, subnets};
@@ -65,9 +66,6 @@ pub(crate) struct ApplyClusterParams {
     /// Whether to apply the spec even if doing so would restart components, evict Pods or
     /// invalidate usable enrolment tokens.
     pub(crate) force: bool,
-    /// Whether Muster has verified that the running cluster already uses the spec's new
-    /// control-plane endpoint.
-    pub(crate) endpoint_confirmed: bool,
     /// Whether the user has already made the changes to the running cluster by hand. If so, Muster
     /// accepts changes that it cannot roll out itself.
     pub(crate) already_applied: bool,
@@ -108,17 +106,7 @@ async fn update(
     cluster: &Cluster,
     params: ApplyClusterParams,
 ) -> Result<Applied, OperationError> {
-    let ApplyClusterParams {
-        mut spec,
-        tokens,
-        dry_run,
-        force,
-        endpoint_confirmed,
-        already_applied,
-        files,
-        releases,
-        options,
-    } = params;
+    let ApplyClusterParams { mut spec, tokens, dry_run, force, already_applied, files, releases, options } = params;
     let mut notes = server.store.read(|state| impact::nodes(state, cluster, &spec));
     notes.extend(warnings(server, &spec, Some(&cluster.id)));
     let releases = rollout::take_upgrade(cluster, &mut spec, releases)?;
@@ -134,9 +122,9 @@ async fn update(
         notes.extend(server.store.read(|state| stale_join_commands_note(state, &cluster.id)));
     }
     let (id, revision, generations) = (cluster.id.clone(), cluster.revision, next.generations);
-    let mut command =
-        Box::new(UpdateCluster { id, revision, spec, tokens, endpoint_confirmed, generations, rollout: None });
+    let mut command = Box::new(UpdateCluster { id, revision, spec, tokens, generations, rollout: None });
     server.store.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
+    Box::pin(virtual_ip::check(server, cluster, &command.spec)).await?;
     let start = StartRollout { cluster: cluster.id.clone(), from: String::new(), releases, options };
     let plan = Box::pin(rollout::plan(server, &mut command, start, &next.removed_keys, dry_run)).await?;
     let starts = plan.as_ref().filter(|plan| !plan.unchanged);
@@ -203,8 +191,12 @@ fn stale_join_commands_note(state: &State, cluster: &ClusterId) -> Option<String
     let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state.is_wanted());
     let lines = tokens.filter(|token| token.purpose.join_command_name().is_some());
     let names: Vec<&str> = lines.filter_map(|token| Some(token.purpose.join_command_name()?.as_str())).collect();
-    (!names.is_empty())
-        .then(|| format!("existing join commands use the old endpoint; print them again for {}", names.join(", ")))
+    (!names.is_empty()).then(|| {
+        format!(
+            "existing join commands use the old endpoint; after the rollout, print them again for {}",
+            names.join(", ")
+        )
+    })
 }
 
 /// Returns a warning if an existing cluster already uses `endpoint`. This usually means that the

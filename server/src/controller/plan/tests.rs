@@ -98,6 +98,7 @@ impl World {
             first_token_ttl_ms: 86_400_000,
             credentials: None,
             workers_only: String::new(),
+            lacks_endpoint: false,
         };
         world.state.apply_command(world.now_ms, create).expect("a cluster");
         for name in cps.iter().chain(&ws) {

@@ -46,6 +46,7 @@ pub(crate) fn mk_contents() -> Contents {
         first_token_ttl_ms: 1,
         credentials: None,
         workers_only: String::new(),
+        lacks_endpoint: false,
     };
     state.apply_command(NOW_MS, create).unwrap();
     let head = Head {
@@ -78,6 +79,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
             SecretName::FleetKey(_)
             | SecretName::Manifests(_)
             | SecretName::ManagedFiles(..)
+            | SecretName::SnapshotFiles(..)
             | SecretName::SnapshotKey(..) => &plain,
         };
         assert_eq!(plain.as_slice(), expected, "{name}");

@@ -36,10 +36,19 @@ impl TestHost {
 
     /// Runs the command while the unit goes through `states`.
     fn init(&self, no_start: bool, states: &[&str]) -> Result<String, Failure> {
+        self.init_from(None, no_start, states)
+    }
+
+    fn init_from(&self, backup: Option<Contents>, no_start: bool, states: &[&str]) -> Result<String, Failure> {
         self.verbs.take();
         let states = RefCell::new(states.iter());
         let run = |argv: &[&str], input: &[u8]| match argv {
             [program, ..] if *program == self.missing_program => Err(format!("{program}: not found")),
+            ["systemd-creds", "decrypt", .., path, "-"] => Ok(fs::read_to_string(path).unwrap()),
+            ["chown", ..] => {
+                self.verbs.borrow_mut().push("chown".to_owned());
+                Ok(String::new())
+            }
             ["systemd-creds", ..] => Ok(hex::encode(input)),
             ["journalctl", ..] => Ok(JOURNAL.to_owned()),
             ["systemctl", "show", ..] => Ok((*states.borrow_mut().next().expect("polled too often")).to_owned()),
@@ -51,7 +60,7 @@ impl TestHost {
         let credential = self.credential();
         let service =
             Service { config: self.config.clone(), credential: &credential, run: &run, timeout: self.timeout };
-        let outcome = service.init(&InitServerArgs { no_start });
+        let outcome = service.init(&InitServerArgs { no_start, ..InitServerArgs::default() }, backup);
         assert_eq!(states.borrow().len(), 0, "returned too early: {outcome:?}");
         outcome
     }
@@ -82,6 +91,18 @@ fn init_with_no_start_creates_a_unique_seal_key_and_does_not_start_the_service()
         fs::read(host.credential()).unwrap()
     });
     assert_ne!(keys[0], keys[1]);
+}
+
+#[test]
+fn init_restores_a_backup_under_the_new_seal_key_and_never_over_existing_data() {
+    let (host, backup) = (TestHost::new(), || Some(crate::fleet::restore::tests::mk_contents()));
+    assert!(host.init_from(backup(), false, &[STOPPED, READY]).unwrap().ends_with("Next: muster status"));
+    assert_eq!(*host.verbs.borrow(), ["chown", "enable", "stop", "reset-failed", "start"]);
+    let key = SealKey::from_bytes(&hex::decode(fs::read(host.credential()).unwrap()).unwrap()).unwrap();
+    crate::identity::Identity::read(&host.config.server.data_dir).unwrap().unwrap().open(key).unwrap();
+
+    assert_eq!(host.init_from(backup(), false, &[READY]).unwrap_err().exit, Exit::Conflict);
+    assert!(host.verbs.borrow().is_empty());
 }
 
 #[test]

@@ -87,7 +87,7 @@ fn hello(server: &Server, node: &NodeId) -> RecordHello {
 }
 
 async fn enrol(server: &Server, proof: SignedJoinRequest) -> Result<Enrolled, SignError> {
-    machine::run(server, &NONCE, enrolment::wire::parse_machine(&proof.statement.0).unwrap(), proof).await
+    machine::run(server, &NONCE, enrolment::wire::parse_machine(&proof.statement.0).unwrap(), proof, |_| {}).await
 }
 
 async fn fleet_with_a_token() -> TestServer {

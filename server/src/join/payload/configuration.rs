@@ -60,6 +60,7 @@ pub(super) fn render(server: &Server, records: &Records, target: &Target) -> any
     let mut files = pool_files(server, cluster, generation, (records.pool()?, node.ran_init()))?;
     let change = ConfigurationChange {
         node: cluster.configuration_of(node, generation).context("the node has no pool")?,
+        former_endpoints: generation.settings.former_endpoints.clone(),
         cluster: configuration.change(generation, |settings| &settings.cluster, target.overwrite_drift),
         kubelet: configuration.change(generation, |settings| &settings.kubelet, target.overwrite_drift),
     };

@@ -74,8 +74,9 @@ impl NodeSettings<'_> {
 
     /// Returns the node registration settings for a kubeadm run by the agent.
     ///
-    /// On a control-plane node with several addresses, sets `node-ip` to the API server's address
-    /// unless it is already configured. Otherwise the kubelet might pick a virtual IP.
+    /// On a control-plane node, sets `node-ip` to the API server's address unless it is already
+    /// configured, if the kubelet might otherwise pick a virtual IP. That is the case if the node has
+    /// several addresses or will get one, and with IPv6, where the kernel lists the newest first.
     pub(crate) fn own_inputs(&self) -> NodeInputs {
         let mut inputs = self.node_inputs();
         let fields = &self.spec.kubeadm;
@@ -83,8 +84,10 @@ impl NodeSettings<'_> {
             || [&fields.init, &fields.join].iter().any(|tree| tree.to_string().contains("node-ip"))
             || has_cloud_provider(fields);
         let is_control_plane = self.pool.is_some_and(|pool| pool.role == Role::ControlPlane);
-        let has_choice = self.machine.is_some_and(|node| node.facts.addresses.len() > 1);
-        let address = self.local_api().advertise_address.filter(|_| is_control_plane && has_choice && !is_configured);
+        let has_choice =
+            self.spec.virtual_ip().is_some() || self.machine.is_some_and(|node| node.facts.addresses.len() > 1);
+        let is_needed = |address: &IpAddr| is_control_plane && (has_choice || address.is_ipv6()) && !is_configured;
+        let address = self.local_api().advertise_address.filter(is_needed);
         inputs.kubelet_args.extend(address.map(|address| ("node-ip".to_owned(), address.to_string())));
         inputs
     }

@@ -150,8 +150,18 @@ impl<'a> Observer<'a> {
     pub(super) async fn remove(&self, member: &str) -> Result<(), EtcdError> {
         match &self.client {
             Some((client, _)) => client.remove(member).await,
+            None if self.is_simulated_removal(member) => Ok(()),
             None => Err(EtcdError::Refused("Muster has no access to etcd's API; use etcdctl".into())),
         }
+    }
+
+    /// Checks whether the cluster is simulated, and its simulator has already dropped `member`.
+    fn is_simulated_removal(&self, member: &str) -> bool {
+        self.server.store.read(|state| {
+            let cluster = state.clusters.get(self.id).filter(|cluster| is_simulated(state, cluster));
+            cluster
+                .is_some_and(|it| self.server.simulator.etcd_report(state, it).members.iter().all(|it| it.id != member))
+        })
     }
 
     /// Passes each key below `prefix`, without that prefix, and its value to `visit`, all at one
@@ -222,11 +232,8 @@ fn seeds(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let on_node = |node| Destination::on(cluster, node, CLIENT_PORT, TunnelTarget::Etcd, "localhost");
     let mut seeds: Vec<Destination> = state.joined_control_planes(&cluster.id).map(on_node).collect();
     let urls = cluster.etcd.iter().flat_map(|view| &view.members).flat_map(|watched| &watched.member.peer_urls);
-    let named =
-        cluster.credentials.iter().map(|credentials| &credentials.server).chain([&cluster.spec.kubernetes.endpoint]);
-    for Target { host, .. } in
-        urls.filter_map(|url| client::target(url)).chain(named.filter_map(|it| Target::parse(it)))
-    {
+    let named = cluster.credentials.iter().map(|credentials| credentials.server.as_str()).chain([cluster.endpoint()]);
+    for Target { host, .. } in urls.filter_map(|url| client::target(url)).chain(named.filter_map(Target::parse)) {
         let target = Target { host, port: CLIENT_PORT };
         if !seeds.iter().any(|seed| seed.direct.contains(&target)) {
             seeds.push(Destination::at(target));

@@ -123,7 +123,7 @@ impl ApiServers {
     /// Probes the control plane endpoint over a new connection. To see the endpoint as a kubelet
     /// would, connects through the agents on the control-plane nodes, taking them in turn.
     async fn probe_endpoint(&mut self, access: &Access, cluster: &Cluster, mut routes: Vec<Destination>) -> Condition {
-        let endpoint = &cluster.spec.kubernetes.endpoint;
+        let endpoint = cluster.endpoint();
         let agents = routes.len().saturating_sub(1);
         routes[..agents].rotate_left(self.agent_index.checked_rem(agents).unwrap_or_default());
         let mut last = String::new();
@@ -198,10 +198,10 @@ fn agent_reports(state: &State, cluster: &Cluster) -> AgentReports {
 /// node, and finally directly.
 fn endpoints(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let through = |node| {
-        let destination = Destination::on(cluster, node, 0, TunnelTarget::Endpoint, cluster.spec.endpoint_host());
+        let destination = Destination::on(cluster, node, 0, TunnelTarget::Endpoint, cluster.endpoint_host());
         Some(Destination { direct: Vec::new(), ..destination }).filter(|it| it.tunnel.is_some())
     };
-    let direct = Target::parse(&cluster.spec.kubernetes.endpoint).map(Destination::at).unwrap_or_default();
+    let direct = Target::parse(cluster.endpoint()).map(Destination::at).unwrap_or_default();
     state.joined_control_planes(&cluster.id).filter_map(through).chain([direct]).collect()
 }
 

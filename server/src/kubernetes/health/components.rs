@@ -99,6 +99,17 @@ pub(super) struct Components {
     dns: Option<Condition>,
 }
 
+/// Checks whether a mirror Pod belongs to a node that Muster has taken out of service. Kubernetes
+/// deletes such Pods only about a minute after their Node.
+fn is_of_removed_node(shared: &Shared, pod: &StaticPod) -> bool {
+    let Ok(name) = muster_state::NodeName::parse(&pod.node) else { return false };
+    let lacks_node = shared.nodes.lock().current().is_some_and(|nodes| !nodes.contains_key(&pod.node));
+    shared.server.store.read(|state| {
+        let was_removed = state.clusters.get(&shared.id).is_some_and(|it| it.past_names.names.contains(&name));
+        (lacks_node && was_removed) || state.node_named(&shared.id, &name).is_some_and(|node| node.has_left())
+    })
+}
+
 /// The last observed `renewTime` of a Lease. Its age is measured with this server's monotonic
 /// clock, so clock skew does not matter.
 struct Renewal {
@@ -160,6 +171,7 @@ impl Components {
         );
         if let Ok(pods) = pods {
             self.static_pods = pods.iter().take(STATIC_PODS_MAX).map(StaticPod::from_object).collect();
+            self.static_pods.retain(|pod| !is_of_removed_node(shared, pod));
             let quota = |pod: &StaticPod| Some((pod.node.clone(), pod.flag("quota-backend-bytes")?.parse().ok()?));
             *shared.etcd_quotas.lock() = self.static_pods.iter().filter_map(quota).collect();
         }

@@ -310,6 +310,7 @@ fn mk_create(server: &Server, id: ClusterId, pki: &ClusterPki, endpoint: &str) -
         first_token_ttl_ms: 0,
         credentials: None,
         workers_only: String::new(),
+        lacks_endpoint: false,
         id,
     }
 }

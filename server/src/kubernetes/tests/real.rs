@@ -252,9 +252,7 @@ fn check_link_permissions(lab: &Lab, world: &World) {
             ["auth", "can-i", verb, what, "-n", "kube-system", "--as=muster:server:1", "--as-group=muster:controller"];
         lab.kubectl(None, &args, &Value::Null).is_ok()
     };
-    for (verb, what) in
-        [("get", "secrets"), ("list", "secrets"), ("watch", "secrets"), ("delete", "nodes"), ("create", "pods")]
-    {
+    for (verb, what) in [("get", "secrets"), ("list", "secrets"), ("watch", "secrets"), ("create", "pods")] {
         assert!(!may(verb, what), "{verb} {what}");
     }
     let may_public = |verb: &str, what: &str| {
@@ -264,7 +262,7 @@ fn check_link_permissions(lab: &Lab, world: &World) {
     };
     assert!(may_public("get", "configmaps/cluster-info") && !may_public("get", "configmaps/other"));
     assert!(!may_public("list", "configmaps") && !may_public("update", "configmaps/cluster-info"));
-    assert!(may("create", "secrets") && may("list", "nodes") && may("patch", "nodes"));
+    assert!(may("create", "secrets") && may("list", "nodes") && may("patch", "nodes") && may("delete", "nodes"));
     let secret = |name: &str, kind: &str, group: &str| {
         serde_json::json!({
             "apiVersion": "v1", "kind": "Secret", "type": kind,

@@ -4,6 +4,8 @@
 //! The progress of a kube-proxy restart is stored in the cluster, so that another leader can
 //! continue it or roll it back.
 
+mod endpoint;
+
 use std::{convert::Infallible, time::Duration};
 
 use http::Method;
@@ -81,7 +83,8 @@ const PROXY: ConfigMap = ConfigMap {
 struct ProxyRestart {
     /// The ID of the rollout step that started this kube-proxy restart.
     run: String,
-    previous_config: String,
+    /// The previous `data` of kube-proxy's ConfigMap.
+    previous_data: Value,
     /// The previous value of the Pods' [`MARKER`] label, or null.
     previous_label: Value,
     previous_min_ready_seconds: u64,
@@ -131,19 +134,19 @@ impl ConfigMap {
         changed.transpose().map_err(|_| unreadable())
     }
 
-    /// Replaces the document, unless the ConfigMap has changed since `object` was read.
+    /// Replaces the entries in `data`, unless the ConfigMap has changed since `object` was read.
     async fn write(
         &self,
         client: &Client,
         object: &Value,
-        document: &str,
+        data: &Value,
         restart: Option<&ProxyRestart>,
     ) -> Result<(), Interruption> {
         let mut metadata = json!({ "resourceVersion": object["metadata"]["resourceVersion"] });
         if let Some(restart) = restart {
             metadata["annotations"] = json!({ MARKER: json!(restart).to_string() });
         }
-        patch(client, &self.path(), &json!({ "metadata": metadata, "data": { self.key: document } })).await
+        patch(client, &self.path(), &json!({ "metadata": metadata, "data": data })).await
     }
 }
 
@@ -213,9 +216,10 @@ async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
     let (rollout, configuration) = (cluster.maintenance.running(), &cluster.configuration);
     let generation = rollout.and_then(|rollout| configuration.generation(rollout.generation()?));
     let Some((rollout, generation)) = rollout.zip(generation) else { return Ok(()) };
+    let switch = configuration.switches_endpoint(generation).then_some(&generation.settings);
     for map in [PROXY, KUBEADM, KUBELET] {
         let change = configuration.change(generation, map.fields, rollout.options.overwrite_drift);
-        if change.previous.is_empty() && !change.overwrite {
+        if change.previous.is_empty() && !change.overwrite && (switch.is_none() || map.component != PROXY.component) {
             continue;
         }
         match (find(client, &map.path()).await?, map.component) {
@@ -223,23 +227,29 @@ async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
             (None, Component::ProxyConfig) => {}
             (None, _) => return Err(Interruption::Failed(format!("ConfigMap {} does not exist", map.name))),
             (Some(object), Component::ProxyConfig) => {
-                Box::pin(restart_proxy(client, &object, &change, rollout.run.to_string())).await?;
+                Box::pin(restart_proxy(client, &object, &change, switch, rollout.run.to_string())).await?;
             }
             (Some(object), _) => {
                 if let Some(document) = map.changed(&object, &change)? {
-                    map.write(client, &object, &document, None).await?;
+                    map.write(client, &object, &json!({ map.key: document }), None).await?;
                 }
             }
         }
     }
+    if let Some(settings) = switch {
+        Box::pin(endpoint::update_kubeadm_config(client, &settings.endpoint)).await?;
+        Box::pin(endpoint::update_cluster_info(client, &settings.endpoint)).await?;
+    }
     Ok(())
 }
 
-/// Runs the next step of updating kube-proxy's ConfigMap `object` and restarting its Pods.
+/// Runs the next step of updating kube-proxy's ConfigMap `object` and restarting its Pods. `switch`
+/// holds the new settings if they change the control plane endpoint.
 async fn restart_proxy(
     client: &Client,
     object: &Value,
     change: &ConfigMapChange,
+    switch: Option<&Settings>,
     run: String,
 ) -> Result<(), Interruption> {
     let set = find(client, DAEMON_SET).await?.unwrap_or_default();
@@ -248,15 +258,16 @@ async fn restart_proxy(
     let (min_ready, waiting) =
         (number(&set["spec"]["minReadySeconds"]), |what: &str| Interruption::Waiting(what.into()));
     let Some(mut restart) = ProxyRestart::from_config_map(object, &run) else {
-        let (previous_config, changed) = (text(&object["data"][PROXY.key]).to_owned(), PROXY.changed(object, change)?);
-        if changed.is_none() && change.previous.is_empty() {
+        let mut data = object["data"].clone();
+        PROXY.changed(object, change)?.into_iter().for_each(|document| data[PROXY.key] = document.into());
+        switch.map_or(Ok(()), |settings| endpoint::switch_proxy(&mut data, settings))?;
+        if data == object["data"] && change.previous.is_empty() {
             return Ok(());
         }
-        let document = changed.unwrap_or_else(|| previous_config.clone());
-        let (previous_label, failure) = (label.clone(), String::new());
+        let (previous_data, previous_label, failure) = (object["data"].clone(), label.clone(), String::new());
         let restart =
-            ProxyRestart { run, previous_config, previous_label, previous_min_ready_seconds: min_ready, failure };
-        PROXY.write(client, object, &document, Some(&restart)).await?;
+            ProxyRestart { run, previous_data, previous_label, previous_min_ready_seconds: min_ready, failure };
+        PROXY.write(client, object, &data, Some(&restart)).await?;
         return Err(waiting("kube-proxy's ConfigMap is updated"));
     };
     if set.is_null() {
@@ -270,7 +281,7 @@ async fn restart_proxy(
     }
     if let Some(failure) = crash(client, &run).await? {
         restart.failure = failure;
-        PROXY.write(client, object, &restart.previous_config, Some(&restart)).await?;
+        PROXY.write(client, object, &restart.previous_data, Some(&restart)).await?;
         return Err(waiting("kube-proxy is being rolled back"));
     }
     let [desired, updated, available] = ["desiredNumberScheduled", "updatedNumberScheduled", "numberAvailable"]
@@ -339,7 +350,7 @@ async fn roll_back_cancelled(client: &Client, server: &Server, id: &ClusterId) -
     let client = access::connect(server, &cluster, Identity::Administrator("rolling back kube-proxy")).await?;
     if restart.failure.is_empty() {
         "the rollout was cancelled".clone_into(&mut restart.failure);
-        PROXY.write(&client, &object, &restart.previous_config, Some(&restart)).await?;
+        PROXY.write(&client, &object, &restart.previous_data, Some(&restart)).await?;
     }
     if is_restarting {
         update_daemon_set(&client, &restart.previous_label, restart.previous_min_ready_seconds).await?;

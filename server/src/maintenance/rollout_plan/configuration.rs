@@ -28,10 +28,25 @@ pub(super) fn changes_static_pods(inputs: &Inputs<'_>) -> bool {
     CONTROL_PLANE_FIELDS.iter().any(|name| changes(inputs, |settings| &settings.cluster[name]))
 }
 
+pub(super) fn changes_endpoint(inputs: &Inputs<'_>) -> bool {
+    changes(inputs, |settings| &settings.endpoint)
+}
+
+/// Returns the number of passes that can restart API servers. A pass that only switches the
+/// endpoint restarts none of them.
+pub(super) fn restart_passes(inputs: &Inputs<'_>) -> usize {
+    let generations = inputs.generations.iter().filter_map(|number| inputs.cluster.configuration.generation(*number));
+    let mut passes: Vec<_> = generations.map(|it| (&it.settings.cluster, &it.settings.files)).collect();
+    passes.dedup();
+    passes.len()
+}
+
 pub(super) fn restarts_proxy(inputs: &Inputs<'_>) -> bool {
     let has_drift =
         || inputs.cluster.configuration.config_map_drift.iter().any(|it| it.component == Component::ProxyConfig);
-    changes(inputs, |settings| &settings.proxy) || (inputs.request.options.overwrite_drift && has_drift())
+    changes_endpoint(inputs)
+        || changes(inputs, |settings| &settings.proxy)
+        || (inputs.request.options.overwrite_drift && has_drift())
 }
 
 /// Returns the rollout steps that change the configuration, in the format of
@@ -51,8 +66,13 @@ pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<(String, String, u32)> {
         if !inputs.request.options.no_snapshot && !inputs.cluster.spec.has_external_etcd() {
             steps.push(("take an etcd snapshot".to_owned(), SNAPSHOT_S));
         }
-        steps.push((format!("restart the changed static Pods, one control plane at a time: {names}"), planes_s));
+        let endpoint = &inputs.cluster.configuration.desired().settings.endpoint;
+        let host = muster_cluster::configuration::endpoint::host(endpoint);
+        let first = changes_endpoint(inputs).then(|| format!("add {host} to the API server's certificate, and "));
+        let first = first.unwrap_or_default();
+        steps.push((format!("{first}restart the changed static Pods, one control plane at a time: {names}"), planes_s));
     }
+    steps.extend(kubeconfig_steps(inputs));
     if let Some(names) = format_names(kubelets().map(Node::label)) {
         let waves = inputs.cluster.spec.pools.iter().map(|pool| {
             let affected = count(inputs.of_pool(pool).filter(|node| inputs.configures(node).kubelet).count());
@@ -69,12 +89,29 @@ pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<(String, String, u32)> {
             QUICK_S + PROXY_POD_S * count(inputs.nodes.len()),
         ));
     }
-    steps.push(("update kubeadm's ConfigMaps".to_owned(), QUICK_S));
-    if inputs.generations.len() > 1 {
+    let also = if changes_endpoint(inputs) { " and cluster-info" } else { "" };
+    steps.push((format!("update kubeadm's ConfigMaps{also}"), QUICK_S));
+    if restart_passes(inputs) > 1 {
         let text = "once every API server can read the new encryption key, restart them to encrypt with it";
         steps.push((text.to_owned(), planes_s));
     }
     steps.into_iter().map(|(text, seconds)| ("config".to_owned(), text, seconds)).collect()
+}
+
+/// Returns the steps that switch nodes to a new endpoint, each with its duration in seconds.
+fn kubeconfig_steps(inputs: &Inputs<'_>) -> Vec<(String, u32)> {
+    let nodes = || inputs.nodes.iter().copied().filter(|node| inputs.configures(node).kubeconfigs);
+    let Some(names) = format_names(nodes().map(Node::label)) else { return Vec::new() };
+    let endpoint = &inputs.cluster.configuration.desired().settings.endpoint;
+    let waves = inputs.worker_pools().map(|pool| {
+        let affected = count(inputs.of_pool(pool).filter(|node| inputs.configures(node).kubeconfigs).count());
+        affected.div_ceil(pool.budget(count(inputs.of_pool(pool).count())))
+    });
+    let turns = count(nodes().filter(|node| node.is_control_plane()).count()) + waves.max().unwrap_or_default();
+    vec![
+        (format!("check from each node that {endpoint} leads to this cluster; no downtime"), QUICK_S),
+        (format!("switch kubeconfigs to {endpoint} and restart kubelets, without drains: {names}"), QUICK_S * turns),
+    ]
 }
 
 /// Adds a blocker to `plan` if the rollout would discard local changes, or a warning if the user

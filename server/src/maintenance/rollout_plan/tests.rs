@@ -169,6 +169,10 @@ fn rollout_plan_warns_of_api_downtime_if_the_endpoint_points_to_a_single_control
     fixture.set_api_server_flag("event-ttl", "2h");
     assert_eq!(fixture.plan(&[]).warnings, [""; 0]);
     fixture.cluster.spec.kubernetes.endpoint = "cp2:6443".into();
+    let stored = &mut fixture.cluster.configuration;
+    for generation in stored.pending.iter_mut().chain([&mut stored.published]) {
+        generation.settings.endpoint = "cp2:6443".into();
+    }
     let warning = "the endpoint points only to control plane cp2, so the API is unavailable once, for 10 to 60 s; \
                    Pods keep running";
     assert_eq!(fixture.plan(&[]).warnings, [warning]);

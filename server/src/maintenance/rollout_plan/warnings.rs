@@ -13,7 +13,7 @@ use muster_cluster::{
 use muster_kubeadm::version::KubernetesVersion;
 use muster_state::record::Node;
 
-use super::{Inputs, count, format_names};
+use super::{Inputs, configuration, count, format_names};
 
 /// The Kubernetes minor version whose kubelet is scheduled to drop support for containerd 1.x.
 const NEEDS_CONTAINERD_2: u32 = 38;
@@ -23,6 +23,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
     let mut all = Vec::new();
     all.extend(api_downtime_warning(inputs));
     all.extend(inputs.survey.iter().flat_map(|survey| of_survey(inputs, survey)));
+    all.extend(of_endpoint(inputs));
     all.extend(of_machines(inputs));
     all.extend(container_runtime_warning(inputs));
     if let Some(running) = cluster.maintenance.running() {
@@ -51,7 +52,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
 /// upgrade.
 fn api_downtime_warning(inputs: &Inputs<'_>) -> Option<String> {
     let (planes, releases) = (inputs.control_planes().count(), &inputs.request.releases);
-    let host = inputs.cluster.spec.endpoint_host();
+    let host = inputs.cluster.endpoint_host();
     let is_endpoint = |node: &&Node| {
         let named = node.placement().and_then(|place| inputs.cluster.spec.named_node(&place.name));
         node.label() == host
@@ -70,7 +71,7 @@ fn api_downtime_warning(inputs: &Inputs<'_>) -> Option<String> {
     let verdict = releases.last().and_then(|last| inputs.etcd_verdict(&last.version));
     let has_step = matches!(verdict, Some(EtcdVerdict::Old(_)));
     let configures = inputs.control_planes().any(|node| inputs.configures(node).control_plane);
-    let passes = if configures { inputs.generations.len() } else { 0 };
+    let passes = if configures { configuration::restart_passes(inputs) } else { 0 };
     // Each release restarts a control plane twice: for its static Pods, and for its kubelet, which
     // restarts them.
     let times = planes * (2 * releases.len() + usize::from(has_step) + passes);
@@ -111,8 +112,38 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     let foreign = format_names(
         survey.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.is_managed_node(name)).map(word),
     );
-    all.extend(foreign.map(|names| format!("Nodes without Muster's agent are not updated, such as {names}")));
+    all.extend(foreign.map(|names| {
+        if configuration::changes_endpoint(inputs) {
+            format!(
+                "Nodes without Muster's agent keep the old endpoint: {names}; adopt them, or edit `server` in their \
+                 /etc/kubernetes/kubelet.conf and restart their kubelets after the rollout"
+            )
+        } else {
+            format!("Nodes without Muster's agent are not updated, such as {names}")
+        }
+    }));
     all
+}
+
+/// Returns the warnings about a change of the control plane endpoint.
+fn of_endpoint(inputs: &Inputs<'_>) -> Vec<String> {
+    let (current, desired) = (inputs.cluster.endpoint(), &inputs.cluster.configuration.desired().settings);
+    if current == desired.endpoint {
+        return Vec::new();
+    }
+    let is_other = |endpoint: &String| *endpoint != desired.endpoint && !desired.former_endpoints.contains(endpoint);
+    let others = inputs.nodes.iter().filter(|node| node.api_endpoints().iter().any(is_other));
+    let others = format_names(others.map(|node| node.label()))
+        .map(|names| format!("kubeconfigs that name another address than {current} are not changed: {names}"));
+    let order = format!("{current} must keep working until the rollout is complete; new control planes join after it");
+    let old = &inputs.cluster.configuration.published.settings.virtual_ip;
+    let removed = (!old.is_empty() && *old != desired.virtual_ip).then(|| {
+        format!(
+            "the virtual IP {old} is removed when the rollout is complete: nodes without an agent and add-ons that \
+             still use it lose the API"
+        )
+    });
+    [order].into_iter().chain(others).chain(removed).collect()
 }
 
 /// Returns a warning that names the machines with containerd 1.x, if the upgrade reaches the last
@@ -163,7 +194,7 @@ fn drain_warnings(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
 }
 
 fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
-    let workers = || inputs.nodes.iter().copied().filter(|node| !node.is_control_plane() && inputs.drains(node));
+    let workers = || inputs.nodes.iter().copied().filter(|node| !node.is_control_plane() && inputs.updates(node).any());
     let mut all = Vec::new();
     let disconnected =
         format_names(workers().filter(|node| node.attached.is_none() || node.locked.is_some()).map(Node::label));

@@ -29,7 +29,7 @@ pub(crate) async fn approve(server: &Server, request: Request<ApproveNodeRequest
     Ok(Response::new(render_node(server, &id, None, workers_only)))
 }
 
-fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, OperationError> {
+pub(super) fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, OperationError> {
     let ApproveNodeRequest {
         request_id: _,
         node,

@@ -30,7 +30,7 @@ impl Host {
 #[tokio::test]
 async fn server_can_open_a_data_directory_that_was_restored_from_a_backup() {
     let host = Host::new();
-    let restored = restore_data_dir(&host.config, mk_contents()).await.unwrap();
+    let restored = restore_data_dir(&host.config, mk_contents(), None).await.unwrap();
     let consensus = muster_consensus::open(Options::new(host.data_dir(), FOUNDER), Arc::new(NoPeers)).await.unwrap();
     consensus.wait_ready(Duration::from_secs(20)).await.unwrap();
     let state = consensus.read(State::clone);
@@ -47,15 +47,15 @@ async fn restore_refuses_non_empty_directory() {
     let host = Host::new();
     std::fs::create_dir(host.data_dir()).unwrap();
     std::fs::write(host.data_dir().join("notes"), "mine").unwrap();
-    let error = restore_data_dir(&host.config, mk_contents()).await.unwrap_err();
+    let error = restore_data_dir(&host.config, mk_contents(), None).await.unwrap_err();
     assert!(error.to_string().contains("is not empty") && error.to_string().contains("notes"), "{error}");
     let left: Vec<_> = std::fs::read_dir(host.data_dir()).unwrap().collect();
     assert_eq!(left.len(), 1);
     assert!(!host.temp_dir.path().join("data-seal").exists(), "a refused restore must not create a seal key");
     std::fs::remove_file(host.data_dir().join("notes")).unwrap();
     std::fs::create_dir(host.data_dir().join(LOST_AND_FOUND)).unwrap();
-    restore_data_dir(&host.config, mk_contents()).await.unwrap();
-    assert!(restore_data_dir(&host.config, mk_contents()).await.is_err(), "twice");
+    restore_data_dir(&host.config, mk_contents(), None).await.unwrap();
+    assert!(restore_data_dir(&host.config, mk_contents(), None).await.is_err(), "twice");
 }
 
 #[tokio::test]
@@ -65,9 +65,9 @@ async fn restore_fails_unless_the_configured_server_id_is_1() {
     created.unwrap();
     let before = std::fs::read(host.config.seal_path()).unwrap();
     host.config.server.id = NonZeroU64::new(2);
-    let error = restore_data_dir(&host.config, mk_contents()).await.unwrap_err();
+    let error = restore_data_dir(&host.config, mk_contents(), None).await.unwrap_err();
     assert!(error.to_string().contains("server.id must be 1"), "{error}");
     host.config.server.id = NonZeroU64::new(1);
-    restore_data_dir(&host.config, mk_contents()).await.unwrap();
+    restore_data_dir(&host.config, mk_contents(), None).await.unwrap();
     assert_eq!(std::fs::read(host.config.seal_path()).unwrap(), before);
 }

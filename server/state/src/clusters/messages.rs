@@ -22,8 +22,6 @@ messages! {
     manifests_too_large() = "has too many files, or a file name that is too long";
     manifests_changed(objects, files) = "the cluster's manifests changed: {objects} objects in {files} files";
     cluster_updated(name, revision) = "cluster {name} is at revision {revision}";
-    endpoint_not_confirmed(endpoint) =
-        "is {endpoint:?}, and can't be changed until the running cluster uses the new endpoint";
     pool_not_empty(pool, name) = "pool {pool:?} still has node {name}; remove the node first";
     pool_role_in_use(pool, name, role) =
         "pool {pool:?} has node {name} of role {role}, so the pool's role can't be changed";

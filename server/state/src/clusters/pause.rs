@@ -10,7 +10,7 @@ use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
     facts::Preflight,
     message::{Message, msg},
-    record::{Cluster, JobKind, Node, Origin},
+    record::{Cluster, JobKind, Node, Origin, Restore, RestoreStage},
 };
 
 /// Clocks that differ by less than this many milliseconds count as equal. Certificates are
@@ -18,9 +18,11 @@ use crate::{
 pub const CLOCK_TOLERANCE_MS: u64 = muster_cluster::certificates::BACKDATED_MS;
 
 /// The reason why Muster has paused a cluster automatically. `muster cluster resume` ends any such
-/// pause.
+/// pause, except [`Self::Restoring`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display)]
 pub enum PauseReason {
+    /// The cluster is being restored from an etcd snapshot. Only the restore ends this pause.
+    Restoring,
     /// `kubeadm init` may already have run, although Muster has no record of it. The cluster stays
     /// paused until a control-plane node is adopted or reports a successful init.
     MayExist,
@@ -42,6 +44,7 @@ impl PauseReason {
     /// Returns a short message that tells the user why the cluster is paused.
     pub fn cause(self) -> Message {
         match self {
+            Self::Restoring => msg::cluster_is_restored(),
             Self::MayExist => msg::pause_cluster_may_exist(),
             Self::RolledBack => msg::pause_rolled_back(),
             Self::Restored => msg::pause_restored(),
@@ -54,7 +57,7 @@ impl PauseReason {
     pub fn effect(self) -> Message {
         match self {
             Self::MayExist => msg::init_paused(),
-            Self::RolledBack | Self::Restored | Self::ClockMismatch | Self::ClockMovedBackwards => {
+            Self::Restoring | Self::RolledBack | Self::Restored | Self::ClockMismatch | Self::ClockMovedBackwards => {
                 msg::disruptions_paused()
             }
         }
@@ -118,6 +121,10 @@ impl State {
         for id in self.clusters.keys().cloned().collect::<Vec<_>>() {
             for renewal in self.clusters.get_mut(&id).into_iter().flat_map(|cluster| cluster.renewals.values_mut()) {
                 (renewal.requested, renewal.forced_until_ms) = (false, 0);
+            }
+            // The restore may have finished since, and its next stage would stop a live cluster.
+            if self.clusters.get(&id).and_then(|it| it.restore.as_ref()).is_some_and(Restore::is_running) {
+                self.enter_restore_stage(&id, RestoreStage::Aborted, reason.cause());
             }
             self.pause(&id, reason);
             self.pause_init(&id);

@@ -139,6 +139,13 @@ pub struct Cluster {
     /// The cluster's etcd snapshots.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub snapshots: Snapshots,
+    /// The running restore from an etcd snapshot, or else the last one.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub restore: Option<crate::record::Restore>,
+    /// The Node objects that the leader must delete. A name is removed once the API confirms that
+    /// the Node is gone, and a machine with that name does not begin its join before that.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub nodes_to_delete: BTreeSet<NodeName>,
     /// The certificate renewals that were requested or started and have not succeeded yet, by
     /// control-plane node.
     #[serde(default, skip_serializing_if = "crate::is_default")]

@@ -13,6 +13,12 @@ messages! {
     stage_configure_control_planes() = "updating the affected control planes, one at a time";
     stage_control_planes_configured() = "all control planes have the configuration";
     stage_configure_kubelets() = "draining the affected nodes and updating their kubelets";
+    stage_switch_endpoint(endpoint) = "switching the nodes' kubeconfigs to {endpoint}";
+    waiting_for_endpoint(endpoint) = "the node joins when the rollout of the endpoint {endpoint} is complete";
+    no_control_plane_endpoint() =
+        "the cluster has no controlPlaneEndpoint, which kubeadm needs to add a control plane: adopt its nodes, then \
+         apply a cluster file with a new spec.kubernetes.endpoint or virtualIP";
+    endpoint_without_generation() = "can change only together with a configuration generation that has the new endpoint";
     stage_publish() = "updating kubeadm's ConfigMaps and kube-proxy";
     publication_failed(why) = "kubeadm's ConfigMaps were not updated: {why}";
     generations_out_of_order() = "the configuration generations must be numbered consecutively after the stored ones";

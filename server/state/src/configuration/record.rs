@@ -26,6 +26,14 @@ pub struct Configuration {
     /// How kubeadm's ConfigMaps differ from the last configuration that was fully rolled out.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub config_map_drift: Vec<Difference>,
+    /// Whether the cluster was imported without a `controlPlaneEndpoint`, which kubeadm needs to add
+    /// a control plane. The first change of the endpoint sets one.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub lacks_endpoint: bool,
+    /// Whether a restore has made an earlier generation the published one. The pending generations
+    /// were planned for another starting point, so they need a new plan before they are rolled out.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub rolled_back: bool,
 }
 
 /// One version of a cluster's settings and managed files.
@@ -52,7 +60,14 @@ impl Configuration {
     pub fn new(spec: &ClusterSpec) -> Self {
         let published =
             Generation { number: 1, settings: Settings::from_spec(spec, |_| 0), files: None, started: true };
-        Self { published, pending: Vec::new(), superseded: Vec::new(), config_map_drift: Vec::new() }
+        Self {
+            published,
+            pending: Vec::new(),
+            superseded: Vec::new(),
+            config_map_drift: Vec::new(),
+            lacks_endpoint: false,
+            rolled_back: false,
+        }
     }
 
     /// Returns the newest configuration generation, which corresponds to the last applied cluster
@@ -76,17 +91,44 @@ impl Configuration {
         all.find(|generation| generation.number == number)
     }
 
+    /// Checks whether a change of the control plane endpoint was requested or has begun, and is
+    /// neither published nor reverted.
+    pub fn is_changing_endpoint(&self) -> bool {
+        self.generations().any(|it| it.settings.endpoint != self.published.settings.endpoint)
+    }
+
+    /// Checks whether nodes or ConfigMaps may name another control plane endpoint than generation
+    /// `to`, because an earlier generation did.
+    pub fn switches_endpoint(&self, to: &Generation) -> bool {
+        self.generations().any(|it| it.started && it.number < to.number && it.settings.endpoint != to.settings.endpoint)
+    }
+
     /// Replaces the configuration generations that are waiting to be rolled out. Those whose
     /// rollout had already started are kept in `superseded`.
     pub fn supersede(&mut self, generations: Vec<Generation>) {
+        self.rolled_back = false;
         let replaced = std::mem::replace(&mut self.pending, generations);
         self.superseded.extend(replaced.into_iter().filter(|generation| generation.started));
+    }
+
+    /// Makes the generation of a restored snapshot the published one. The desired generation stays
+    /// the same, and becomes pending.
+    pub(crate) fn roll_back(&mut self, generation: Generation) {
+        if generation.number == self.published.number {
+            return;
+        }
+        let mut later: Vec<Generation> =
+            self.generations().filter(|it| it.number > generation.number).cloned().collect();
+        self.pending = Vec::from_iter(later.pop());
+        self.superseded = later.into_iter().filter(|it| it.started).collect();
+        (self.published, self.rolled_back) = (generation, !self.pending.is_empty());
     }
 
     /// Marks the pending configuration generation `number` as fully rolled out, and drops all older
     /// generations.
     pub(crate) fn publish(&mut self, number: u64) {
         if let Some(generation) = self.pending.iter().find(|generation| generation.number == number) {
+            self.lacks_endpoint &= !self.switches_endpoint(generation);
             self.published = Generation { started: true, ..generation.clone() };
             self.pending.retain(|generation| generation.number > number);
             self.superseded.clear();

@@ -238,7 +238,7 @@ fn serving(cluster: &Cluster, place: &Placement, claim: &CsrClaim) -> CsrDecisio
 
 fn belongs_to_another(cluster: &Cluster, place: &Placement, address: &str) -> bool {
     let mut named = cluster.spec.pools.iter().flat_map(|pool| &pool.nodes);
-    cluster.spec.endpoint_host() == address || named.any(|node| node.has_address(address) && node.name != place.name)
+    cluster.endpoint_hosts().contains(address) || named.any(|node| node.has_address(address) && node.name != place.name)
 }
 
 /// Checks that the CSR has exactly the usages for `purpose`. Key encipherment is also allowed, for

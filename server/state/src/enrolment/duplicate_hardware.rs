@@ -189,6 +189,11 @@ impl State {
     /// Never returns a control-plane node, or a node whose device key the machine lacks.
     pub fn previous_name(&self, machine: &Node) -> Option<&Node> {
         let HardwareMatch { node, likeness, .. } = self.hardware_match_of(machine)?;
+        // After a restore from a backup, a worker is recognised by the key that the backup lists.
+        let has_old_key = !node.has_verified_key() && node.identity.previous.contains(&machine.identity.key);
+        if has_old_key && !node.is_control_plane() && node.locked.is_none() {
+            return Some(node);
+        }
         (likeness == Likeness::Same && node.may_return() && !self.lacks_device_key(machine, node)).then_some(node)
     }
 

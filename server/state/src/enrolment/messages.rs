@@ -42,11 +42,10 @@ messages! {
         "{label} is the only control plane of its cluster, and no machine can join in its place: see \
          docs/clusters/replace-control-plane.md";
     replaced_node_may_be_in_etcd(label) =
-        "{label} may have an etcd member, which another machine cannot take over: check as described in \
-         docs/clusters/replace-control-plane.md, run `muster node remove {label}`, then approve this machine";
-    replaced_node_in_etcd(member, label, name, id) =
-        "etcd still lists {member} of {label}; once you are sure that this member has stopped, run `muster etcd \
-         remove {name} {id}`";
+        "{label} may have an etcd member, which another machine cannot take over: run `muster node replace {label}` \
+         (docs/clusters/replace-control-plane.md)";
+    replaced_node_in_etcd(member, label) =
+        "etcd still lists {member} of {label}: `muster node replace {label}` removes it and joins this machine";
     from_backup() = "from the backup";
     from_before_removal() = "from before its removal";
     job_node_removed() = "its node was removed";
@@ -57,7 +56,7 @@ messages! {
          `muster-agent reset` on the machine, then approve the machine again";
     record_obsolete(was, id) =
         "its machine has since been enrolled as another node ({was}), so this record is obsolete: run \
-         `muster node remove {id}`, then approve the machine again";
+         `muster node remove {id} --forget`, then approve the machine again";
     replaced_after_key_loss() = "its machine lost its keys and enrolled again with the node's token";
     enrolment_token_used(id) = "enrolment token {id} was used";
     has_disk_of_node(node) = "the machine has the disk of {node}, or a copy of it; it enrols as a new machine";

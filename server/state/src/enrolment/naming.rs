@@ -95,7 +95,9 @@ impl State {
         };
         if self.node_named(&cluster.id, name).is_some() {
             Some(msg::name_taken())
-        } else if cluster.spec.is_api_server_name(name) {
+        } else if cluster.spec.is_api_server_name(name)
+            || cluster.endpoint_hosts().iter().any(|host| muster_cluster::ClusterSpec::is_name_of(host, name))
+        {
             Some(msg::name_of_api_server())
         } else if cluster.spec.named_node(name).is_some() {
             Some(msg::name_in_cluster_file())

@@ -8,7 +8,7 @@ use crate::{
     ClusterId, Digest, NodeId, NodeName, State,
     facts::Facts,
     limits,
-    message::Message,
+    message::{Message, msg},
     record::{ApprovalStatus, JobState, Node, Origin, RemovedNode},
 };
 
@@ -26,6 +26,8 @@ impl State {
             keys: identity.previous.iter().copied().chain(next).chain([identity.key]).collect(),
             hardware: Facts { uuid, serial, product, macs: macs.clone(), ..Facts::default() },
             name: node.placement().map(|place| (place.cluster.clone(), place.name.clone())),
+            superseded: false,
+            node_deleted: false,
             record: None,
         };
         removed.name.iter().for_each(|(cluster, name)| self.remember_name(cluster, name));
@@ -64,13 +66,28 @@ impl State {
         self.find_removed(key, facts).next().map(|(_, removed)| removed)
     }
 
+    /// Returns the ID and removal time of the control-plane node that had this key, if a restore has
+    /// superseded it. Hardware identifiers are not compared, because a machine can claim any.
+    pub fn superseded_node(&self, key: &Digest) -> Option<(NodeId, u64)> {
+        let is_it = |(_, removed): &(&NodeId, &RemovedNode)| removed.superseded && removed.keys.contains(key);
+        self.find_removed(key, &Facts::default()).find(is_it).map(|(id, removed)| (id.clone(), removed.removed_ms))
+    }
+
     fn find_removed(&self, key: &Digest, facts: &Facts) -> impl Iterator<Item = (&NodeId, &RemovedNode)> {
         let like = self.index.removed_like(key, facts).filter_map(|id| self.removed_nodes.get_key_value(id));
         like.filter(|(_, removed)| removed.keys.contains(key) || !are_two_machines(&removed.hardware, facts))
     }
 
     /// Keeps the full record of a node that was just removed, so that the removal can be undone.
-    pub(crate) fn keep_for_undo(&mut self, node: Node) {
+    pub(crate) fn keep_for_undo(&mut self, mut node: Node) {
+        // A resumed node must not continue a removal, and one that was stopped cannot resume.
+        if let Some(removal) = node.maintenance.removal.take() {
+            if removal.is_final {
+                return;
+            }
+            node.maintenance.asked = None;
+            node.hold(msg::removal_cancelled(), self.now_ms);
+        }
         let kept: Vec<_> = self.removed_nodes.values_mut().filter(|removed| removed.record.is_some()).collect();
         if kept.len() >= limits::UNDOABLE_REMOVALS_MAX
             && let Some(oldest) = kept.into_iter().min_by_key(|removed| removed.removed_ms)

@@ -116,7 +116,7 @@ impl RemoveEtcdMember {
 }
 
 /// Schedules the removal of an etcd member. Returns `false` if the removal is already scheduled.
-pub(super) fn schedule_removal(
+pub(crate) fn schedule_removal(
     state: &mut State,
     id: &ClusterId,
     member: &str,

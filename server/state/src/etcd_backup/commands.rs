@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use muster_cluster::restore::SnapshotJob;
 use serde::{Deserialize, Serialize};
 
 use super::is_snapshot_id;
@@ -9,7 +10,7 @@ use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
     jobs::commands::check_agent_supports,
     message::{Message, msg},
-    record::{Job, JobInput, JobKind, Snapshot, SnapshotContent, SnapshotKey, Task},
+    record::{DiscardedSnapshot, Job, JobInput, JobKind, Snapshot, SnapshotContent, SnapshotKey, Task},
     state::Context,
 };
 
@@ -24,11 +25,13 @@ pub struct BeginSnapshot {
     pub node: NodeId,
     /// A new key pair that is used only for this snapshot.
     pub key: SnapshotKey,
+    /// Whether to copy the member's data even if it has no quorum or is not running.
+    pub without_quorum: bool,
 }
 
 impl BeginSnapshot {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Self { cluster: id, node: taker, key } = self;
+        let Self { cluster: id, node: taker, key, without_quorum } = self;
         let (cluster, node) = (state.cluster(&id)?, state.node(&taker)?);
         if !state.joined_control_planes(&id).any(|other| other.id == taker) {
             let problem = msg::snapshot_needs_control_plane();
@@ -43,7 +46,7 @@ impl BeginSnapshot {
             return Err(Refusal::Exists { kind: "job".into(), name: JobKind::TakeSnapshot.to_string() });
         }
         state.drop_tasks(&id, |job, _| job.kind == JobKind::TakeSnapshot);
-        let input = JobInput::Task(Box::new(Task::TakeSnapshot(key.id.clone())));
+        let input = JobInput::Task(Box::new(Task::TakeSnapshot(SnapshotJob { id: key.id.clone(), without_quorum })));
         state.add_job(&taker, JobKind::TakeSnapshot, |job| Job { input, ..job });
         if let Some(snapshots) = state.clusters.get_mut(&id).map(|cluster| &mut cluster.snapshots) {
             if snapshots.pending.replace(key).is_some() {
@@ -58,7 +61,8 @@ impl BeginSnapshot {
 }
 
 /// Records that a voter has stored a new etcd snapshot and verified the node's signature. Also
-/// prunes older snapshots.
+/// prunes older snapshots. A snapshot without quorum is discarded if its revision is below that of
+/// the newest snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSnapshot {
@@ -79,13 +83,28 @@ impl RecordSnapshot {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let Self { node, id, content, server, ceiling_bytes } = self;
         let place = state.check_snapshot(&node, &id, content.bytes, ceiling_bytes)?.clone();
-        let Some(snapshots) = state.clusters.get_mut(&place.cluster).map(|it| &mut it.snapshots) else { return Ok(()) };
+        let without_quorum = state.node(&node)?.snapshot_job(&id).is_some_and(|job| job.without_quorum);
+        let newest = state.newest_snapshot(state.cluster(&place.cluster)?);
+        let is_outdated = without_quorum && newest.is_some_and(|newest| content.revision < newest.content.revision);
+        let Some(cluster) = state.clusters.get_mut(&place.cluster) else { return Ok(()) };
+        let (snapshots, published) = (&mut cluster.snapshots, &cluster.configuration.published);
         let Some(key) = snapshots.pending.take() else { return Ok(()) };
+        state.changes.push(Change::Cluster(place.cluster.clone()));
+        if is_outdated {
+            snapshots.discarded = Some(DiscardedSnapshot { id, revision: content.revision });
+            return Ok(());
+        }
         let (number, taken_ms) = (snapshots.kept.last().map_or(1, |last| last.number + 1), snapshots.asked_ms);
-        snapshots.kept.push(Snapshot { number, key, taken_ms, node: place.name, content, servers: [server].into() });
+        let (node, generation, servers) = (place.name, published.number, [server].into());
+        snapshots.kept.push(Snapshot { number, key, taken_ms, node, content, generation, without_quorum, servers });
+        if snapshots.generations.iter().all(|other| other.number != generation) {
+            snapshots.generations.push(published.clone());
+        }
         (snapshots.failures, snapshots.problem) = (0, Message::default());
-        state.prune_snapshots(&place.cluster, ceiling_bytes, context.now_ms);
-        state.changes.push(Change::Cluster(place.cluster));
+        // Pruning now could delete the snapshot that a user is about to restore.
+        if !without_quorum {
+            state.prune_snapshots(&place.cluster, ceiling_bytes, context.now_ms);
+        }
         Ok(())
     }
 }
@@ -117,8 +136,8 @@ impl RecordSnapshotCopies {
     }
 }
 
-/// Authorises and audits sending an etcd snapshot and its cluster's keys to a user. A voter
-/// decrypts them only after this command is committed.
+/// Authorises and audits sending an etcd snapshot and its cluster's keys to a user, or to the
+/// target of a restore. A voter sends them only after this command is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseSnapshot {
@@ -126,18 +145,26 @@ pub struct ReleaseSnapshot {
     pub cluster: ClusterId,
     /// The number of the snapshot.
     pub number: u64,
-    /// The SPIFFE ID of the user.
+    /// The SPIFFE ID of the user, or `node/ID`.
     pub caller: String,
+    /// The node that receives the snapshot, or `None` for a user.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub node: Option<NodeId>,
 }
 
 impl ReleaseSnapshot {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
-        let Self { cluster, number, caller } = self;
+        let Self { cluster, number, caller, node } = self;
+        if let Some(node) = &node
+            && state.snapshot_to_restore(node)? != (&cluster, number)
+        {
+            return Err(Refusal::invalid("snapshot", msg::snapshot_download_not_allowed()));
+        }
         if !state.cluster(&cluster)?.snapshots.kept.iter().any(|snapshot| snapshot.number == number) {
             return Err(Refusal::not_found("snapshot", number));
         }
         let text = msg::snapshot_released(&number, &caller);
-        state.event(true, Reason::SecretsReleased, text, Some(cluster), None);
+        state.event(true, Reason::SecretsReleased, text, Some(cluster), node);
         Ok(())
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::record::SealedSecret;
+use crate::record::{Cluster, Generation, SealedSecret};
 use crate::{Digest, NodeName, message::Message};
 
 /// The etcd snapshots of one cluster. Times are in Unix milliseconds.
@@ -22,6 +22,22 @@ pub struct Snapshots {
     pub failures: u32,
     /// The error of the last snapshot. Empty if it succeeded.
     pub problem: Message,
+    /// Copies of the configuration generations that the retained snapshots refer to.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub generations: Vec<Generation>,
+    /// The last snapshot without quorum that was not kept, because a newer one existed.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub discarded: Option<DiscardedSnapshot>,
+}
+
+/// A snapshot without quorum whose revision was below that of the cluster's newest snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DiscardedSnapshot {
+    /// The ID of the snapshot's key.
+    pub id: String,
+    /// The etcd revision of the snapshot.
+    pub revision: u64,
 }
 
 /// The key pair that encrypts one etcd snapshot.
@@ -43,12 +59,17 @@ pub struct Snapshot {
     /// The key that decrypts the snapshot file, sealed with a data key of the fleet.
     pub key: SnapshotKey,
     /// When the snapshot was requested, in Unix milliseconds. It contains everything that was
-    /// written before that.
+    /// written before that, unless `without_quorum` is set.
     pub taken_ms: u64,
     /// The control-plane node that took the snapshot.
     pub node: NodeName,
     /// The snapshot's size, checksum and etcd revision.
     pub content: SnapshotContent,
+    /// The number of the configuration generation that was published when the snapshot was stored.
+    /// See [`Cluster::snapshot_generation`].
+    pub generation: u64,
+    /// Whether the snapshot was taken without requiring that its etcd member had quorum.
+    pub without_quorum: bool,
     /// The servers that have reported having a copy. Some may have been removed since, so read this
     /// with [`State::holders`](crate::State::holders).
     pub servers: BTreeSet<u64>,
@@ -64,16 +85,33 @@ pub struct SnapshotContent {
     pub sha256: Digest,
     /// The etcd revision of the snapshot.
     pub revision: u64,
+    /// The version of the node's API server, such as `v1.36.2`.
+    pub kubernetes_version: String,
+    /// The etcd version of the data, such as `3.6.5`.
+    pub etcd_version: String,
     /// Whether the snapshot is a fake one from a simulated machine.
     pub simulated: bool,
     /// The names of the PKI files, such as `ca.crt`, for which Muster stores a different key than
-    /// the node that took the snapshot. An exported snapshot includes Muster's versions of these
-    /// files.
+    /// the snapshot contains.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale_pki: Vec<String>,
 }
 
+impl Cluster {
+    /// Returns the configuration generation that was published when `snapshot` was stored.
+    pub fn snapshot_generation(&self, snapshot: &Snapshot) -> Option<&Generation> {
+        self.snapshots.generations.iter().find(|generation| generation.number == snapshot.generation)
+    }
+}
+
 impl Snapshots {
+    /// Drops the snapshots for which `should_keep` returns `false`, and the configuration
+    /// generations that only they referred to.
+    pub fn retain(&mut self, should_keep: impl FnMut(&Snapshot) -> bool) {
+        self.kept.retain(should_keep);
+        self.generations.retain(|generation| self.kept.iter().any(|it| it.generation == generation.number));
+    }
+
     /// Returns the keys of all snapshots, including the pending one.
     pub fn keys(&self) -> impl Iterator<Item = &SnapshotKey> {
         self.kept.iter().map(|snapshot| &snapshot.key).chain(&self.pending)

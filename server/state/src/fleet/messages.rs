@@ -11,6 +11,10 @@ messages! {
          but has no record of. Locks, removals and revocations made after the rollback point are lost, and tokens used \
          since then are valid again";
     no_fleet_to_back_up() = "there is no fleet to back up yet";
+    no_backup_destination() =
+        "no voter has a backup destination: set destination and recipient under [backups] in each server's settings, \
+         and restart the servers";
+    scheduled_backup() = "a backup to the configured destination";
     backup_exported(key, caller, server) = "a full backup encrypted to key {key} was released to {caller} by {server}";
     fleet_restored(old, id) =
         "fleet {old} was restored from a backup as {id}; its nodes must enrol and be approved again";

@@ -135,6 +135,8 @@ impl State {
         self.server_tokens.clear();
         // The comparisons refer to the old fleet's log.
         self.comparisons.clear();
+        // The schedules come from the old servers' settings.
+        self.backups = crate::record::Backups::default();
     }
 
     fn invalidate_nodes(&mut self) {

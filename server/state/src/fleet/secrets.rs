@@ -32,6 +32,8 @@ pub enum SecretName {
     ManagedFiles(ClusterId, u64),
     /// The private key of one of a cluster's etcd snapshots, by key ID.
     SnapshotKey(ClusterId, String),
+    /// The copy of a generation's managed files that is retained for etcd snapshots.
+    SnapshotFiles(ClusterId, u64),
 }
 
 impl fmt::Display for SecretName {
@@ -51,6 +53,7 @@ impl ToMessage for SecretName {
             Self::Manifests(cluster) => msg::secret_manifests(&cluster),
             Self::ManagedFiles(cluster, number) => msg::secret_managed_files(&number, &cluster),
             Self::SnapshotKey(cluster, id) => msg::secret_snapshot_key(&id, &cluster),
+            Self::SnapshotFiles(cluster, number) => msg::secret_snapshot_files(&number, &cluster),
         }
     }
 }
@@ -70,6 +73,10 @@ impl State {
             let certificate_key = [(SecretName::CertificateKey(id()), &cluster.certificate_key)];
             let snapshots = cluster.snapshots.keys();
             let snapshots = snapshots.map(move |key| (SecretName::SnapshotKey(id(), key.id.clone()), &key.secret));
+            let retained = cluster.snapshots.generations.iter();
+            let snapshots = snapshots.chain(
+                retained.filter_map(move |it| Some((SecretName::SnapshotFiles(id(), it.number), it.files.as_ref()?))),
+            );
             let files = cluster.configuration.generations();
             let files =
                 files.filter_map(move |it| Some((SecretName::ManagedFiles(id(), it.number), it.files.as_ref()?)));
@@ -108,6 +115,10 @@ impl State {
                 self.clusters.get_mut(cluster)?.configuration.generation_mut(*number)?.files.as_mut()
             }
             SecretName::SnapshotKey(cluster, id) => self.clusters.get_mut(cluster)?.snapshots.secret_mut(id),
+            SecretName::SnapshotFiles(cluster, number) => {
+                let mut retained = self.clusters.get_mut(cluster)?.snapshots.generations.iter_mut();
+                retained.find(|generation| generation.number == *number)?.files.as_mut()
+            }
             SecretName::BootstrapToken(cluster, token) => {
                 let token = self.bootstrap_tokens.get_mut(token).filter(|token| token.cluster == *cluster)?;
                 Some(&mut token.secret)

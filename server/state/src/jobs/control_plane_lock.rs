@@ -82,6 +82,11 @@ impl State {
         if let Some(why) = why_unable(node, kind) {
             return unable(why);
         }
+        // These jobs would start the static Pods that a removal has stopped.
+        let is_repair = matches!(kind, JobKind::RenewCertificates | JobKind::ReconcileControlPlane);
+        if is_repair && node.maintenance.removal.as_ref().is_some_and(|removal| removal.is_final) {
+            return unable(msg::node_is_being_removed());
+        }
         if let Some(job) = self.exclusive_job(&cluster.id) {
             let holder = self.nodes.get(&job.node)?;
             return Some(match holder.attached {

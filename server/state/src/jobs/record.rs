@@ -216,11 +216,15 @@ impl Node {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Task {
-    /// Take an etcd snapshot, encrypted to the key with this ID.
-    TakeSnapshot(String),
+    /// Take an etcd snapshot.
+    TakeSnapshot(muster_cluster::restore::SnapshotJob),
     /// Correct drift in the machine's configuration, such as its kubeadm patches.
     ReconcileMachine(MachineSettings),
     /// Check that the machine can download what a planned upgrade needs. Holds the job's argument,
     /// which is cleared when the job ends.
     CheckUpdate(String),
+    /// Check that the control plane can hold a virtual IP.
+    CheckVirtualIp(muster_cluster::virtual_ip::Requirement),
+    /// Do this machine's part of a restore. The job's kind selects the part.
+    Restore(muster_cluster::restore::RestoreTarget),
 }

@@ -39,7 +39,7 @@ pub enum MaintenanceAction {
     Pause,
     /// Resumes maintenance, whether a user paused it or Muster did so automatically for safety.
     Resume,
-    /// Stops the rollout in its current state.
+    /// Stops the rollout in its current state, or cancels a restore that has stopped nothing yet.
     CancelRollout,
 }
 
@@ -57,17 +57,24 @@ impl ControlMaintenance {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.cluster;
         let cluster = state.cluster(&id)?;
+        if self.action == MaintenanceAction::CancelRollout && cluster.is_restoring() {
+            return state.cancel_restore(&id);
+        }
         if self.action == MaintenanceAction::Resume && cluster.is_paused_for(PauseReason::MayExist) {
             state.check_no_member(cluster)?;
         }
         let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
+        let held = cluster.restore.as_mut().filter(|_| self.action == MaintenanceAction::Resume);
+        let held_joins = held.is_some_and(|restore| std::mem::take(&mut restore.holds_joins));
         let record = &mut cluster.maintenance;
         let (reason, text) = match self.action {
             MaintenanceAction::Pause if record.paused => return Ok(()),
-            MaintenanceAction::Resume if !record.paused && record.safety_pauses.is_empty() => return Ok(()),
+            MaintenanceAction::Resume if !record.paused && record.safety_pauses.is_empty() && !held_joins => {
+                return Ok(());
+            }
             MaintenanceAction::Pause => (Reason::MaintenancePaused, msg::maintenance_paused()),
             MaintenanceAction::Resume => {
-                record.safety_pauses.clear();
+                record.safety_pauses.retain(|reason| *reason == PauseReason::Restoring);
                 (Reason::MaintenanceResumed, msg::maintenance_resumed())
             }
             MaintenanceAction::CancelRollout => {

@@ -23,8 +23,7 @@ messages! {
     node_has_no_cluster() = "it does not belong to a cluster";
     cluster_not_upgrading() = "its cluster has no running rollout";
     cannot_skip_control_plane() =
-        "a control plane cannot be skipped: repair it, or remove it as described in \
-         docs/clusters/replace-control-plane.md";
+        "a control plane cannot be skipped: repair it, or remove it with `muster node remove`";
     maintenance_job_running() = "its job is running and cannot be interrupted";
     node_being_upgraded() = "it is being upgraded: use `muster node skip` to exclude a worker";
     node_not_joined() = "it has not joined";

@@ -45,7 +45,9 @@ impl Node {
         let needs = |is_outdated: bool, kind| (is_outdated || has_job(kind)) && !self.has_done(rollout, kind);
         let control_plane = needs(outdated.control_plane, JobKind::UpdateControlPlane);
         let kubelet = needs(outdated.kubelet, JobKind::UpdateKubelet);
-        Needs { fetch: needs(control_plane || kubelet, JobKind::PrepareUpdate), etcd: false, control_plane, kubelet }
+        let kubeconfigs = needs(outdated.kubeconfigs, JobKind::UpdateKubeconfigs);
+        let fetch = needs(control_plane || kubeconfigs || kubelet, JobKind::PrepareUpdate);
+        Needs { fetch, etcd: false, control_plane, kubeconfigs, kubelet }
     }
 
     /// Returns the jobs that the node still needs to reach `version`, the Kubernetes version being
@@ -70,6 +72,7 @@ impl Node {
                 && lacks(JobKind::UpgradeEtcd)
                 && upgrade.old_members.iter().any(is_old_member),
             control_plane: self.is_control_plane() && lacks(JobKind::UpdateControlPlane),
+            kubeconfigs: false,
             kubelet: true,
         }
     }
@@ -129,6 +132,9 @@ impl State {
                 if old.iter().all(|member| upgrade.old_members.contains(member))),
             etcd_has_changed: verdict.is_none(),
             configures,
+            awaits_virtual_ip: generation.is_some_and(|it| cluster.configuration.switches_endpoint(it))
+                && !cluster.spec.kubernetes.virtual_ip.is_empty()
+                && !self.is_virtual_ip_applied(cluster),
             publication: upgrade.and_then(|rollout| match rollout.publication {
                 Publication::Waiting(_) => None,
                 Publication::Done => Some(true),
@@ -200,6 +206,7 @@ impl State {
             is_back: turn.is_some_and(is_back),
             job: node.maintenance_job().map(|job| job.kind),
             failed: own.failure.is_some(),
+            leaving: self.leaving(cluster, node, now_ms),
         }
     }
 }

@@ -10,7 +10,7 @@
 //!   the cluster gate holds again.
 
 use super::record::{Purpose, Stage, Step};
-use super::{Etcd, Machine, Move, Needs, Plan, View, Wait};
+use super::{Etcd, Leaving, Machine, Move, Needs, Plan, View, Wait};
 use crate::record::JobKind;
 
 /// The planner's counters for one pool.
@@ -135,6 +135,11 @@ impl<'a> Planner<'a> {
         if machine.job.is_some() || machine.failed || self.moved[at] {
             return;
         }
+        // The rollout continues once the machine is gone.
+        let is_of_turn = matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot) || kind.removes_node();
+        if machine.leaving.is_some() && !is_of_turn {
+            return;
+        }
         if !machine.able {
             return self.wait(Wait::Unable(at));
         }
@@ -144,12 +149,12 @@ impl<'a> Planner<'a> {
         if needs_lock && !(self.view.leases_renewed || machine.urgent || machine.may_repair || machine.is_at_work()) {
             return self.wait(Wait::Leases);
         }
-        if machine.drained_long_ago && matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot) {
+        if machine.drained_long_ago && is_of_turn {
             self.moved[at] = true;
             return self.plan.moves.push(Move::DrainAgain(at));
         }
         // Upgrade jobs check the other etcd members themselves.
-        if needs_lock && kind == JobKind::Reboot && !machine.others_answer {
+        if needs_lock && matches!(kind, JobKind::Reboot | JobKind::LeaveControlPlane) && !machine.others_answer {
             self.plan.survey = true;
             return self.wait(Wait::Etcd);
         }
@@ -173,6 +178,14 @@ impl<'a> Planner<'a> {
         } else if machine.job.is_some() {
             self.wait(Wait::Job(at));
         }
+        match machine.leaving {
+            Some(Leaving::Due) => {
+                self.moved[at] = true;
+                return self.plan.moves.push(Move::Remove(at));
+            }
+            Some(Leaving::Waiting) if machine.job.is_none() && !machine.failed => self.wait(Wait::Removal(at)),
+            Some(Leaving::Waiting | Leaving::Allowed) | None => {}
+        }
         let Some((purpose, step)) = machine.turn else { return };
         let pool = self.pools[machine.pool];
         let is_upgrade = purpose == Purpose::Update;
@@ -181,6 +194,14 @@ impl<'a> Planner<'a> {
             Step::Draining => self.wait(if machine.evicts { Wait::Pods(at) } else { Wait::Leases }),
             Step::Drained if self.has_failure && !machine.urgent => {}
             Step::Drained if is_upgrade && !pool.proved && pool.first_works => self.wait(Wait::First(machine.pool)),
+            Step::Drained | Step::Working if purpose == Purpose::Remove => {
+                if machine.leaving == Some(Leaving::Allowed) {
+                    self.open(
+                        at,
+                        if machine.control_plane { JobKind::LeaveControlPlane } else { JobKind::Decommission },
+                    );
+                }
+            }
             Step::Drained | Step::Working => {
                 self.open(at, if is_upgrade && !machine.diskless { JobKind::UpdateKubelet } else { JobKind::Reboot });
             }
@@ -202,6 +223,7 @@ impl<'a> Planner<'a> {
             if view.paused { self.wait(Wait::Paused) } else { self.open(at, JobKind::PrepareUpdate) }
         }
         let next = match stage {
+            Stage::Check if view.awaits_virtual_ip => return self.wait(Wait::VirtualIp),
             Stage::Check => self.etcd(Stage::Prepare, Some(Stage::Prepare)),
             Stage::Prepare => {
                 let is_fetched = self.machines().all(|(_, it)| !it.needs.fetch || it.joining);
@@ -221,7 +243,10 @@ impl<'a> Planner<'a> {
             Stage::Settings => return self.wait(Wait::Settings),
             Stage::Kubelets => {
                 let is_done = |it: &Machine| it.needs == Needs::default() && !it.is_in_upgrade();
-                if self.control_planes(JobKind::UpdateControlPlane) && view.machines.iter().all(is_done) {
+                if self.control_planes(JobKind::UpdateControlPlane)
+                    && self.kubeconfigs()
+                    && view.machines.iter().all(is_done)
+                {
                     if view.configures { self.plan.moves.push(Move::Enter(Stage::Publish)) } else { self.end_pass() }
                 }
                 None
@@ -280,6 +305,30 @@ impl<'a> Planner<'a> {
         false
     }
 
+    /// Plans the jobs that switch machines to a new control plane endpoint. They need no drain.
+    /// Control planes go one at a time, and then workers within their pools' budgets. Returns `true`
+    /// if no machine still needs one.
+    fn kubeconfigs(&mut self) -> bool {
+        let (view, kind) = (self.view, JobKind::UpdateKubeconfigs);
+        let pending = || view.machines.iter().enumerate().filter(|(_, it)| it.needs.kubeconfigs);
+        if pending().next().is_none() {
+            return true;
+        } else if !self.may_begin(true) {
+            return false;
+        }
+        let mut running = vec![0; view.budgets.len()];
+        pending().filter(|(_, it)| it.job == Some(kind)).for_each(|(_, it)| running[it.pool] += 1);
+        let control_plane = pending().find(|(_, it)| it.control_plane).map(|(at, _)| at);
+        for (at, machine) in pending().filter(|(at, _)| control_plane.is_none_or(|first| first == *at)) {
+            let has_room = machine.control_plane || running[machine.pool] < view.budgets[machine.pool];
+            if has_room && machine.job.is_none() && !machine.needs.fetch && !machine.is_at_work() {
+                self.open(at, kind);
+                running[machine.pool] += u32::from(self.moved[at]);
+            }
+        }
+        false
+    }
+
     /// Plans new drains, reboots and kubelet upgrades. User requests come first.
     fn begin_turns(&mut self) {
         let view = self.view;
@@ -289,7 +338,8 @@ impl<'a> Planner<'a> {
                 self.begin(at, asked.purpose, asked.now);
             }
         }
-        let upgrades = view.stage == Some(Stage::Kubelets) && view.machines.iter().all(|it| !it.needs.control_plane);
+        let upgrades = view.stage == Some(Stage::Kubelets)
+            && view.machines.iter().all(|it| !it.needs.control_plane && !it.needs.kubeconfigs);
         for (at, machine) in self.machines().filter(|(_, it)| is_free(it) && it.asked.is_none()) {
             if upgrades && machine.needs.kubelet && !machine.needs.fetch && self.may_begin(true) {
                 self.begin(at, Purpose::Update, false);
@@ -315,7 +365,7 @@ impl<'a> Planner<'a> {
         let machine = &self.view.machines[at];
         let (pool, budget) = (self.pools[machine.pool], self.view.budgets[machine.pool]);
         let (is_counted, has_job) = (machine.counts_as_down(), purpose != Purpose::Drain);
-        if self.moved[at] {
+        if self.moved[at] || machine.leaving == Some(Leaving::Waiting) {
             return;
         } else if has_job && !machine.able {
             return self.wait(Wait::Unable(at));

@@ -55,6 +55,9 @@ pub struct ClusterMaintenance {
     /// The leader's observations of the controller manager and scheduler Leases, and of kube-proxy
     /// and CoreDNS.
     pub gate: ClusterGate,
+    /// Why the leader could not delete a Node. Empty if its last attempt had no problem.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub deletion_problem: Message,
 }
 
 /// The state of the cluster-wide health checks that must pass before maintenance continues.
@@ -263,6 +266,9 @@ pub struct NodeMaintenance {
     pub last: Option<Turn>,
     /// When Muster last instructed the machine to reboot.
     pub rebooted_ms: u64,
+    /// The machine's removal from its cluster, if a user has requested it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub removal: Option<Box<crate::record::Removal>>,
 }
 
 /// A user's request to drain or reboot one machine.
@@ -288,6 +294,8 @@ pub enum Purpose {
     Reboot,
     /// A drain that a user requested for manual work.
     Drain,
+    /// The machine's removal from its cluster.
+    Remove,
 }
 
 /// One maintenance operation on a machine: cordon and drain it, run its job, uncordon it, and wait

@@ -39,6 +39,9 @@ impl State {
         if job.state == JobState::Failed {
             return self.fail_maintenance(&job.node, msg::maintenance_job_failed(&job.kind, &job.evidence.message));
         }
+        if job.kind.removes_node() {
+            return self.note_removal_job(job);
+        }
         if let Some(turn) = node.maintenance.turn.as_mut().filter(|turn| turn.step == Step::Working) {
             if job.kind == JobKind::Reboot {
                 turn.enter(Step::Returning, now_ms);
@@ -59,7 +62,7 @@ impl State {
                 upgrade.survey_from_ms = now_ms;
             }
         }
-        if matches!(job.kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane) {
+        if matches!(job.kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane | JobKind::UpdateKubeconfigs) {
             let text = msg::maintenance_job_done(&job.id, &job.kind, &job.elapsed_ms);
             self.node_event(false, Reason::JobDone, text, &job.node);
         }
@@ -88,7 +91,7 @@ impl State {
     pub(crate) fn retry_maintenance(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         node.maintenance.failure = None;
-        let is_worker = !node.is_control_plane();
+        let is_worker = !node.is_control_plane() && !node.has_left();
         if let Some(turn) = node.maintenance.turn.as_mut().filter(|turn| turn.is_at_work()) {
             // Drain a worker again, because it may have been uncordoned since. A failed control
             // plane may have left no API server to drain it with.
@@ -243,6 +246,11 @@ impl State {
     /// that is recorded as drained may be running Pods.
     pub(crate) fn hold_maintenance(&mut self) {
         for cluster in self.clusters.values_mut() {
+            // A machine may have joined again under one of these names.
+            if !std::mem::take(&mut cluster.nodes_to_delete).is_empty() {
+                cluster.maintenance.deletion_problem = Message::default();
+                self.changes.push(Change::Cluster(cluster.id.clone()));
+            }
             let record = &mut cluster.maintenance;
             if record.running().is_some() || !std::mem::take(&mut record.left_turns).is_empty() {
                 record.paused = true;
@@ -253,11 +261,14 @@ impl State {
         let has_work = |node: &&mut Node| {
             node.maintenance.turn.is_some() || node.maintenance.asked.is_some() || node.maintenance_job().is_some()
         };
+        let mut with_removals = std::collections::BTreeSet::new();
         for node in self.nodes.values_mut().filter(has_work) {
-            node.maintenance.asked = None;
+            with_removals.extend(node.maintenance.removal.as_ref().and(node.placement()).map(|it| it.cluster.clone()));
+            (node.maintenance.asked, node.maintenance.removal) = (None, None);
             node.hold(msg::records_may_be_outdated(), self.now_ms);
             self.changes.push(Change::Node(node.id.clone()));
         }
+        with_removals.iter().for_each(|cluster| self.refresh_cluster(cluster));
     }
 
     /// Requires etcd to be inspected again, because a member has joined.

@@ -14,6 +14,9 @@ pub struct View {
     /// Whether the new configuration was written to kubeadm's ConfigMaps successfully. `None` until
     /// the write has succeeded or failed.
     pub publication: Option<bool>,
+    /// Whether the rollout is about to switch nodes to a virtual IP that is not configured on all
+    /// control planes yet.
+    pub awaits_virtual_ip: bool,
     /// Whether a user or Muster has paused the cluster's maintenance.
     pub paused: bool,
     /// Whether the current time is within one of the cluster's maintenance windows.
@@ -119,6 +122,20 @@ pub struct Machine {
     pub job: Option<JobKind>,
     /// Whether the machine's last maintenance job failed.
     pub failed: bool,
+    /// The state of the machine's removal, if a user has requested one.
+    pub leaving: Option<Leaving>,
+}
+
+/// The planner's summary of a machine's removal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Leaving {
+    /// The machine may be drained, and then be given the first job of its removal.
+    Allowed,
+    /// The removal cannot continue now.
+    Waiting,
+    /// A later step of the removal is due. No budget or health gate applies to it, because the
+    /// machine is already down.
+    Due,
 }
 
 /// The planner's summary of a user's request to drain or reboot a machine.
@@ -139,6 +156,8 @@ pub struct Needs {
     pub etcd: bool,
     /// Whether the job `update-control-plane` is needed.
     pub control_plane: bool,
+    /// Whether the job `update-kubeconfigs` is needed.
+    pub kubeconfigs: bool,
     /// Whether the job `update-kubelet` is needed, or a reboot for a diskless machine.
     pub kubelet: bool,
 }
@@ -159,6 +178,8 @@ pub enum Move {
     DrainAgain(usize),
     /// The machine is back from its reboot.
     Return(usize),
+    /// The machine's removal takes its next step.
+    Remove(usize),
 }
 
 /// A reason why maintenance is waiting.
@@ -175,6 +196,8 @@ pub enum Wait {
     Paused,
     /// The current time is outside the cluster's maintenance windows.
     Hours,
+    /// The machine's removal is waiting for a safety check, for etcd or for the API server.
+    Removal(usize),
     /// The machine's agent cannot run an upgrade or reboot job now.
     Unable(usize),
     /// The control-plane node cannot be stopped while another one is down or busy.
@@ -209,6 +232,8 @@ pub enum Wait {
     Etcd,
     /// The leader is updating kubeadm's ConfigMaps and kube-proxy.
     Publication,
+    /// The control planes have not all configured the virtual IP behind the new endpoint yet.
+    VirtualIp,
     /// An etcd snapshot is being taken.
     Snapshot,
     /// The cluster's settings are being reconciled.

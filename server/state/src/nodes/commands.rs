@@ -164,7 +164,7 @@ impl RecordLabels {
     }
 }
 
-/// Removes a node. Its identity is no longer accepted, its token is revoked, and a pool's enrolment
+/// Forgets a node. Its identity is no longer accepted, its token is revoked, and a pool's enrolment
 /// token cannot admit the machine again. The machine and its Node object are not changed. If the
 /// node holds the `etcd-join` lock, the lock is released only when etcd lists no learner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

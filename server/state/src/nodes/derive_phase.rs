@@ -76,6 +76,7 @@ impl State {
             return self.before_instruction(node, &place.cluster);
         }
         match node.current_step() {
+            _ if node.has_left() => (Phase::WaitingForNodeReady, msg::node_is_being_removed()),
             None => lost_membership(node).or_else(|| without_kubelet(node)).unwrap_or_else(|| phase_from_api(node)),
             Some(step) => self.at_step(node, &place.cluster, step),
         }
@@ -114,6 +115,9 @@ impl State {
             };
             return (Phase::Approved, why);
         };
+        if self.clusters.get(cluster).is_some_and(Cluster::is_restoring) {
+            return (Phase::WaitingForInit, msg::cluster_is_restored());
+        }
         if !node.preflight_passed {
             let fatal = preflight.findings.iter().find(|finding| finding.fatal);
             let why = match fatal {
@@ -129,14 +133,17 @@ impl State {
         if !self.clusters.get(cluster).is_some_and(|cluster| cluster.initialised) {
             return (Phase::WaitingForInit, msg::waiting_for_init());
         }
+        if let Some(why) = self.join_blocker(node) {
+            return (Phase::WaitingForToken, why);
+        }
         if node.has_name_conflict() {
             let text = msg::node_name_in_use(&node.label());
             return (Phase::Preflight, text);
         }
         if node.is_control_plane()
-            && self.clusters.get(cluster).is_some_and(|it| it.maintenance.changes_control_planes())
+            && let Some(why) = self.clusters.get(cluster).and_then(crate::record::Cluster::why_control_planes_wait)
         {
-            return (Phase::WaitingForToken, msg::waiting_for_upgrade());
+            return (Phase::WaitingForToken, why);
         }
         let token = node.bootstrap_token.as_ref().and_then(|id| self.bootstrap_tokens.get(id));
         if let Some((id, differs)) = token.and_then(|token| Some((&token.id, token.differs?))) {
@@ -179,7 +186,7 @@ fn without_kubelet(node: &Node) -> Option<(Phase, Message)> {
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other kinds are not join steps and have no phase")]
 fn phase_during(step: JobKind) -> Phase {
     match step {
-        JobKind::Init => Phase::Initialising,
+        JobKind::Init | JobKind::Restore => Phase::Initialising,
         JobKind::JoinPrepare => Phase::Preparing,
         JobKind::JoinEtcd => Phase::JoiningEtcd,
         JobKind::WaitReady => Phase::WaitingForNodeReady,

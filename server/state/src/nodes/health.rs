@@ -48,6 +48,9 @@ impl Node {
 impl State {
     /// Returns the node's health problem, if it has one that its phase does not show.
     pub fn node_problem(&self, node: &Node) -> Option<NodeProblem> {
+        if node.maintenance.removal.as_ref().is_some_and(|removal| removal.is_final) {
+            return None;
+        }
         if node.phase == Phase::Preflight {
             let has_finding = !node.preflight_passed && node.preflight.as_ref().is_some_and(|report| !report.passes());
             return (has_finding || node.has_name_conflict()).then_some(NodeProblem::PreflightFailing);

@@ -3,7 +3,7 @@
 
 use muster_state::{
     NodeId,
-    command::{EndEtcdRemoval, EtcdObserved, ObserveEtcd, RemoveNode},
+    command::{AdvanceMaintenance, EndEtcdRemoval, EtcdObserved, ObserveEtcd, RemoveNode, StartRemoval},
     record::JobKind,
 };
 use proptest::prelude::*;
@@ -30,6 +30,13 @@ fn random_command(world: &World, [what, a, b]: [u8; 3]) -> muster_state::Command
             ObserveEtcd { cluster: c1(), after: 0, seen: EtcdObserved::Nothing("refused".into()) }.into()
         }
         3 | 4 => drop_learner(&id, a % 5 + 1).into(),
+        5 if b % 4 == 0 => {
+            let nodes: std::collections::BTreeSet<NodeId> = [node.clone()].into();
+            let is_kept = machines.len() <= 2;
+            let nodes = if is_kept { [].into() } else { nodes };
+            StartRemoval { powered_off: nodes.clone(), nodes, ..StartRemoval::default() }.into()
+        }
+        5 if b % 4 == 1 && machines.len() > 1 => AdvanceMaintenance { cluster: c1() }.into(),
         5 => remove(&id).into(),
         6 if b % 2 == 0 => EndEtcdRemoval { cluster: c1(), member: id, problem: "etcd refuses".into() }.into(),
         6 => grant(node).into(),

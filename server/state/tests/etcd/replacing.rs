@@ -21,7 +21,10 @@ fn replacing_control_plane_requires_etcd_member_removal() {
         // Cases: no observation, a member with its address, a member with its name at another
         // address, and no member.
         (vec![], "may have an etcd member"),
-        (vec![voter("a", 1), voter("b", 2)], "muster etcd remove c1 b"),
+        (
+            vec![voter("a", 1), voter("b", 2)],
+            "etcd still lists voter b (https://192.0.2.2:2380) of cp2: `muster node replace cp2`",
+        ),
         (
             vec![
                 voter("a", 1),
@@ -31,7 +34,7 @@ fn replacing_control_plane_requires_etcd_member_removal() {
                     ..voter("c", 3)
                 },
             ],
-            "muster etcd remove c1 c",
+            "etcd still lists voter c",
         ),
         (vec![voter("a", 1)], ""),
     ] {

@@ -1,5 +1,6 @@
 //! Sample values of every stored type.
 
+mod backups;
 mod certificates;
 mod configuration;
 mod drift;
@@ -78,7 +79,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     all.extend(rotating::commands());
     all.extend(kubectl::commands());
     all.extend(certificates::commands());
-    all.extend(snapshots::commands());
+    all.extend(snapshots::commands().into_iter().chain(backups::commands()));
     all.extend(drift::commands());
     all.extend(maintenance::commands().into_iter().chain(configuration::commands()));
     all.extend(linking::commands().into_iter().chain(importing::commands()));
@@ -151,6 +152,24 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
         ("RecordClock", plain(muster_state::command::RecordClock { lead_ms: DAY_MS })),
         ("RecordLostEntries", plain(muster_state::command::RecordLostEntries { node: node(), issued_ms: 1 })),
         ("RemoveNode", plain(RemoveNode { node: node(), reason: "scrapped".into(), force: false })),
+        (
+            "StartRemoval",
+            plain(muster_state::command::StartRemoval {
+                nodes: [node()].into(),
+                powered_off: [node()].into(),
+                reason: "scrapped".into(),
+                endpoint_addresses: [("c1".into(), vec![[192, 0, 2, 1].into()])].into(),
+                ..Default::default()
+            }),
+        ),
+        (
+            "RecordNodeDeletion",
+            plain(muster_state::command::RecordNodeDeletion {
+                cluster: "c1".into(),
+                gone: [crate::world::name("w1")].into(),
+                problem: "forbidden".into(),
+            }),
+        ),
         ("LockNode", plain(LockNode { node: node(), reason: "looked at".into() })),
         ("UnlockNode", plain(UnlockNode { node: node() })),
         ("RecordHello", plain(hello())),
@@ -275,6 +294,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("RemovePendingNodes", Reply::RemovePendingNodes(1)),
         ("RecordRollback", Reply::RecordRollback(())),
         ("RemoveNode", Reply::RemoveNode(())),
+        ("StartRemoval", Reply::StartRemoval(())),
+        ("RecordNodeDeletion", Reply::RecordNodeDeletion(())),
         ("LockNode", Reply::LockNode(())),
         ("UnlockNode", Reply::UnlockNode(())),
         ("RecordHello", Reply::RecordHello(())),
@@ -320,7 +341,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     ];
     all.extend(kubectl::replies().into_iter().chain(maintenance::replies()).chain(configuration::replies()));
     all.extend(certificates::replies().into_iter().chain(snapshots::replies()).chain(drift::replies()));
-    all.extend(linking::replies().into_iter().chain(importing::replies()));
+    all.extend(linking::replies().into_iter().chain(importing::replies()).chain(backups::replies()));
     all
 }
 

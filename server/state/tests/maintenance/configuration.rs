@@ -7,7 +7,7 @@ use super::*;
 use JobKind::{PrepareUpdate, UpdateControlPlane, UpdateKubelet};
 
 /// Returns a cluster whose nodes all report generation 1.
-fn configured() -> Fleet {
+pub(super) fn configured() -> Fleet {
     let mut fleet = Fleet::new();
     (1..=5).for_each(|machine| fleet.apply_generation(&id(machine), UpdateKubelet, 1));
     fleet
@@ -53,12 +53,12 @@ impl Fleet {
     }
 
     /// Returns the reason of the cluster's `ConfigurationApplied` condition.
-    fn reason(&self) -> String {
+    pub(super) fn reason(&self) -> String {
         self.world.state.configuration_condition(self.cluster()).reason
     }
 
     /// Returns and forgets the completed jobs, each with its node and the generation that it applied.
-    fn take_jobs(&mut self) -> Vec<(NodeId, JobKind, u64)> {
+    pub(super) fn take_jobs(&mut self) -> Vec<(NodeId, JobKind, u64)> {
         let generation = |argument: &str| serde_json::from_str::<Target>(argument).unwrap().generation;
         self.done.drain(..).map(|(node, kind, argument)| (node, kind, generation(&argument))).collect()
     }
@@ -72,7 +72,7 @@ impl Fleet {
 }
 
 /// Returns the jobs that check `generation` on all `machines`, and then apply it on each in turn.
-fn pass(machines: &[u8], kind: JobKind, generation: u64) -> Vec<(NodeId, JobKind, u64)> {
+pub(super) fn pass(machines: &[u8], kind: JobKind, generation: u64) -> Vec<(NodeId, JobKind, u64)> {
     let jobs = |kind| machines.iter().map(move |machine| (id(*machine), kind, generation));
     jobs(PrepareUpdate).chain(jobs(kind)).collect()
 }

@@ -5,7 +5,7 @@
 
 use muster_state::{
     maintenance::{
-        Etcd, Machine, Move, Needs, Plan, Request, View, Wait, plan,
+        Etcd, Leaving, Machine, Move, Needs, Plan, Request, View, Wait, plan,
         record::{Purpose, Stage, Step},
     },
     record::JobKind,
@@ -41,7 +41,13 @@ struct History {
 }
 
 fn needs(machine: &Machine) -> Needs {
-    Needs { fetch: !machine.diskless, etcd: false, control_plane: machine.control_plane, kubelet: true }
+    Needs {
+        fetch: !machine.diskless,
+        etcd: false,
+        control_plane: machine.control_plane,
+        kubeconfigs: false,
+        kubelet: true,
+    }
 }
 
 fn is_stopped(machine: &Machine) -> bool {
@@ -123,10 +129,19 @@ impl History {
             3 => self.view.paused = is_rare,
             4 => self.view.in_hours = !is_rare,
             5 => self.has_other_work = is_rare && !is_any_stopped,
-            6 if !machine.failed => machine.asked = Some(Request { purpose: Purpose::Reboot, now }),
-            7 if machine.turn.is_none() => machine.asked = Some(Request { purpose: Purpose::Drain, now }),
+            6 if !machine.failed && machine.leaving.is_none() => {
+                machine.asked = Some(Request { purpose: Purpose::Reboot, now })
+            }
+            7 if machine.turn.is_none() && machine.leaving.is_none() => {
+                machine.asked = Some(Request { purpose: Purpose::Drain, now })
+            }
             8 => machine.wants_reboot = true,
-            9 if is_rare && is_upgraded && !machine.control_plane && machine.turn.is_none() => {
+            9 if is_rare
+                && is_upgraded
+                && !machine.control_plane
+                && machine.turn.is_none()
+                && machine.leaving.is_none() =>
+            {
                 (machine.skipped, machine.needs, machine.job, machine.failed) = (true, Needs::default(), None, false);
             }
             10 if is_rare && has_room => self.add(usize::from(!now || is_any_stopped)),
@@ -138,6 +153,11 @@ impl History {
             22 => self.is_dns_down = is_rare,
             23 => self.are_leases_stuck = is_rare,
             24 => (self.are_addons_rolling, self.view.addons_ready) = (is_rare, false),
+            // The first control plane stays, as the state machine requires.
+            25 if at > 0 && machine.turn.is_none() && machine.job.is_none() && !machine.failed => {
+                machine.asked = Some(Request { purpose: Purpose::Remove, now });
+                machine.leaving = Some(if is_rare { Leaving::Waiting } else { Leaving::Allowed });
+            }
             13..=19 => self.repair(at),
             _ => {}
         }
@@ -146,6 +166,7 @@ impl History {
     fn repair(&mut self, at: usize) {
         let machine = &mut self.view.machines[at];
         (machine.able, machine.down, machine.failed) = (true, false, false);
+        machine.leaving = machine.leaving.map(|it| if it == Leaving::Waiting { Leaving::Allowed } else { it });
         if let Some((_, step @ Step::Held)) = &mut machine.turn {
             *step = Step::Uncordoning;
         }
@@ -214,10 +235,13 @@ impl History {
             self.check_restart(machine);
             assert!(!self.has_other_work, "an etcd member is stopped during a join");
             assert!(
-                kind != JobKind::Reboot || machine.others_answer,
+                !matches!(kind, JobKind::Reboot | JobKind::LeaveControlPlane) || machine.others_answer,
                 "a control plane reboots without an etcd health check"
             );
         }
+        assert_eq!(kind.removes_node(), machine.leaving.is_some(), "{kind} does not fit the machine's removal");
+        assert!(!kind.removes_node() || machine.leaving == Some(Leaving::Allowed), "{kind} ignores a safety check");
+        assert!(kind != JobKind::Decommission || !machine.control_plane, "a control plane is reset with its member");
         let has_failure = view.machines.iter().any(|it| it.failed);
         if matches!(kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane) {
             assert!(view.has_snapshot && !machine.needs.fetch, "stopped without an etcd snapshot or its binaries");
@@ -294,7 +318,7 @@ impl History {
                 self.check_job(at, kind);
                 let machine = &mut self.view.machines[at];
                 machine.job = Some(kind);
-                if matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot) {
+                if matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot) || kind.removes_node() {
                     machine.turn = machine.turn.map(|(purpose, _)| (purpose, Step::Working));
                 }
             }
@@ -304,6 +328,15 @@ impl History {
                 machine.turn = machine.turn.map(|(purpose, _)| (purpose, Step::Draining));
             }
             Move::Return(at) => self.finish(at),
+            // An empty machine takes its place, so that the indexes of the other moves stay valid.
+            Move::Remove(at) => {
+                let Machine { pool, control_plane, leaving, upgraded, needs, .. } = self.view.machines[at];
+                assert_eq!(leaving, Some(Leaving::Due));
+                self.view.machines[at] = Machine { pool, control_plane, upgraded, able: true, ..Machine::default() };
+                if needs.etcd && !self.view.machines.iter().any(|it| it.needs.etcd) {
+                    self.etcd = Etcd::Fit;
+                }
+            }
         }
     }
 
@@ -323,6 +356,7 @@ impl History {
         (machine.job, machine.failed) = (None, fails);
         match kind {
             _ if fails => {}
+            JobKind::LeaveControlPlane | JobKind::Decommission => machine.leaving = Some(Leaving::Due),
             JobKind::PrepareUpdate => machine.needs.fetch = false,
             JobKind::UpdateControlPlane => machine.needs.control_plane = false,
             JobKind::UpdateKubelet => self.finish(at),

@@ -21,8 +21,25 @@ pub(crate) fn next(state: &State) -> Vec<Command> {
     let jobs = state.nodes.values().flat_map(|node| node.open_jobs().filter(move |job| state.is_due(node, job)));
     let reports = jobs.map(|job| Report::new(job.node.clone(), job.id.clone(), done(None)).into());
     let of_leader = state.clusters.keys().flat_map(|cluster| api_work(state, cluster));
+    let of_leader = of_leader.chain(state.clusters.keys().filter_map(|cluster| removal_work(state, cluster)));
     let sweep = Sweep::is_due(state, state.now_ms).then(|| Sweep {}.into());
     nodes.chain(reports).chain(of_leader).chain(servers::next(state)).chain(sweep).collect()
+}
+
+/// Returns the next command that advances the removals of powered-off nodes in a cluster.
+fn removal_work(state: &State, id: &ClusterId) -> Option<Command> {
+    let cluster = &state.clusters[id];
+    let node = state.nodes_of(id).find(|node| node.has_left())?;
+    let staying = state.control_planes(id).filter(|it| it.has_joined() && !it.has_left());
+    Some(if state.removal_wait(node).is_none() {
+        muster_state::command::AdvanceMaintenance { cluster: id.clone() }.into()
+    } else if cluster.nodes_to_delete.is_empty() {
+        let observation = observe_etcd(state, id, staying.map(|it| member(&it.label(), false)).collect());
+        observation.changes_state(state).then_some(observation)?.into()
+    } else {
+        let gone = cluster.nodes_to_delete.clone();
+        muster_state::command::RecordNodeDeletion { cluster: id.clone(), gone, problem: String::new() }.into()
+    })
 }
 
 /// Returns whether a command from [`next`] is background work: a result of the leader's API calls,
@@ -66,6 +83,9 @@ pub(crate) fn next_for(state: &State, node: &Node) -> Option<Command> {
 fn begin(state: &State, node: &Node, place: &Placement) -> Option<Command> {
     let cluster = &state.clusters[&place.cluster];
     let id = node.id.clone();
+    if state.join_blocker(node).is_some() {
+        return None;
+    }
     if !cluster.initialised {
         let lock = cluster.lock(LockKind::Init);
         if place.role == Role::Worker {

@@ -1,6 +1,7 @@
 //! Invariants that are checked after every command.
 
 mod etcd;
+mod removal;
 mod servers;
 
 use std::collections::BTreeSet;
@@ -30,6 +31,7 @@ pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEn
     assert_no_composed_text(&(&before, &envelope), &(&*state, &applied.reply));
     check_placements(&before, state);
     etcd::check_step(&before, state);
+    removal::check_step(&before, state, &envelope.command);
     servers::check_step(&before, state, &applied.changes, &envelope);
     check(state);
     applied
@@ -111,13 +113,15 @@ fn check_jobs(state: &State) {
         assert!(node.jobs.iter().filter(|job| !job.is_open()).count() <= limits::ENDED_JOBS_KEPT);
         assert!(node.steps.iter().chain(&node.jobs).all(|job| job.node == node.id));
         for job in node.open_jobs() {
-            let is_member = node.has_joined() || (node.is_returning() && !state.is_due(node, job));
+            let is_of_restore =
+                matches!(job.kind, JobKind::PrepareRestore | JobKind::StopControlPlane | JobKind::DiscardRestore);
+            let is_member = is_of_restore || node.has_joined() || (node.is_returning() && !state.is_due(node, job));
             assert!(is_member && node.has_verified_key() && node.locked.is_none(), "{} can't do {}", node.id, job.id);
             assert!(node.job_kinds.contains(job.kind));
             assert!(
                 job.is_order()
                     || job.is_maintenance()
-                    || matches!(job.kind, JobKind::ReconcileWorker | JobKind::CheckUpdate)
+                    || matches!(job.kind, JobKind::ReconcileWorker | JobKind::RestartKubelet | JobKind::CheckUpdate)
                     || node.is_control_plane()
             );
         }
@@ -267,10 +271,13 @@ fn check_locks(before: &State, after: &State, envelope: &CommandEnvelope) {
             let has_reason = match &envelope.command {
                 Command::Report(report) => report.node == holder && before.job(&report.job).is_none(),
                 // An etcd member may remain after the node is gone, unless etcd is external.
-                Command::RemoveNode(_) | Command::ApproveNode(_) => {
-                    kind == LockKind::Init || was.spec.has_external_etcd()
-                }
+                Command::RemoveNode(_)
+                | Command::StartRemoval(_)
+                | Command::AdvanceMaintenance(_)
+                | Command::ApproveNode(_) => kind == LockKind::Init || was.spec.has_external_etcd(),
                 Command::ObserveEtcd(_) => kind == LockKind::EtcdJoin && old.etcd_check_requested,
+                // The old etcd is abandoned, with any member that the holder has added.
+                Command::AdvanceRestore(_) => kind == LockKind::EtcdJoin && cluster.is_restoring(),
                 Command::ReleaseLock(_) => before.nodes.get(&holder).is_none_or(|node| node.attached.is_none()),
                 _ => false,
             };
@@ -295,7 +302,9 @@ fn check_placements(before: &State, after: &State) {
             assert_eq!(node.placement(), Some(place), "the placement of {id} has changed");
         }
         let done = |node: &Node| node.steps.iter().filter(|step| step.state == JobState::Done).count();
-        let joined = was.has_joined() && !node.has_joined() && !node.is_returning();
+        let is_restoring = node.placement().is_some_and(|place| after.clusters[&place.cluster].restore.is_some());
+        let is_stopped = is_restoring && node.is_control_plane() && node.steps.is_empty();
+        let joined = was.has_joined() && !node.has_joined() && !node.is_returning() && !is_stopped;
         assert!(!joined, "{id} had joined with {} steps done and lost it", done(was));
     }
 }

@@ -116,8 +116,8 @@ fn bulk_approval_does_not_move_a_returning_worker_to_another_cluster() -> Result
 fn removing_sole_control_plane_requires_force_and_is_reversible() -> Result<()> {
     let fixture = Fixture::new()?;
     let was = fixture.ready("cp-1")?;
-    fixture.refused("node remove cp-1 --yes", "the only control plane")?;
-    let printed = fixture.run("node remove cp-1 --yes --force")?;
+    fixture.refused("node remove cp-1 --forget --yes", "the only control plane")?;
+    let printed = fixture.run("node remove cp-1 --forget --yes --force")?;
     ensure!(!printed.contains("kubeadm reset") && printed.contains("--undo"), "{printed}");
     let id = text(&fixture.waiting(&fixture.control_plane)?, "id").to_owned();
     fixture.refused(&format!("node approve {id} --pool worker --yes"), "holds its data")?;
@@ -133,7 +133,7 @@ fn accidentally_removed_worker_is_readmitted_without_rejoin() -> Result<()> {
     let fixture = Fixture::new()?;
     let worker = fixture.worker("w1")?;
     let (was, done) = (fixture.ready("w1")?, worker.simulated_steps());
-    fixture.run("node remove w1 --yes")?;
+    fixture.run("node remove w1 --forget --yes")?;
     fixture.run(text(&fixture.waiting(&worker)?, "next"))?;
     ensure!(
         fixture.ready("w1")?["id"] == was["id"] && worker.simulated_steps() == done,

@@ -55,6 +55,7 @@ impl Generation {
         let part = Part { generation: self.number, digest: self.number.to_string(), ..Part::default() };
         let node = NodeConfiguration {
             node_name: "n1".to_owned(),
+            endpoint: String::new(),
             control_plane: Part {
                 files: self.files.iter().map(|(path, _)| (*path).to_owned()).collect(),
                 ..part.clone()
@@ -115,7 +116,7 @@ fn add_flag_by_hand(host: &Scripted, flag: &str) {
     host.world().write(&API.manifest(), &pod.to_string());
 }
 
-fn take_signals(host: &Scripted) -> Vec<String> {
+pub(super) fn take_signals(host: &Scripted) -> Vec<String> {
     let signals = calls(host, &["TERM", "systemctl stop"]);
     host.world().calls.clear();
     signals

@@ -116,8 +116,14 @@ pub(super) struct World {
     pub(super) api_ready_at: Option<Instant>,
     /// The versions that the etcd members report.
     pub(super) etcd_versions: Vec<&'static str>,
+    /// How often the kubelet has renewed its Lease.
+    pub(super) heartbeats: u32,
+    /// Whether the kubelet cannot reach the API, although the agent can.
+    pub(super) is_kubelet_cut_off: bool,
     /// The scheduler's Lease.
     pub(super) lease: Option<Value>,
+    /// An endpoint (`HOST:PORT`) that refuses connections.
+    pub(super) dead_endpoint: Option<&'static str>,
     /// The number of jobs that have started. Each advances the wall clock by 1 s.
     pub(super) jobs: u64,
 }
@@ -244,6 +250,10 @@ impl World {
     fn api(&mut self, Request { method, path, body }: &Request) -> Option<Value> {
         let name = path.rsplit('/').next().unwrap();
         match (method.as_str(), name) {
+            ("GET", _) if path.contains("/kube-node-lease/") => {
+                self.heartbeats += u32::from(!self.is_kubelet_cut_off);
+                Some(json!({ "spec": { "renewTime": self.heartbeats.to_string() } }))
+            }
             ("GET", "readyz") => self.api_ready_at.is_none_or(|at| at <= Instant::now()).then(|| json!("ok")),
             ("GET", "kubelet-config") => Some(json!({ "data": { "kubelet": "kind: KubeletConfiguration" } })),
             (_, "kube-scheduler") => {
@@ -475,8 +485,11 @@ impl Host for Scripted {
         if request.method == "GET" {
             world.changes_until_crash = world.changes_until_crash.map(|left| left + 1);
         }
+        if world.dead_endpoint.is_some_and(|endpoint| world.file(kubeconfig).contains(endpoint)) {
+            return Err(refused());
+        }
         // The kubelet's requests reach another control plane.
-        if kubeconfig != api::KUBELET && !world.running.contains_key("kube-apiserver") {
+        if !kubeconfig.ends_with("/kubelet.conf") && !world.running.contains_key("kube-apiserver") {
             return Err(refused());
         }
         let (status, body) = world.api(request).map_or((404, json!({ "reason": "NotFound" })), |body| (200, body));

@@ -41,7 +41,7 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 #[test]
 fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
     let selecting = "describe, events, get, job list, job submit, join-command, logs, node adopt, node approve, \
-        node deny, node describe, node drain, node import, node list, node lock, node reboot, node remove, \
+        node deny, node describe, node drain, node import, node list, node lock, node reboot, node remove, node replace, \
         node retry, node skip, node uncordon, node unlock, lock release, lock list, token create, token list, wait";
     check("--cluster other", true, selecting);
 }
@@ -53,7 +53,7 @@ fn offline_commands_reject_client_options() {
         "{without_config}, context add, context list, context use, restore, serve, server join, storage backup, \
          storage force-new-cluster"
     );
-    let without_server = format!("{without_context}, audit verify, backup verify");
+    let without_server = format!("{without_context}, audit verify, backup key, backup list, backup verify");
     check("--config c.toml", false, without_config);
     check("--context lab", false, &without_context);
     check("--server https://192.0.2.1:9445", false, &without_server);
@@ -66,7 +66,7 @@ fn commands_reject_unsupported_output_options() {
     let without_console = "manual, demo, serve, server init, server join, storage force-new-cluster";
     check("--quiet", false, without_console);
     check("--no-color", false, without_console);
-    let text = format!("{without_console}, completion, dashboard, help, restore");
+    let text = format!("{without_console}, backup key, completion, dashboard, help, restore");
     check("--output json", false, &format!("{text}, cluster import, cluster rbac"));
     check("--output yaml", false, &format!("{text}, audit export"));
     let tables = "cluster list, cluster snapshot list, cluster snapshot take, events, get, job cancel, job list, \

@@ -365,13 +365,13 @@ async fn only_irreversible_node_actions_require_confirmation() {
         assert_eq!(result.out, format!("node/7f3c {done}\n"));
         assert_eq!(result.fake.world().changes, [format!("{action} 7f3c why")]);
     }
-    for (action, done) in [("deny", "denied"), ("remove", "removed")] {
+    for (action, done, call) in [("deny", "denied", "deny"), ("remove --forget", "forgotten", "forget")] {
         let refused = run(&format!("node {action} n1"), mk_world()).await;
         assert_eq!(refused.failure().exit, Exit::Usage);
         assert!(refused.fake.world().changes.is_empty());
         let result = run(&format!("node {action} n1 --yes"), mk_world()).await;
         assert_eq!(result.out, format!("node/7f3c {done}\n"));
-        assert_eq!(result.fake.world().changes, [format!("{action} 7f3c")]);
+        assert_eq!(result.fake.world().changes, [format!("{call} 7f3c")]);
     }
 }
 

@@ -63,13 +63,13 @@ async fn error_for_a_taken_cluster_name_suggests_apply_or_delete() {
 }
 
 #[tokio::test]
-async fn removing_a_node_prints_how_to_clean_up_the_machine_and_add_it_back() {
+async fn forgetting_a_node_prints_what_remains_and_how_to_add_it_back() {
     let mut world = world();
     world.nodes[0].pool = "worker".into();
-    let result = run("node remove n1 --yes", world).await;
-    assert!(result.err.contains("kubeadm reset -f"), "{}", result.err);
+    let result = run("node remove n1 --forget --yes", world).await;
+    assert!(result.err.contains("Its Node remains"), "{}", result.err);
     assert!(result.err.contains("--cluster prod --pool worker --name n1"), "{}", result.err);
     // A machine pending approval has no pool and nothing to clean up.
-    let result = run("node remove aa01 --yes", mk_world()).await;
-    assert!(!result.err.contains("kubeadm reset") && !result.err.contains("--pool"), "{}", result.err);
+    let result = run("node remove aa01 --forget --yes", mk_world()).await;
+    assert!(!result.err.contains("remains") && !result.err.contains("--pool"), "{}", result.err);
 }

@@ -89,8 +89,8 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         ("CertificatesValid", "CAExpiring", "a CA of prod", "Manual Rotation"),
         ("EtcdQuorum", "QuorumLost", "lost its quorum", "do not reset"),
         ("EtcdWritable", "NoSpace", "NOSPACE", "compact REVISION, etcdctl defrag --cluster, then etcdctl alarm disarm"),
-        ("EtcdMembersReady", "MemberDown", "member w1 of the etcd of prod does not answer", "remove prod 8e-w1"),
-        ("EtcdMembersReady", "MemberWithoutNode", "has no Node", "to remove it: muster etcd remove prod 8e-w1"),
+        ("EtcdMembersReady", "MemberDown", "member w1 of the etcd of prod does not answer", "node replace w1"),
+        ("EtcdMembersReady", "MemberWithoutNode", "has no Node", "to remove it: muster node remove w1"),
         ("EtcdSpaceAvailable", "NearQuota", "close to its quota", "defrag"),
         ("APIServersReady", "CrashLoop", "crash loop on w1", "crictl logs"),
         ("APIAccess", "Forbidden", "can't use the API of prod", "reinstalls its RBAC"),
@@ -212,18 +212,12 @@ fn disconnected_machine_is_reported_as_the_cause_when_its_etcd_member_is_down() 
     let conditions =
         [failed("EtcdMembersReady", "MemberDown", &["w0"]), failed("APIServersReady", "NotReady", &["w0"])];
     // On its own, this machine would be only a notice.
-    let mut fleet = mk_fleet(3, &conditions).disconnected(0, DisconnectCause::Unseen, 40);
+    let fleet = mk_fleet(3, &conditions).disconnected(0, DisconnectCause::Unseen, 40);
     let problem = fleet.only();
     assert_eq!((problem.what.as_str(), problem.severity), ("w0 is disconnected", Severity::Broken));
     assert!(problem.reason.ends_with("Also affected: EtcdMembersReady, APIServersReady"), "{problem:#?}");
-    let is_in_order = |text: String, first| {
-        let places: Option<Vec<_>> =
-            [first, "delete node w0", "muster node remove w0"].iter().map(|it| text.find(it)).collect();
-        assert!(places.is_some_and(|places| places.is_sorted()), "{text}");
-    };
-    is_in_order(problem.next, "muster etcd remove prod 8e-w0");
-    fleet.cluster.etcd.as_mut().unwrap().problem = "no answer".into();
-    is_in_order(fleet.only().next, "etcdctl member remove 8e-w0");
+    assert!(problem.next.contains("muster node remove w0 --powered-off"), "{problem:#?}");
+    assert!(problem.next.contains("muster node replace w0 --powered-off"), "{problem:#?}");
 }
 
 #[test]

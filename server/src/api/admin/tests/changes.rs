@@ -151,12 +151,12 @@ async fn nodes_can_be_approved_quarantined_released_from_quarantine_denied_and_r
     let denied = served.admin.deny_node(served.request(node_request("r8", B))).await.unwrap().into_inner();
     let message = format!("a test; if that was a mistake, `muster node remove {B}` lets it enrol again");
     assert_eq!((denied.phase().as_str_name(), denied.message), ("Denied", message));
-    let removed = served.admin.remove_node(served.request(node_request("r9", A))).await.unwrap().into_inner();
+    let removed = served.admin.forget_node(served.request(node_request("r9", A))).await.unwrap().into_inner();
     assert_eq!((removed.name.as_str(), removed.next.as_str()), ("cp-1", ""), "the node's last known state");
     assert!(list("cp-1").await.is_empty());
-    let retried = served.admin.remove_node(served.request(node_request("r9", A))).await.unwrap().into_inner();
+    let retried = served.admin.forget_node(served.request(node_request("r9", A))).await.unwrap().into_inner();
     assert_eq!(retried.id, A, "a retried removal succeeds after the node is gone");
-    let refused = served.admin.remove_node(served.request(node_request("r10", A))).await.unwrap_err();
+    let refused = served.admin.forget_node(served.request(node_request("r10", A))).await.unwrap_err();
     assert_eq!(refused.code(), Code::NotFound);
     served.stop().await;
 }
@@ -256,7 +256,7 @@ async fn rpcs_without_user_certificate_are_unauthenticated() {
         admin.watch_events(Request::new(muster_proto::admin::v1::ListEventsRequest::default())).await.err(),
         admin.follow_logs(Request::new(muster_proto::admin::v1::FollowLogsRequest::default())).await.err(),
         admin.apply_cluster(Request::new(apply("r1", spec(), true))).await.err(),
-        admin.remove_node(Request::new(node_request("r2", A))).await.err(),
+        admin.forget_node(Request::new(node_request("r2", A))).await.err(),
     ];
     assert!(codes.iter().all(|status| status.as_ref().map(tonic::Status::code) == Some(Code::Unauthenticated)));
     served.stop().await;

@@ -144,7 +144,7 @@ async fn watch_reports_node_updates_and_removal() {
     assert_eq!(node, (A.into(), Phase::Locked, true));
     detach(second).await.unwrap();
     assert_eq!(watcher.node().await, (A.into(), Phase::Locked, false));
-    served.admin.remove_node(served.request(node_request("r2", A))).await.unwrap();
+    served.admin.forget_node(served.request(node_request("r2", A))).await.unwrap();
     assert_eq!(summarize(&watcher.next_changes().await), [format!("removed Node {A}")]);
     served.stop().await;
 }
@@ -158,7 +158,7 @@ async fn filtered_watch_reports_a_node_as_removed_when_it_stops_matching_the_fil
     let nodes = Some(ListNodesRequest { phase: Phase::PendingApproval.into(), ..ListNodesRequest::default() });
     let mut watcher = Watcher::open(&served, WatchRequest { nodes, ..watch_request(&[Kind::Node], "") }).await;
     assert_eq!(summarize(&watcher.round().await)[1..], [format!("put Node {A}")]);
-    served.admin.remove_node(served.request(node_request("r1", B))).await.unwrap();
+    served.admin.forget_node(served.request(node_request("r1", B))).await.unwrap();
     deny(&served, A).await;
     assert_eq!(summarize(&watcher.next_changes().await), [format!("removed Node {A}")]);
     served.stop().await;
@@ -181,7 +181,7 @@ async fn resumed_watch_sends_only_changes_and_removals() {
     // After one heartbeat, the journal has caught up with the state.
     watcher.round().await;
 
-    served.admin.remove_node(served.request(node_request("r1", B))).await.unwrap();
+    served.admin.forget_node(served.request(node_request("r1", B))).await.unwrap();
     served.enrol(C).await;
     let revoke = RevokeTokenRequest { request_id: "r2".into(), id: "aaaaaaaa".into() };
     served.admin.revoke_token(served.request(revoke)).await.unwrap();

@@ -24,9 +24,9 @@ fn control_plane_stays_in_preflight_if_the_cluster_accepts_only_workers() {
     let mut world = World::new("v1.36.2", 1, 1);
     let cluster = world.state.clusters.get_mut(&world.cluster).unwrap();
     (cluster.origin, cluster.initialised) = (Origin::Imported, true);
-    cluster.workers_only = "it has no controlPlaneEndpoint".into();
+    cluster.workers_only = "its keys were not imported".into();
     world.run(5);
     let message = world.node("cp0").message.to_string();
-    assert!(message.contains("no control plane can join: it has no controlPlaneEndpoint"), "{message}");
+    assert!(message.contains("no control plane can join: its keys were not imported"), "{message}");
     assert!(!world.node("cp0").preflight_passed && world.node("w0").preflight_passed);
 }

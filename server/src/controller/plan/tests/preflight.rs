@@ -188,6 +188,7 @@ fn control_plane_does_not_use_a_virtual_ip_as_its_node_ip() {
     for (name, addresses, join, expected) in [
         ("cp0", two, json!(null), Some("192.0.2.19")),
         ("cp0", one, json!(null), None),
+        ("cp0", &["2001:db8::19"][..], json!(null), Some("2001:db8::19")),
         ("cp0", two, family, None),
         ("w0", two, json!(null), None),
     ] {

@@ -5,22 +5,23 @@ use muster_state::{
     record::{JobKind, LockKind, SnapshotKey},
     testing::{done, mk_approval, mk_enrol},
 };
-use muster_trust::snapshot::{CHUNK_BYTES, Preamble, encrypt_chunk, encrypted_bytes, public_keys_digest};
+use muster_trust::snapshot::{CHUNK_BYTES, HostFile, Preamble, encrypt_chunk, encrypted_bytes};
 use sha2::{Digest as _, Sha256};
 
 use super::*;
 use crate::{
     context::sealed_secret::Secret,
-    etcd_backup::{Export, SnapshotChunk, receive},
+    etcd_backup::{Download, Export, SnapshotChunk, check_restorable, receive},
     peers::backend::{Backend as _, SnapshotRequest},
 };
 
 /// The private key of the requested snapshot.
 const KEY: [u8; 32] = [7; 32];
+const INFO: &str = r#"{"kubernetesVersion": "v1.33.4", "etcdVersion": "3.5.21 is wrong", "revision": 7}"#;
 
 /// Builds a snapshot's archive, with the SHA-256 of `hashed` as the database's trailing checksum.
 fn archive(preamble: &Preamble, hashed: &[u8]) -> Vec<u8> {
-    let preamble = Preamble { database_bytes: database().len() as u64 + 32, ..preamble.clone() };
+    let preamble = Preamble { database_bytes: database().len() as u64 + 32, info: INFO.into(), ..preamble.clone() };
     [preamble.encode().unwrap().as_slice(), &database(), &Sha256::digest(hashed), &preamble.trailer()].concat()
 }
 
@@ -43,7 +44,6 @@ fn mk_piece(server: &Server, node: &NodeId, id: &str, data: Vec<u8>) -> Snapshot
         id: id.to_owned(),
         offset: 0,
         total_bytes: data.len() as u64,
-        revision: 7,
         simulated: false,
         data: Bytes(data),
     }
@@ -67,7 +67,7 @@ async fn request_snapshot(server: &Server, machine: &Machine, id: &str) -> NodeI
     store.propose(Report { attempt, ..Report::new(node.clone(), "init".into(), done(None)) }).await.unwrap();
     let secret = Secret::SnapshotKey(&cluster, id).seal(&server.keys().unwrap().sealer, 1, &KEY).unwrap();
     let key = SnapshotKey { id: id.to_owned(), secret };
-    store.propose(BeginSnapshot { cluster, node: node.clone(), key }).await.unwrap();
+    store.propose(BeginSnapshot { cluster, node: node.clone(), key, without_quorum: false }).await.unwrap();
     node
 }
 
@@ -113,34 +113,84 @@ async fn etcd_snapshot_with_wrong_key_or_checksum_is_rejected() {
     test_server.stop().await;
 }
 
-#[tokio::test]
-async fn snapshot_export_reports_stored_pki_files_that_differ_from_those_the_cluster_uses() {
-    let test_server = fleet_with_a_token().await;
-    let (server, machine, id) = (&test_server.server, Machine::new(), "a".repeat(64));
-    let node = request_snapshot(server, &machine, &id).await;
-    let cluster = server.store.read(|state| state.cluster_named("prod").unwrap().clone());
-    let stored = |name| cluster.certificates.iter().find(|ca| ca.name == name).unwrap().pem.clone();
-    let in_use = [stored("ca.crt"), stored("front-proxy-ca.crt"), stored("etcd/ca.crt"), machine.key.public_key_pem()];
-    let key_digests = in_use.map(|pem| public_keys_digest(pem.as_bytes())).into();
-    let preamble = Preamble { encryption_configuration: b"keys".to_vec().into(), key_digests, ..Preamble::default() };
+/// Uploads a snapshot with these files and `ClusterConfiguration`, in several chunks.
+async fn upload(server: &Server, node: &NodeId, files: &[(&str, &str)], cluster_configuration: &str) {
+    let file = |content: &str| HostFile { mode: 0o600, content: content.as_bytes().to_vec().into() };
+    let preamble = Preamble {
+        files: files.iter().map(|(path, content)| ((*path).to_owned(), file(content))).collect(),
+        cluster_configuration: cluster_configuration.as_bytes().to_vec().into(),
+        ..Preamble::default()
+    };
     let (plain, public) = (archive(&preamble, &database()), SealingPrivateKey::from_bytes(&KEY).unwrap().public());
     let (total_bytes, mut offset) = (encrypted_bytes(plain.len() as u64), 0);
     for chunk in plain.chunks(CHUNK_BYTES as usize) {
         let data = encrypt_chunk(&public, (offset, total_bytes), chunk).unwrap();
-        let next = offset + data.len() as u64;
-        receive(server, SnapshotChunk { offset, total_bytes, ..mk_piece(server, &node, &id, data) }).await.unwrap();
+        let (next, piece) = (offset + data.len() as u64, mk_piece(server, node, &"a".repeat(64), data));
+        receive(server, SnapshotChunk { offset, total_bytes, ..piece }).await.unwrap();
         offset = next;
     }
+}
+
+#[tokio::test]
+async fn export_has_the_keys_and_configuration_that_ran_instead_of_the_stored_ones() {
+    let test_server = fleet_with_a_token().await;
+    let (server, machine) = (&test_server.server, Machine::new());
+    let node = request_snapshot(server, &machine, &"a".repeat(64)).await;
+    let cluster = server.store.read(|state| Box::new(state.cluster_named("prod").unwrap().clone()));
+    let stored = |name| cluster.certificates.iter().find(|ca| ca.name == name).unwrap().pem.as_str();
+    let (rotated, large) = (machine.key.public_key_pem(), "#".repeat(600_000));
+    let files = [
+        ("/etc/kubernetes/pki/ca.crt", stored("ca.crt")),
+        ("/etc/kubernetes/pki/front-proxy-ca.crt", stored("front-proxy-ca.crt")),
+        ("/etc/kubernetes/pki/etcd/ca.crt", stored("etcd/ca.crt")),
+        ("/etc/kubernetes/pki/sa.pub", &rotated),
+        ("/etc/kubernetes/manifests/etcd.yaml", "kind: Pod"),
+        ("/srv/audit-policy.yaml", &large),
+    ];
+    let configuration = "kind: ClusterConfiguration\napiServer: {extraArgs: [{name: oidc-client-id, value: a}]}\n";
+    upload(server, &node, &files, configuration).await;
+    assert_eq!(Box::pin(check_restorable(server, &cluster.id, 1)).await.unwrap().number, 1);
     let mut export = Box::pin(Export::begin(server, &cluster.id, 1, "ann".to_owned())).await.unwrap();
-    assert_eq!(export.snapshot.content.stale_pki, ["sa.pub"]);
+    let content = &export.snapshot.content;
+    assert_eq!(content.stale_pki, ["sa.pub"]);
+    assert_eq!((content.revision, content.kubernetes_version.as_str()), (7, "v1.33.4"));
+    assert!(!content.etcd_version.contains(' '));
     let mut archive = Vec::new();
     while !export.is_finished() {
         archive.extend(export.next_chunk().await.unwrap());
     }
-    assert!(archive.ends_with(&plain[preamble.encode().unwrap().len()..]));
-    let mut archive = tar::Archive::new(archive.as_slice());
-    let paths = archive.entries().unwrap().map(|entry| entry.unwrap().path().unwrap().display().to_string());
-    let others: Vec<_> = paths.filter(|path| !path.starts_with("files/etc/kubernetes/pki/")).collect();
-    assert_eq!(others, ["kubeadm.yaml", "encryption-configuration.yaml", "etcd.db"]);
+    let mut entries = std::collections::BTreeMap::new();
+    for entry in tar::Archive::new(archive.as_slice()).entries().unwrap() {
+        let (mut entry, mut content) = (entry.unwrap(), Vec::new());
+        std::io::Read::read_to_end(&mut entry, &mut content).unwrap();
+        entries.insert(entry.path().unwrap().display().to_string(), content);
+    }
+    assert_eq!(entries["files/etc/kubernetes/pki/sa.pub"], rotated.as_bytes());
+    assert_eq!(entries["files/srv/audit-policy.yaml"], large.as_bytes());
+    assert_eq!(entries["reference/etc/kubernetes/manifests/etcd.yaml"], b"kind: Pod");
+    assert_eq!(entries["etcd.db"], [database().as_slice(), &Sha256::digest(database())].concat());
+    assert_eq!(entries.len(), files.len() + 3);
+    let yaml = String::from_utf8_lossy(&entries["kubeadm.yaml"]);
+    assert!(yaml.contains("InitConfiguration") && yaml.ends_with(&format!("\n---\n{configuration}")), "{yaml}");
+    assert_eq!(yaml.matches("ClusterConfiguration").count(), 1, "{yaml}");
+    test_server.stop().await;
+}
+
+#[tokio::test]
+async fn snapshot_that_is_missing_foreign_or_damaged_is_not_restorable() {
+    let test_server = fleet_with_a_token().await;
+    let (server, machine, id) = (&test_server.server, Machine::new(), "a".repeat(64));
+    let node = request_snapshot(server, &machine, &id).await;
+    let (cluster, key) =
+        server.store.read(|state| (state.cluster_named("prod").unwrap().id.clone(), state.nodes[&node].identity.key));
+    let problem = async || Box::pin(check_restorable(server, &cluster, 1)).await.unwrap_err().to_string();
+    assert!(problem().await.contains("no such snapshot"));
+    upload(server, &node, &[("/etc/kubernetes/pki/ca.crt", &machine.key.public_key_pem())], "").await;
+    assert!(problem().await.contains("from another cluster"));
+    let refused = Box::pin(Download::begin(server, node, key)).await.err().unwrap().to_string();
+    assert!(refused.contains("target of a running restore"), "{refused}");
+    let path = server.snapshots.disk().path(&id).unwrap();
+    std::fs::write(&path, &std::fs::read(&path).unwrap()[1..]).unwrap();
+    assert!(problem().await.contains("intact copy"));
     test_server.stop().await;
 }

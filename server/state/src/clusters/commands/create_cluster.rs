@@ -43,6 +43,9 @@ pub struct CreateCluster {
     /// The reason why no control-plane node can be added. Empty if control-plane nodes can be
     /// added.
     pub workers_only: String,
+    /// Whether the cluster is imported, and its `kubeadm-config` has no `controlPlaneEndpoint`.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub lacks_endpoint: bool,
 }
 
 impl CreateCluster {
@@ -72,7 +75,10 @@ impl CreateCluster {
         let message = msg::cluster_created(&self.spec.name, &self.spec.kubernetes.endpoint, &self.origin);
         let cluster = Cluster {
             id: id.clone(),
-            configuration: crate::record::Configuration::new(&self.spec),
+            configuration: crate::record::Configuration {
+                lacks_endpoint: self.lacks_endpoint,
+                ..crate::record::Configuration::new(&self.spec)
+            },
             spec: self.spec,
             revision: 1,
             origin: self.origin,
@@ -99,6 +105,8 @@ impl CreateCluster {
             drift: crate::record::ClusterDrift::default(),
             maintenance: crate::maintenance::record::ClusterMaintenance::default(),
             past_names: PastNames::default(),
+            nodes_to_delete: std::collections::BTreeSet::new(),
+            restore: None,
             renewals: BTreeMap::new(),
         };
         state.clusters.insert(id.clone(), cluster);
@@ -144,6 +152,7 @@ impl CreateCluster {
         if state.cluster_named(&spec.name).is_some() {
             return Err(Refusal::Exists { kind: "cluster".into(), name: spec.name.clone() });
         }
+        state.check_virtual_ip_is_free(spec)?;
         if state.clusters.len() >= limits::CLUSTERS_MAX {
             return Err(Refusal::full("clusters", limits::CLUSTERS_MAX));
         }

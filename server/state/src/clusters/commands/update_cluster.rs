@@ -25,10 +25,6 @@ pub struct UpdateCluster {
     pub spec: ClusterSpec,
     /// Enrolment tokens for the nodes that are listed by name in the spec.
     pub tokens: NodeTokens,
-    /// Whether the running cluster has confirmed that it uses the API endpoint in the new spec.
-    /// Once the cluster has a control-plane node, the endpoint can be changed only if this is
-    /// `true`.
-    pub endpoint_confirmed: bool,
     /// The configuration generations (numbered versions of the cluster's settings) to roll out for
     /// the new spec. They replace any pending generations. Empty if the spec changes no setting
     /// that Muster rolls out.
@@ -41,15 +37,7 @@ impl UpdateCluster {
     /// Creates an update that changes only the spec.
     #[must_use]
     pub fn new(id: ClusterId, revision: u64, spec: ClusterSpec) -> Self {
-        Self {
-            id,
-            revision,
-            spec,
-            tokens: NodeTokens::default(),
-            endpoint_confirmed: false,
-            generations: Vec::new(),
-            rollout: None,
-        }
+        Self { id, revision, spec, tokens: NodeTokens::default(), generations: Vec::new(), rollout: None }
     }
 
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
@@ -96,6 +84,11 @@ impl UpdateCluster {
         if !numbers.zip(configuration.desired().number + 1..).all(|(number, expected)| number == expected) {
             return Err(Refusal::invalid("spec", msg::generations_out_of_order()));
         }
+        let endpoint = &self.spec.kubernetes.endpoint;
+        let is_rolled_out = self.generations.last().is_some_and(|last| last.settings.endpoint == *endpoint);
+        if cluster.initialised && cluster.spec.kubernetes.endpoint != *endpoint && !is_rolled_out {
+            return Err(Refusal::invalid("spec.kubernetes.endpoint", msg::endpoint_without_generation()));
+        }
         // Returning to the published settings must always be possible.
         let is_new = self.generations.last().is_some_and(|last| last.settings != configuration.published.settings);
         if is_new && configuration.superseded.len() >= limits::SUPERSEDED_GENERATIONS_MAX {
@@ -121,14 +114,8 @@ impl UpdateCluster {
             return Err(Refusal::Changed { kind: "cluster".into(), name, now: cluster.revision });
         }
         self.check_generations(state, cluster)?;
+        state.check_virtual_ip_is_free(&self.spec)?;
         check_immutable_fields(&cluster.spec, &self.spec, cluster.initialised)?;
-        if cluster.initialised
-            && cluster.spec.kubernetes.endpoint != self.spec.kubernetes.endpoint
-            && !self.endpoint_confirmed
-        {
-            let problem = msg::endpoint_not_confirmed(&cluster.spec.kubernetes.endpoint);
-            return Err(Refusal::invalid("spec.kubernetes.endpoint", problem));
-        }
         for node in state.nodes_of(&self.id) {
             let Some(place) = node.placement() else { continue };
             match self.spec.pool(&place.pool) {

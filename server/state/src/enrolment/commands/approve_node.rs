@@ -48,6 +48,34 @@ pub struct ApproveNode {
 }
 
 impl ApproveNode {
+    /// Builds the approval of the pending `machine` into the cluster and pool of `place`, which
+    /// belongs to the control-plane node that it replaces.
+    pub fn in_place_of(machine: &Node, place: &Placement) -> Self {
+        Self {
+            node: machine.id.clone(),
+            key: machine.identity.key,
+            facts_revision: machine.facts_revision,
+            cluster: Some(place.cluster.clone()),
+            pool: Some(place.pool.clone()),
+            name: None,
+            replace: false,
+            alongside: false,
+            undo: false,
+            // The machine joins as a new node, even if its own earlier removal could be undone.
+            force: true,
+            workers_only: false,
+        }
+    }
+
+    /// Returns the placement that the machine would get, and the nodes that have its name or its
+    /// hardware identifiers.
+    pub(crate) fn preview(&self, state: &State) -> Result<(Placement, Vec<NodeId>), Refusal> {
+        let node = state.node(&self.node)?;
+        let placement = self.place(state, self.check_unchanged(node)?.cloned())?;
+        let replaced = Self { replace: true, ..self.clone() }.replaced(state, node, &placement)?;
+        Ok((placement, replaced))
+    }
+
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         if self.replace && self.alongside {
@@ -249,8 +277,7 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     } else if !cluster.etcd.as_ref().is_some_and(EtcdView::is_current) {
         msg::replaced_node_may_be_in_etcd(&label)
     } else if let Some(member) = state.member_of(node) {
-        let (name, id) = (&cluster.spec.name, &member.member.id);
-        msg::replaced_node_in_etcd(&member.describe(), &label, &name, &id)
+        msg::replaced_node_in_etcd(&member.describe(), &label)
     } else {
         return Ok(());
     };
@@ -259,7 +286,7 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
 
 /// Checks whether the node may have an etcd member. Returns `false` if the node never started to
 /// join etcd, unless its record was restored from a backup and may be outdated.
-fn may_be_in_etcd(state: &State, node: &Node) -> bool {
+pub(crate) fn may_be_in_etcd(state: &State, node: &Node) -> bool {
     let had_turn = |step: &Job| step.state != JobState::Waiting || step.released_to.is_some();
     let has_lock = |cluster: &Cluster| cluster.locks.values().any(|lock| lock.holder.as_ref() == Some(&node.id));
     let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));

@@ -21,6 +21,13 @@ pub struct RemovedNode {
     pub hardware: Facts,
     /// The removed node's cluster and name. Cleared when another machine takes that name.
     pub name: Option<(ClusterId, NodeName)>,
+    /// Whether the machine was an unreachable control plane when its cluster was restored. If it
+    /// enrols again, it is told to stop its control plane.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub superseded: bool,
+    /// Whether the removal deleted the Node object. A restore from an older snapshot brings it back.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub node_deleted: bool,
     /// The node's full record, for as long as the removal can be undone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub record: Option<Box<crate::record::Node>>,

@@ -67,10 +67,16 @@ impl Instruct {
         if node.has_name_conflict() {
             return Some(msg::name_has_ready_node());
         }
+        if let Some(why) = state.join_blocker(node) {
+            return Some(why);
+        }
         if !self.fits_role(place.role) {
             return Some(msg::steps_do_not_match_role());
         }
         let Some(cluster) = state.clusters.get(&place.cluster) else { return Some(msg::cluster_gone()) };
+        if cluster.is_restoring() {
+            return Some(msg::cluster_is_restored());
+        }
         if place.role == Role::ControlPlane && !cluster.workers_only.is_empty() {
             return Some(msg::workers_only(&cluster.workers_only));
         }
@@ -104,7 +110,9 @@ impl Instruct {
     fn fits_role(&self, role: Role) -> bool {
         let for_role = |kind: &JobKind| {
             let is_for_any = matches!(kind, JobKind::WaitReady | JobKind::Reset);
-            kind.is_step() && (is_for_any || (*kind == JobKind::JoinWorker) == (role == Role::Worker))
+            kind.is_step()
+                && *kind != JobKind::Restore
+                && (is_for_any || (*kind == JobKind::JoinWorker) == (role == Role::Worker))
         };
         let ids: BTreeSet<&str> = self.steps.iter().map(|kind| kind.step_id()).collect();
         self.steps.iter().all(for_role)

@@ -51,6 +51,8 @@ impl AdvanceMaintenance {
             match *next {
                 Move::Enter(stage) => enter_stage(state, id, stage),
                 Move::EndVersion => end_version(state, id),
+                Move::Open(at, kind) if kind.removes_node() => state.open_removal_job(&nodes[at], kind),
+                Move::Remove(at) => state.advance_removal(id, &nodes[at], context),
                 Move::Open(at, kind) => open_job(state, id, &nodes[at], kind),
                 Move::Begin(at, purpose) => begin_turn(state, id, &nodes[at], purpose),
                 Move::DrainAgain(at) => {
@@ -109,6 +111,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     let Ok(cluster) = state.cluster(id) else { return };
     let (verdict, snapshot) =
         (cluster.etcd_verdict(), state.newest_snapshot(cluster).map(|it| (it.number, it.taken_ms)));
+    let switch = describe_endpoint_switch(cluster);
     let reports = state.control_planes(id).filter_map(|node| node.preflight.as_ref());
     let newest = reports.filter_map(|report| VersionNumbers::of(&report.api_server_version)).max();
     let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
@@ -130,7 +133,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
         }
         Stage::ControlPlanes if generation.is_some() => msg::stage_configure_control_planes(),
         Stage::Settings if generation.is_some() => msg::stage_control_planes_configured(),
-        Stage::Kubelets if generation.is_some() => msg::stage_configure_kubelets(),
+        Stage::Kubelets if generation.is_some() => switch.unwrap_or_else(msg::stage_configure_kubelets),
         Stage::Publish => msg::stage_publish(),
         Stage::Check => msg::stage_check(),
         Stage::Prepare => {
@@ -168,6 +171,13 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     state.refresh_cluster(id);
 }
 
+/// Describes the current pass of the cluster's rollout if it switches nodes to another endpoint.
+fn describe_endpoint_switch(cluster: &Cluster) -> Option<Message> {
+    let generation = cluster.configuration.generation(cluster.maintenance.running()?.generation()?)?;
+    let switches = cluster.configuration.switches_endpoint(generation);
+    switches.then(|| msg::stage_switch_endpoint(&generation.settings.endpoint))
+}
+
 fn end_version(state: &mut State, id: &ClusterId) {
     let now_ms = state.now_ms;
     let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
@@ -193,6 +203,8 @@ fn end_version(state: &mut State, id: &ClusterId) {
     let skipped = state.nodes_of(id).filter(|node| node.maintenance.skipped_in == number).count();
     let text = if skipped == 0 { done } else { msg::upgrade_completed_with_skips(&done, &skipped) };
     state.event(skipped > 0, Reason::RolloutEnded, text, Some(id.clone()), None);
+    // Control planes may have waited for the rollout.
+    state.refresh_cluster(id);
 }
 
 fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) {

@@ -43,7 +43,7 @@ pub enum NodeAction {
     Drain,
     /// Drains and reboots the node, then uncordons it unless it was already drained.
     Reboot,
-    /// Cancels a drain or a reboot, and removes Muster's cordon without waiting for the health
+    /// Cancels a drain, a reboot or a removal, and removes Muster's cordon without waiting for the health
     /// checks that normally follow.
     Uncordon,
     /// Excludes a worker from the running upgrade. Until the upgrade ends, the worker does not
@@ -69,6 +69,9 @@ impl MaintainNodes {
             let retries = self.action == NodeAction::Retry || self.repeats_failed_drain(node);
             self.apply_to_node(node, cluster.maintenance.running().map_or(0, |upgrade| upgrade.number), context.now_ms);
             clusters.insert(cluster.id.clone());
+            if self.action == NodeAction::Uncordon {
+                state.cancel_removal(id);
+            }
             if retries {
                 state.retry_maintenance(id);
             }
@@ -95,6 +98,10 @@ impl MaintainNodes {
             NodeAction::Retry if node.locked.is_some() => msg::locked_node_not_retried(),
             NodeAction::Retry if own.failure.is_none() => msg::no_failed_maintenance(),
             NodeAction::Retry => return None,
+            NodeAction::Uncordon if own.removal.as_ref().is_some_and(|it| it.is_final) => msg::removal_is_final(),
+            NodeAction::Drain | NodeAction::Reboot | NodeAction::Skip if own.removal.is_some() => {
+                msg::removal_excludes_action()
+            }
             NodeAction::Skip if own.turn.as_ref().is_some_and(|turn| turn.step == Step::Verifying) => return None,
             NodeAction::Skip if !is_upgraded => msg::cluster_not_upgrading(),
             NodeAction::Skip if node.is_control_plane() => msg::cannot_skip_control_plane(),

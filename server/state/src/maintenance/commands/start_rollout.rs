@@ -68,6 +68,11 @@ impl StartRollout {
         if let Some(release) = self.releases.iter().find(|release| !release.faults().is_empty()) {
             return Err(Refusal::invalid("releases", msg::invalid_release(&claim::word(&release.version))));
         }
+        if cluster.is_restoring() {
+            return Err(Refusal::invalid("cluster", msg::cluster_is_restored()));
+        } else if cluster.configuration.rolled_back {
+            return Err(Refusal::invalid("cluster", msg::apply_after_restore()));
+        }
         if self.is_running(cluster) {
             return Ok(());
         }

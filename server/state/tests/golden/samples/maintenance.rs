@@ -47,8 +47,11 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         releases: vec![Release { version: "v1.37.0".into(), files: Vec::new() }],
         package_repository: Some(PackageRepository { url: "https://packages.example/v{minor}/".into(), signing_key }),
     };
+    let (address, endpoint) = ([192, 0, 2, 100].into(), "k8s.prod:6443".into());
+    let check_address = muster_state::command::CheckVirtualIp { cluster: "c1".into(), address, endpoint };
     vec![
         ("CheckUpdate", plain(check)),
+        ("CheckVirtualIp", plain(check_address)),
         ("StartRollout", plain(with_files)),
         ("ControlMaintenance", plain(steer(MaintenanceAction::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
@@ -66,6 +69,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("MaintainNodes", Reply::MaintainNodes(())),
         ("AdvanceMaintenance", Reply::AdvanceMaintenance(())),
         ("CheckUpdate", Reply::CheckUpdate((1, 5))),
+        ("CheckVirtualIp", Reply::CheckVirtualIp((1, 3))),
         ("RecordDrain", Reply::RecordDrain(())),
         ("RecordSurvey", Reply::RecordSurvey(())),
         ("RecordClock", Reply::RecordClock(())),

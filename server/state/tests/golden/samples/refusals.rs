@@ -5,7 +5,7 @@ use muster_state::{Message, Phase, Refusal, version::Version};
 use crate::world::name;
 
 /// Number of `Refusal` variants; must equal the number of arms in [`variant`].
-pub(in crate::golden) const REFUSALS: usize = 38;
+pub(in crate::golden) const REFUSALS: usize = 39;
 
 /// Returns the stored variant name. The exhaustive match forces an update when a variant is added.
 pub(in crate::golden) fn variant(refusal: &Refusal) -> &'static str {
@@ -45,6 +45,7 @@ pub(in crate::golden) fn variant(refusal: &Refusal) -> &'static str {
         Refusal::UpgradeBlocked(_) => "UpgradeBlocked",
         Refusal::VersionTooOld { .. } => "VersionTooOld",
         Refusal::Etcd(_) => "Etcd",
+        Refusal::Removal(_) => "Removal",
         Refusal::ClusterInUse { .. } => "ClusterInUse",
         Refusal::NeedsForce(_) => "NeedsForce",
         Refusal::NeedsAdministrator(_) => "NeedsAdministrator",
@@ -90,6 +91,7 @@ pub(in crate::golden) fn refusals() -> Vec<Refusal> {
         Refusal::UpgradeBlocked([2, 3].into()),
         Refusal::VersionTooOld { knows: Version(1), in_force: Version(2) },
         Refusal::Etcd(problem()),
+        Refusal::Removal(problem()),
         Refusal::ClusterInUse { name: "c1".into(), node: "cp1".into(), attached: 3 },
         Refusal::NeedsForce("why".into()),
         Refusal::NeedsAdministrator("why".into()),

@@ -12,10 +12,13 @@ use crate::world::{self, World};
 
 /// Returns samples of the etcd snapshot commands.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
-    let release = ReleaseSnapshot { cluster: "c1".into(), number: 1, caller: "spiffe://fleet/user/ann".into() };
+    let release =
+        ReleaseSnapshot { cluster: "c1".into(), number: 1, caller: "spiffe://fleet/user/ann".into(), node: None };
     let resealed = rotating::resealed(SecretName::SnapshotKey("c1".into(), id(1)));
     let off = ClusterSpec { etcd_snapshots: Some(false), ..world::spec("c1") };
     vec![
+        ("RestoreCluster", plain(crate::etcd_restore::restore(&["cp2"]))),
+        ("AdvanceRestore", plain(muster_state::command::AdvanceRestore { cluster: "c1".into() })),
         ("BeginSnapshot", plain(begin(2))),
         ("RecordSnapshot", plain(record(2, 1_000))),
         ("RecordSnapshotCopies", plain(RecordSnapshotCopies { server: 2, copies: [(id(1), true)].into() })),
@@ -28,6 +31,8 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
 
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
+        ("RestoreCluster", Reply::RestoreCluster(())),
+        ("AdvanceRestore", Reply::AdvanceRestore(())),
         ("BeginSnapshot", Reply::BeginSnapshot(())),
         ("RecordSnapshot", Reply::RecordSnapshot(())),
         ("RecordSnapshotCopies", Reply::RecordSnapshotCopies(())),

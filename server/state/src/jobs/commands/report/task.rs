@@ -18,7 +18,13 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutc
                 job.input = JobInput::Task(Box::new(Task::CheckUpdate(String::new())));
             }
         }
-        (Task::TakeSnapshot(id), _) => end_snapshot(state, &cluster, job, id),
+        (Task::Restore(_), _) => {
+            emit_job_finished(state, job);
+            state.record_restore_job(&cluster, job);
+        }
+        // The user who applied the cluster file sees the result.
+        (Task::CheckVirtualIp(_), _) => {}
+        (Task::TakeSnapshot(snapshot), _) => end_snapshot(state, &cluster, job, &snapshot.id),
         (Task::ReconcileMachine(_), JobOutcome::Succeeded { summary, .. }) => {
             state.record_machine_check(&cluster, job, summary)
         }

@@ -1,0 +1,281 @@
+//! `muster cluster restore`: saves the data of surviving etcd members, shows what a restore would
+//! lose, and follows it. The restore runs on the servers, so it continues if this command is
+//! interrupted.
+
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+use clap::Args;
+use muster_cluster::Role;
+use muster_proto::admin::v1::{
+    Cluster, ClusterRestore, EtcdSnapshot, Kind, ListNodesRequest, Node, RestoreClusterRequest, RestorePlan,
+    WatchRequest, cluster_restore::Stage, put::Item, restore_cluster_request::Machine,
+};
+use muster_proto::enrolment::v1::Phase;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
+use crate::command::fingerprint::{Applicant, confirm_fingerprint};
+use crate::console::{Console, format_timestamp, plain};
+use crate::exit::{Exit, Failure};
+use crate::{etcd_backup, show};
+
+/// How long the servers may take to notice that a machine has lost power, or has reconnected.
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(60);
+/// The interval between attempts to plan a restore during [`DETECTION_TIMEOUT`].
+const PLAN_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Arguments of `muster cluster restore`.
+#[derive(Debug, Args)]
+pub struct RestoreClusterArgs {
+    /// Cluster name or ID
+    pub name: String,
+    /// Restore this snapshot instead of the newest data; required while etcd has quorum
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
+    pub snapshot: Option<u64>,
+    /// Restore on the first of these machines, and join the others to it
+    ///
+    /// Each is a control plane of the cluster, or a machine that awaits approval, which is then
+    /// approved as a control plane. The default is a connected control plane.
+    #[arg(long, value_name = "MACHINE", value_delimiter = ',')]
+    pub on: Vec<String>,
+    /// Confirm that these unreachable control planes are powered off; --yes does not confirm that
+    #[arg(long, value_name = "NODE", value_delimiter = ',')]
+    pub powered_off: Vec<String>,
+    /// Save the data of surviving members and print the plan, without changing the cluster
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Skip the confirmation prompt, and the comparison of new machines' key fingerprints
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let cluster = session.cluster(&args.name).await?;
+    let name = plain(&show::cluster_name(&cluster));
+    let running = cluster.restore.as_ref().filter(|restore| restore.stage() < Stage::Done);
+    let asks_nothing = args.snapshot.is_none() && args.on.is_empty() && args.powered_off.is_empty();
+    if let Some(running) = running.filter(|running| asks_nothing && !running.blocked && !args.dry_run) {
+        return Box::pin(follow(&cluster.id, running.id, session, console)).await;
+    }
+    let mut request = RestoreClusterRequest {
+        request_id: request_id(),
+        cluster: cluster.id.clone(),
+        snapshot: args.snapshot.unwrap_or_default(),
+        machines: machines(args, &name, session, console).await?,
+        powered_off: args.powered_off.clone(),
+        dry_run: true,
+        unless_quorum: args.snapshot.is_none(),
+    };
+    let has_quorum = cluster.etcd.as_ref().is_some_and(|etcd| etcd.problem.is_empty());
+    if has_quorum && args.snapshot.is_none() {
+        // The server refuses this unless quorum was just lost, so ask before taking snapshots.
+        plan(&request, session).await?;
+    }
+    // A running restore keeps its snapshot, and no member accepts writes once they are stopped.
+    let is_moot = running.is_some_and(|it| matches!(it.stage(), Stage::Stop | Stage::Start) || args.snapshot.is_none());
+    let saved = if is_moot { Vec::new() } else { Box::pin(salvage(args, &name, session, console)).await? };
+    let plan = plan(&request, session).await?;
+    let summary = summary(&name, &plan, &saved);
+    if args.dry_run {
+        return console.print_result("RestorePlan", &plan, &format!("cluster/{name}"), &summary);
+    }
+    console.info(&summary);
+    confirm_powered_off(&plan, args, console)?;
+    console.confirm(&format!("Restore cluster {name}?"), args.yes)?;
+    request.snapshot = plan.snapshot.map_or(0, |snapshot| snapshot.number);
+    request.powered_off.extend(plan.unreachable);
+    let started = call(&RestoreClusterRequest { dry_run: false, ..request }, session).await?;
+    Box::pin(follow(&cluster.id, started.id, session, console)).await
+}
+
+/// Resolves `--on`, and has the user verify the key of each machine that awaits approval.
+async fn machines(
+    args: &RestoreClusterArgs,
+    cluster: &str,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Vec<Machine>, Failure> {
+    let mut machines = Vec::new();
+    for text in &args.on {
+        let is_compared = !args.yes || args.dry_run;
+        let node = match session.node_to_change(text, Some(cluster)).await {
+            Ok(node) => node,
+            // A host name is self-reported, so it may select a machine only if the key is compared.
+            Err(_) if is_compared => session.node(text, None).await?,
+            Err(_) => session.node_to_change(text, None).await?,
+        };
+        if node.phase() == Phase::PendingApproval && !args.dry_run {
+            let mut fields = show::Fields::default();
+            fields.add("Node", node.id.clone()).add("Key fingerprint", node.key_fingerprint.clone());
+            show::add_reported_facts(&mut fields, &node);
+            let refuse = format!("muster node deny {}", plain(&node.id));
+            let applicant = Applicant { kind: "node", fingerprint: &node.key_fingerprint, fields, refuse };
+            confirm_fingerprint(&applicant, None, args.yes, console)?;
+        }
+        machines.push(Machine {
+            node: node.id,
+            key_fingerprint: node.key_fingerprint,
+            facts_revision: node.facts_revision,
+        });
+    }
+    Ok(machines)
+}
+
+/// Takes a snapshot of each surviving etcd member, and returns those that were taken.
+async fn salvage(
+    args: &RestoreClusterArgs,
+    cluster: &str,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Vec<EtcdSnapshot>, Failure> {
+    let request = ListNodesRequest { cluster: cluster.to_owned(), ..ListNodesRequest::default() };
+    let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+    let survives = |node: &&Node| {
+        let is_member = node.role == Role::ControlPlane.word() && !node.conditions.is_empty();
+        is_member && node.connected && !args.powered_off.contains(&node.name)
+    };
+    let mut saved = Vec::new();
+    for node in nodes.iter().filter(survives) {
+        match Box::pin(etcd_backup::salvage(cluster, &node.id, session, console)).await {
+            Ok(snapshot) => saved.push(snapshot),
+            Err(failure) if failure.exit == Exit::Unreachable => return Err(failure),
+            Err(failure) => console.warn(&plain(&format!(
+                "warning: the data of {} cannot be saved, and may be newer than any snapshot: {}",
+                node.name, failure.message
+            ))),
+        }
+    }
+    Ok(saved)
+}
+
+/// Plans the restore. If the user says that machines are powered off, allows the servers time to
+/// notice that, and that etcd has lost quorum.
+async fn plan(request: &RestoreClusterRequest, session: &Session) -> Result<RestorePlan, Failure> {
+    let deadline = Instant::now() + DETECTION_TIMEOUT;
+    loop {
+        match call(request, session).await {
+            Err(failure) if may_be_outdated(request, &failure) && Instant::now() < deadline => {
+                sleep(PLAN_INTERVAL).await
+            }
+            result => return result,
+        }
+    }
+}
+
+fn may_be_outdated(request: &RestoreClusterRequest, failure: &Failure) -> bool {
+    !request.powered_off.is_empty() && failure.code == Some(tonic::Code::FailedPrecondition)
+}
+
+async fn call(request: &RestoreClusterRequest, session: &Session) -> Result<RestorePlan, Failure> {
+    let responses = session.call(async |mut client| client.restore_cluster(request.clone()).await).await?;
+    let mut plan = None;
+    let mut each = |received: RestorePlan| {
+        plan = Some(received);
+        Ok(ControlFlow::Break(()))
+    };
+    let _over = session.read(responses, &mut each).await?;
+    plan.ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call without a restore plan"))
+}
+
+/// Describes the restore and what it loses. `saved` holds the snapshots of the surviving members.
+fn summary(cluster: &str, plan: &RestorePlan, saved: &[EtcdSnapshot]) -> String {
+    let snapshot = plan.snapshot.clone().unwrap_or_default();
+    let (number, revision, taken) = (snapshot.number, snapshot.revision, format_timestamp(snapshot.taken.as_ref()));
+    let is_survivor = saved.iter().any(|it| it.number == number);
+    let source = match is_survivor {
+        true => format!("the data of the surviving member {} (snapshot {number}", snapshot.node_name),
+        false => format!("snapshot {number} (taken {taken}"),
+    };
+    let lost = match saved
+        .iter()
+        .filter(|it| it.number != 0 && it.revision > revision)
+        .max_by_key(|it| (it.revision, it.number))
+    {
+        Some(newer) => format!(
+            "everything written after {taken}. {} has newer data (revision {}), which is kept as snapshot {}",
+            newer.node_name, newer.revision, newer.number
+        ),
+        None if is_survivor => format!("any write that had not reached {}", snapshot.node_name),
+        None => format!("everything written after {taken}"),
+    };
+    let mut fields = show::Fields::default();
+    fields.add("Restore", format!("cluster {cluster}, on {}", plan.node_name));
+    fields.add("From", format!("{source}, revision {revision}, Kubernetes {})", snapshot.kubernetes_version));
+    fields.add("Lost", lost);
+    let lists = [
+        ("Stopped", &plan.stopped, "; their data is moved aside"),
+        ("Unreachable", &plan.unreachable, "; they must be powered off, and their records are removed"),
+        ("Joining afterwards", &plan.joining, ""),
+    ];
+    for (label, names, note) in lists.into_iter().filter(|(_, names, _)| !names.is_empty()) {
+        fields.add(label, format!("{}{note}", names.join(", ")));
+    }
+    for warning in &plan.warnings {
+        fields.add("Warning", warning.clone());
+    }
+    fields.render().trim_end().to_owned()
+}
+
+fn confirm_powered_off(plan: &RestorePlan, args: &RestoreClusterArgs, console: &mut Console) -> Result<(), Failure> {
+    let missing: Vec<&str> =
+        plan.unreachable.iter().filter(|name| !args.powered_off.contains(name)).map(String::as_str).collect();
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let problem = plain(&format!("Muster cannot stop {}, which could keep serving old data", missing.join(", ")));
+    if console.interactive {
+        return console.confirm(&format!("{problem}. Are these machines powered off?"), false);
+    }
+    let next = format!("power them off, then repeat the command with --powered-off {}", plan.unreachable.join(","));
+    Err(Failure::new(Exit::Conflict, problem).with_next(plain(&next)))
+}
+
+/// Prints the progress of the restore `id` until it ends, or stays blocked.
+async fn follow(cluster: &str, id: u64, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let request = WatchRequest { cluster: cluster.to_owned(), ..WatchRequest::default() };
+    let mut watch = Watch::new(&[Kind::Cluster], request);
+    let (mut last, mut blocked_since) = (ClusterRestore::default(), None::<Instant>);
+    loop {
+        let next = Box::pin(watch.next(session, RetryPolicy::Endless));
+        let update = match blocked_since {
+            Some(since) => timeout_at(since + DETECTION_TIMEOUT, next).await.map_err(|_| blocked(&last))?,
+            None => next.await,
+        };
+        let item = match update? {
+            Update::Put(_, item) => *item,
+            Update::Removed(..) => return Err(Failure::new(Exit::Conflict, "the cluster was deleted")),
+            Update::Synced => continue,
+        };
+        let Item::Cluster(cluster) = item else { continue };
+        // A follower may not have applied the start of the restore yet.
+        let Some(restore) = cluster.restore.clone().filter(|restore| restore.id >= id) else { continue };
+        if restore.id > id {
+            return Err(Failure::new(Exit::Conflict, "another restore has replaced this one"));
+        } else if restore.stage() >= Stage::Done {
+            return finish(&cluster, &restore, console);
+        } else if restore.message != last.message && !restore.message.is_empty() {
+            console.info(&plain(&restore.message));
+            blocked_since = restore.blocked.then(|| blocked_since.unwrap_or_else(Instant::now));
+            last = restore;
+        }
+    }
+}
+
+fn blocked(restore: &ClusterRestore) -> Failure {
+    Failure::new(Exit::Failed, plain(&format!("the restore cannot continue: {}", restore.message)))
+        .with_next("fix the problem, then repeat the command to retry the failed step")
+}
+
+fn finish(cluster: &Cluster, restore: &ClusterRestore, console: &mut Console) -> Result<(), Failure> {
+    let (name, message) = (plain(&format!("cluster/{}", show::cluster_name(cluster))), plain(&restore.message));
+    let done = format!("{name} restored from snapshot {}", restore.snapshot);
+    if restore.stage() == Stage::Aborted {
+        return Err(Failure::new(Exit::Failed, format!("the restore was aborted: {message}")));
+    } else if !message.is_empty() {
+        return Err(Failure::new(Exit::Failed, format!("{done}, but {message}")).with_next("muster status"));
+    }
+    console.print_result("Cluster", cluster, &name, &done)?;
+    console.next("muster status");
+    Ok(())
+}

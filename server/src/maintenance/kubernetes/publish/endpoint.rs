@@ -1,0 +1,84 @@
+//! Writes a new control plane endpoint to `kubeadm-config`, `cluster-info` and kube-proxy's
+//! ConfigMap. A write returns [`Interruption::Waiting`], so that the next step reads it back.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kube::Client;
+use muster_cluster::configuration::{Settings, config_map::ConfigMapChange};
+use muster_kubeadm::{
+    discovery::{self, CLUSTER_INFO, CLUSTER_INFO_KEY, CLUSTER_INFO_NAMESPACE},
+    jws,
+    token::BootstrapToken,
+};
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
+
+use super::{Interruption, KUBEADM, patch};
+use crate::kubernetes::http_calls::{find, for_each, text};
+
+/// The key of the kubeconfig in kube-proxy's ConfigMap.
+const PROXY_KUBECONFIG: &str = "kubeconfig.conf";
+/// The path that lists the Secrets of all bootstrap tokens.
+const TOKENS: &str = "/api/v1/namespaces/kube-system/secrets?fieldSelector=type%3Dbootstrap.kubernetes.io%2Ftoken";
+
+fn with_endpoint(kubeconfig: &str, endpoint: &str, config_map: &str) -> Result<String, Interruption> {
+    discovery::with_endpoint(kubeconfig, endpoint).ok_or_else(|| {
+        Interruption::Failed(format!("ConfigMap {config_map} has no valid kubeconfig: repair it with `kubectl edit`"))
+    })
+}
+
+/// Replaces a former endpoint in `data`, the entries of kube-proxy's ConfigMap. Keeps any other
+/// address, such as that of a proxy on each node.
+pub(super) fn switch_proxy(data: &mut Value, settings: &Settings) -> Result<(), Interruption> {
+    let kubeconfig = text(&data[PROXY_KUBECONFIG]);
+    if discovery::endpoint_of(kubeconfig).is_some_and(|it| settings.former_endpoints.contains(&it)) {
+        data[PROXY_KUBECONFIG] = with_endpoint(kubeconfig, &settings.endpoint, "kube-proxy")?.into();
+    }
+    Ok(())
+}
+
+/// Sets `controlPlaneEndpoint` in `kubeadm-config`, also if the cluster had none.
+pub(super) async fn update_kubeadm_config(client: &Client, endpoint: &str) -> Result<(), Interruption> {
+    let missing = || Interruption::Failed(format!("ConfigMap {} does not exist", KUBEADM.name));
+    let object = find(client, &KUBEADM.path()).await?.ok_or_else(missing)?;
+    let desired = json!({ "controlPlaneEndpoint": endpoint });
+    let change = ConfigMapChange { previous: vec![Value::Null], desired, overwrite: false };
+    let Some(document) = KUBEADM.changed(&object, &change)? else { return Ok(()) };
+    KUBEADM.write(client, &object, &json!({ KUBEADM.key: document }), None).await?;
+    Err(Interruption::Waiting(format!("{} is updated to {endpoint}", KUBEADM.name)))
+}
+
+/// Sets the server in `cluster-info`, if that ConfigMap exists.
+///
+/// The same write replaces the token signatures. kube-controller-manager would do so a moment later,
+/// but a `kubeadm join` that reads an outdated signature fails without a retry.
+pub(super) async fn update_cluster_info(client: &Client, endpoint: &str) -> Result<(), Interruption> {
+    let path = format!("/api/v1/namespaces/{CLUSTER_INFO_NAMESPACE}/configmaps/{CLUSTER_INFO}");
+    let Some(object) = find(client, &path).await? else { return Ok(()) };
+    let current = text(&object["data"][CLUSTER_INFO_KEY]);
+    let kubeconfig = with_endpoint(current, endpoint, CLUSTER_INFO)?;
+    if kubeconfig == current {
+        return Ok(());
+    }
+    // A signature whose token no longer exists is deleted.
+    let (keys, prefix) = (object["data"].as_object().into_iter().flat_map(|data| data.keys()), jws::data_key(""));
+    let mut data: serde_json::Map<String, Value> =
+        keys.filter(|key| key.starts_with(&prefix)).map(|key| (key.clone(), Value::Null)).collect();
+    for_each(client, TOKENS, |secret| {
+        if let Some(token) = token_of(secret)
+            && let Some(signature) = data.get_mut(&jws::data_key(token.id()))
+        {
+            *signature = jws::sign_detached(&kubeconfig, &token).into();
+        }
+    })
+    .await?;
+    data.insert(CLUSTER_INFO_KEY.to_owned(), kubeconfig.into());
+    let metadata = json!({ "resourceVersion": object["metadata"]["resourceVersion"] });
+    patch(client, &path, &json!({ "metadata": metadata, "data": data })).await?;
+    Err(Interruption::Waiting(format!("{CLUSTER_INFO} is updated to {endpoint}")))
+}
+
+fn token_of(secret: &Value) -> Option<BootstrapToken> {
+    let field =
+        |name: &str| Some(Zeroizing::new(String::from_utf8(STANDARD.decode(text(&secret["data"][name])).ok()?).ok()?));
+    BootstrapToken::parse(&Zeroizing::new(format!("{}.{}", *field("token-id")?, *field("token-secret")?))).ok()
+}

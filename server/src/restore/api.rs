@@ -1,0 +1,100 @@
+//! The RPC that plans and starts a restore. It runs inside the response stream, because verifying
+//! a large snapshot can exceed the RPC timeout.
+
+use muster_proto::admin::v1::{RestoreClusterRequest, RestorePlan, restore_cluster_request::Machine};
+use muster_state::{
+    Request as StateRequest, State,
+    command::{RestoreCluster, RestoreMachine},
+    record::{Cluster, EtcdView},
+};
+use tonic::Request;
+
+use crate::api::admin::{
+    RpcResult,
+    call::read_mutation,
+    resolve,
+    stream::{self, ResponseStream},
+};
+use crate::{
+    api::status::operation_status,
+    clusters::wire::parse_node_name,
+    context::{OperationError, Server},
+    etcd_backup,
+    nodes::wire::parse_fingerprint,
+    store::ProposeError,
+};
+
+pub(crate) fn restore(
+    server: &Server,
+    request: Request<RestoreClusterRequest>,
+) -> RpcResult<ResponseStream<RestorePlan>> {
+    let ((request, body), own) = (read_mutation(server, request)?, server.clone());
+    Ok(stream::start(&server.stopping, move |reader| async move {
+        match Box::pin(run(&own, request, body)).await {
+            Ok(plan) => reader.send(plan).await,
+            Err(error) => Err(reader.fail(operation_status(error)).await),
+        }
+    }))
+}
+
+async fn run(
+    server: &Server,
+    request: StateRequest,
+    body: RestoreClusterRequest,
+) -> Result<RestorePlan, OperationError> {
+    let command = server.store.read(|state| parse(state, &body))?;
+    let id = command.cluster.clone();
+    let snapshot = Box::pin(etcd_backup::check_restorable(server, &id, command.snapshot)).await?;
+    let command = RestoreCluster { snapshot: snapshot.number, ..command };
+    let plan = server.store.read(|state| {
+        let unreachable = state.unreachable_control_planes(state.cluster(&id)?);
+        let mut confirmed = command.clone();
+        confirmed.powered_off.extend(unreachable.iter().cloned());
+        let after = confirmed.preview(state)?;
+        let unreachable = unreachable.iter().map(ToString::to_string).collect();
+        Ok(super::wire::plan(&after, after.cluster(&id)?, &snapshot, unreachable))
+    });
+    let plan = plan.map_err(ProposeError::Refused)?;
+    if body.dry_run {
+        return Ok(plan);
+    }
+    server.store.propose_for(request, command).await?;
+    let started = server.store.read(|state| Some(state.clusters.get(&id)?.restore.as_ref()?.target.id));
+    Ok(RestorePlan { id: started.unwrap_or_default(), ..plan })
+}
+
+fn parse(state: &State, body: &RestoreClusterRequest) -> Result<RestoreCluster, OperationError> {
+    let cluster = resolve::cluster(state, "cluster", &body.cluster)?;
+    let default = (body.snapshot == 0 || body.unless_quorum).then(|| default_snapshot(cluster)).transpose()?;
+    let powered_off = body.powered_off.iter().map(|name| parse_node_name("powered_off", name));
+    Ok(RestoreCluster {
+        cluster: cluster.id.clone(),
+        snapshot: if body.snapshot == 0 { default.unwrap_or_default() } else { body.snapshot },
+        machines: body.machines.iter().map(|machine| parse_machine(state, machine)).collect::<Result<_, _>>()?,
+        powered_off: powered_off.collect::<Result<_, _>>()?,
+    })
+}
+
+/// Returns the snapshot of the running restore, or else 0 for the newest. Fails if etcd has quorum.
+fn default_snapshot(cluster: &Cluster) -> Result<u64, OperationError> {
+    if let Some(running) = cluster.restore.as_ref().filter(|restore| restore.is_running()) {
+        return Ok(running.target.snapshot);
+    }
+    if cluster.is_connected() && cluster.etcd.as_ref().is_some_and(EtcdView::is_current) {
+        return Err(OperationError::FailedPrecondition(
+            "etcd has quorum, so a restore would discard live data: replace lost control planes with `muster node \
+             replace`, or select an earlier state with --snapshot"
+                .to_owned(),
+        ));
+    }
+    Ok(0)
+}
+
+fn parse_machine(state: &State, machine: &Machine) -> Result<RestoreMachine, OperationError> {
+    let node = resolve::node_id(state, "machines", &machine.node)?;
+    let key = match state.nodes.get(&node).filter(|node| node.placement().is_some()) {
+        Some(approved) => approved.identity.key,
+        None => parse_fingerprint("machines.key_fingerprint", &machine.key_fingerprint)?,
+    };
+    Ok(RestoreMachine { node, key, facts_revision: machine.facts_revision })
+}

@@ -1,0 +1,76 @@
+//! Renders restores and their plans for the admin API.
+
+use muster_proto::admin::v1::{ClusterRestore, RestorePlan, cluster_restore::Stage};
+use muster_state::{
+    State,
+    record::{Cluster, Node, RestoreStage, Snapshot},
+    restore::RestoreProgress,
+};
+
+use crate::{api::wire::time::timestamp, etcd_backup};
+
+/// Renders the cluster's running or last restore, if any.
+pub(crate) fn status(state: &State, cluster: &Cluster, now_ms: u64) -> Option<ClusterRestore> {
+    let restore = cluster.restore.as_ref()?;
+    let (message, blocked) = match state.restore_progress(cluster, now_ms).filter(|_| restore.is_running()) {
+        None => (restore.problem.to_string(), false),
+        Some(RestoreProgress::Due(_)) => (String::new(), false),
+        Some(RestoreProgress::Snapshot) => ("taking a new etcd snapshot".to_owned(), false),
+        Some(RestoreProgress::Waiting(why)) => (why.to_string(), false),
+        Some(RestoreProgress::Blocked(why)) => (why.to_string(), true),
+    };
+    let stage = match restore.stage {
+        RestoreStage::Prepare => Stage::Prepare,
+        RestoreStage::Stop => Stage::Stop,
+        RestoreStage::Start => Stage::Start,
+        RestoreStage::Rejoin => Stage::Rejoin,
+        RestoreStage::Done => Stage::Done,
+        RestoreStage::Aborted => Stage::Aborted,
+    };
+    Some(ClusterRestore {
+        id: restore.target.id,
+        snapshot: restore.target.snapshot,
+        node_name: state.nodes.get(&restore.node).map(Node::label).unwrap_or_default(),
+        stage: stage.into(),
+        since: timestamp(restore.stage_ms),
+        message,
+        blocked,
+    })
+}
+
+/// Renders the plan of the restore in `cluster`. `state` is the state after the restore has begun.
+pub(super) fn plan(state: &State, cluster: &Cluster, snapshot: &Snapshot, unreachable: Vec<String>) -> RestorePlan {
+    let target = cluster.restore.as_ref().map(|restore| &restore.node);
+    let sorted = |nodes: &mut dyn Iterator<Item = &Node>| {
+        let mut names: Vec<String> = nodes.map(Node::label).collect();
+        names.sort();
+        names
+    };
+    RestorePlan {
+        id: 0,
+        snapshot: Some(etcd_backup::wire::render(state, snapshot)),
+        node_name: target.and_then(|id| state.nodes.get(id)).map(Node::label).unwrap_or_default(),
+        stopped: sorted(&mut state.old_control_planes(cluster)),
+        unreachable,
+        joining: sorted(&mut state.control_planes(&cluster.id).filter(|node| Some(&node.id) != target)),
+        warnings: warnings(cluster, snapshot),
+    }
+}
+
+fn warnings(cluster: &Cluster, snapshot: &Snapshot) -> Vec<String> {
+    let (version, generation) = (&snapshot.content.kubernetes_version, snapshot.generation);
+    let of_version = (*version != cluster.spec.kubernetes.version).then(|| {
+        format!(
+            "the control planes return from {} to {version}, and need the kubeadm and kubelet of that minor version",
+            cluster.spec.kubernetes.version
+        )
+    });
+    let of_generation = (generation != cluster.configuration.published.number).then(|| {
+        format!(
+            "the control planes return to generation {generation} of the configuration; apply a cluster file \
+             afterwards to bring all nodes to the same settings"
+        )
+    });
+    let of_rollout = cluster.maintenance.running().map(|it| format!("the rollout of {} is cancelled", it.target()));
+    [of_version, of_generation, of_rollout].into_iter().flatten().collect()
+}

@@ -1,0 +1,316 @@
+//! Removes nodes from their clusters, and replaces control-plane nodes. See
+//! docs/clusters/remove-node.md.
+//!
+//! A removal is a maintenance operation, so the maintenance planner decides when the node is
+//! drained and when its control plane stops. This module decides the stages that follow. Each stage
+//! ends only when the cluster shows its result, so a removal continues after any interruption.
+
+mod checks;
+pub(crate) mod commands;
+pub(crate) mod messages;
+pub mod record;
+
+use crate::{
+    ClusterId, NodeId, Reason, State,
+    command::ApproveNode,
+    etcd::{check_removal, commands::schedule_removal},
+    maintenance::{
+        Leaving,
+        record::{MaintenanceRequest, Purpose, Step, Turn},
+    },
+    message::{Message, msg},
+    nodes::commands::remove,
+    record::{Cluster, Job, JobInput, JobKind, Node, Removal, RemovalStage},
+    state::Context,
+};
+
+/// The minimum time between two requests to remove the same etcd member, in milliseconds. Each
+/// request that etcd rejects causes an event.
+const MEMBER_RETRY_MS: u64 = 30_000;
+
+/// The next action of a node's removal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Action {
+    /// The maintenance planner may drain the node and start its first job.
+    Plan,
+    /// The removal starts again, because a machine that was confirmed to be off has reconnected.
+    Restart,
+    /// The etcd member with this ID is scheduled for removal.
+    RemoveMember(String),
+    /// The agent is given the job that resets the machine.
+    Reset,
+    /// The Node object is queued for deletion.
+    DeleteNode,
+    /// The node's record is dropped.
+    Finish,
+}
+
+impl Node {
+    /// Checks whether the node is being removed and no longer serves its cluster: its API server
+    /// has stopped, its reset has begun, or its machine is powered off.
+    pub fn has_left(&self) -> bool {
+        self.maintenance.removal.as_ref().is_some_and(|removal| removal.stage > RemovalStage::Stop)
+    }
+
+    /// Queues the drain with which the node's removal begins.
+    fn queue_removal_drain(&mut self, now_ms: u64) {
+        let own = &mut self.maintenance;
+        let Some(removal) = &own.removal else { return };
+        own.asked =
+            Some(MaintenanceRequest { purpose: Purpose::Remove, drain: removal.drain.clone(), now: removal.now });
+        let has_failed = own.failure.take().is_some();
+        match &mut own.turn {
+            Some(turn) if turn.is_ending() => turn.skip_verification(now_ms),
+            // A reboot or an update that is under way finishes first.
+            Some(turn) if turn.is_at_work() && !has_failed && turn.purpose != Purpose::Remove => {}
+            Some(turn) => turn.enter(Step::Held, now_ms),
+            None => {}
+        }
+    }
+}
+
+impl State {
+    /// Returns how the maintenance planner must treat `node`, or `None` if it is not being removed.
+    pub(crate) fn leaving(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Leaving> {
+        Some(match self.removal_action(cluster, node, node.maintenance.removal.as_ref()?, now_ms) {
+            Ok(Action::Plan) => Leaving::Allowed,
+            Ok(_) => Leaving::Due,
+            Err(_) => Leaving::Waiting,
+        })
+    }
+
+    /// Returns what the removal of `node` waits for, apart from its drain and the maintenance gates.
+    pub fn removal_wait(&self, node: &Node) -> Option<Message> {
+        let cluster = self.clusters.get(&node.placement()?.cluster)?;
+        self.removal_action(cluster, node, node.maintenance.removal.as_ref()?, self.now_ms).err()
+    }
+
+    /// Returns the next action of a removal, or what it waits for.
+    fn removal_action(
+        &self,
+        cluster: &Cluster,
+        node: &Node,
+        removal: &Removal,
+        now_ms: u64,
+    ) -> Result<Action, Message> {
+        if removal.powered_off && node.attached.is_some() && node.locked.is_none() {
+            return Ok(Action::Restart);
+        }
+        match removal.stage {
+            RemovalStage::Drain | RemovalStage::Stop => {
+                self.check_may_stop(cluster, node, removal).map(|()| Action::Plan)
+            }
+            RemovalStage::Etcd | RemovalStage::Reset => {
+                if removal.powered_off {
+                    self.check_powered_off(cluster, node)?;
+                }
+                let is_listed = removal.stage == RemovalStage::Etcd;
+                if is_listed && let Some(member) = self.own_member(cluster, node)? {
+                    return member_action(cluster, removal, &member.member.id, now_ms);
+                }
+                if removal.powered_off {
+                    Ok(Action::DeleteNode)
+                } else if node.maintenance_job().is_some() || node.maintenance.failure.is_some() {
+                    Err(msg::removal_resets_machine())
+                } else {
+                    checks::check_agent(node).map(|()| Action::Reset)
+                }
+            }
+            RemovalStage::Delete => {
+                let is_queued = node.placement().is_some_and(|place| cluster.nodes_to_delete.contains(&place.name));
+                let problem = &cluster.maintenance.deletion_problem;
+                match (is_queued, problem.is_empty()) {
+                    (false, _) => Ok(Action::Finish),
+                    (true, true) if cluster.is_connected() => Err(msg::removal_deletes_node()),
+                    (true, true) => Err(msg::removal_needs_api()),
+                    (true, false) => Err(problem.clone()),
+                }
+            }
+        }
+    }
+
+    /// Applies the next action of a node's removal, if one is due.
+    pub(crate) fn advance_removal(&mut self, cluster: &ClusterId, id: &NodeId, context: Context) {
+        let (Some(record), Some(node)) = (self.clusters.get(cluster), self.nodes.get(id)) else { return };
+        let Some(removal) = &node.maintenance.removal else { return };
+        let Ok(action) = self.removal_action(record, node, removal, context.now_ms) else { return };
+        let (name, label) = (node.placement().map(|place| place.name.clone()), node.label());
+        match action {
+            Action::Plan => return,
+            Action::Restart => self.restart_removal(cluster, id),
+            Action::RemoveMember(member) => {
+                schedule_removal(self, cluster, &member, true, context);
+                self.change_removal(id, |it| (it.is_final, it.member_requested_ms) = (true, context.now_ms));
+                self.node_event(true, Reason::EtcdMemberRemoval, msg::removing_member_of(&member, &label), id);
+            }
+            Action::Reset => self.open_removal_job(id, JobKind::Decommission),
+            Action::DeleteNode => {
+                self.change_removal(id, |it| (it.is_final, it.stage) = (true, RemovalStage::Delete));
+                self.clusters.get_mut(cluster).into_iter().for_each(|it| it.nodes_to_delete.extend(name.clone()));
+            }
+            Action::Finish => return self.finish_removal(id, context),
+        }
+        self.refresh_node(id);
+        self.refresh_cluster(cluster);
+    }
+
+    fn change_removal(&mut self, id: &NodeId, change: impl FnOnce(&mut Removal)) {
+        if let Some(removal) = self.nodes.get_mut(id).and_then(|node| node.maintenance.removal.as_mut()) {
+            change(removal);
+        }
+    }
+
+    /// Gives a node that is being removed the job `LeaveControlPlane` or `Decommission`. The removal
+    /// can no longer be cancelled after this.
+    pub(crate) fn open_removal_job(&mut self, id: &NodeId, kind: JobKind) {
+        let Some(node) = self.nodes.get_mut(id) else { return };
+        let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
+        // Only the agent can remove the member if Muster cannot issue itself an etcd certificate.
+        let is_by_agent = kind == JobKind::LeaveControlPlane && cluster.is_some_and(|it| !checks::has_etcd_key(it));
+        let argument = match cluster.is_some_and(|it| it.spec.has_external_etcd()) {
+            true => muster_cluster::job::EXTERNAL_ETCD,
+            false if is_by_agent => muster_cluster::job::REMOVE_MEMBER,
+            false => "",
+        };
+        node.withdraw_jobs(|_| true, msg::node_is_being_removed(), self.now_ms);
+        node.maintenance.turn.iter_mut().for_each(|turn| turn.enter(Step::Working, self.now_ms));
+        let stage = if kind == JobKind::Decommission { RemovalStage::Reset } else { RemovalStage::Stop };
+        self.change_removal(id, |it| (it.is_final, it.stage) = (true, stage));
+        self.add_job(id, kind, |job| Job { input: JobInput::Maintenance(argument.to_owned()), ..job });
+        self.refresh_if_exclusive(kind, id);
+    }
+
+    /// Advances a removal after its job `LeaveControlPlane` or `Decommission` has succeeded.
+    pub(crate) fn note_removal_job(&mut self, job: &Job) {
+        let Some(node) = self.nodes.get(&job.node).filter(|node| node.maintenance.removal.is_some()) else { return };
+        let Some(place) = node.placement().cloned() else { return };
+        if job.kind == JobKind::Decommission {
+            self.change_removal(&job.node, |it| it.stage = RemovalStage::Delete);
+            self.clusters
+                .get_mut(&place.cluster)
+                .into_iter()
+                .for_each(|it| _ = it.nodes_to_delete.insert(place.name.clone()));
+        } else {
+            self.change_removal(&job.node, |it| it.stage = RemovalStage::Etcd);
+        }
+        let done = msg::maintenance_job_done(&job.id, &job.kind, &job.elapsed_ms);
+        let text = if job.evidence.message.is_empty() { done } else { msg::detail(&done, &job.evidence.message) };
+        self.node_event(false, Reason::JobDone, text, &job.node);
+        self.touch_control_planes(&place.cluster);
+    }
+
+    /// Notifies the agents of a cluster's control-plane nodes, whose instructions list their peers.
+    fn touch_control_planes(&mut self, cluster: &ClusterId) {
+        let all: Vec<NodeId> = self.control_planes(cluster).map(|node| node.id.clone()).collect();
+        all.iter().for_each(|id| self.refresh_node(id));
+        self.refresh_cluster(cluster);
+    }
+
+    /// Restarts a removal from its drain, because a machine that was confirmed to be off is running.
+    /// The stages that were already done have no effect when they are repeated.
+    fn restart_removal(&mut self, cluster: &ClusterId, id: &NodeId) {
+        self.unschedule_member_removal(cluster, id);
+        self.change_removal(id, |it| (it.powered_off, it.stage) = (false, RemovalStage::Drain));
+        let Some(node) = self.nodes.get_mut(id) else { return };
+        let name = node.placement().map(|place| &place.name);
+        self.clusters.get_mut(cluster).into_iter().zip(name).for_each(|(it, name)| _ = it.nodes_to_delete.remove(name));
+        node.queue_removal_drain(self.now_ms);
+        self.node_event(true, Reason::MaintenanceWaiting, msg::removed_machine_is_running(), id);
+        self.touch_control_planes(cluster);
+    }
+
+    fn unschedule_member_removal(&mut self, cluster: &ClusterId, id: &NodeId) {
+        let found = self.clusters.get(cluster).zip(self.nodes.get(id));
+        let member = found.and_then(|(cluster, node)| self.listed_member(cluster, node)).map(|it| it.member.id.clone());
+        if let Some(view) = self.clusters.get_mut(cluster).and_then(|cluster| cluster.etcd.as_mut()) {
+            view.removals.retain(|removal| Some(&removal.member) != member.as_ref());
+        }
+    }
+
+    /// Drops the record of a node whose Node object is gone, and approves its replacement if that
+    /// had to wait for the node's name or hardware identifiers.
+    fn finish_removal(&mut self, id: &NodeId, context: Context) {
+        let Some(node) = self.nodes.get_mut(id) else { return };
+        // No Node is left that a later machine with this name would have to uncordon.
+        node.maintenance.turn = None;
+        let Some((removal, place)) = node.maintenance.removal.take().zip(node.placement().cloned()) else { return };
+        remove(self, id, removal.reason);
+        self.removed_nodes.get_mut(id).into_iter().for_each(|removed| removed.node_deleted = true);
+        if let Some(approval) = removal.replacement.and_then(|replacement| replacement.approval) {
+            // The key identifies the machine. Facts such as its addresses may have changed since.
+            let facts_revision = self.nodes.get(&approval.node).map_or(0, |machine| machine.facts_revision);
+            let machine = approval.node.clone();
+            if (ApproveNode { facts_revision, ..approval }).apply(self, context).is_err() {
+                let text = msg::replacement_not_approved(&machine, &place.name);
+                self.event(true, Reason::MaintenanceFailed, text, Some(place.cluster.clone()), None);
+            }
+        }
+        if place.role == crate::record::Role::ControlPlane {
+            self.note_new_member(&place.cluster);
+            self.touch_control_planes(&place.cluster);
+        }
+    }
+
+    /// Cancels a node's removal, if it has one. A replacement that was approved for it, and has not
+    /// begun to join, returns to the approval queue.
+    pub(crate) fn cancel_removal(&mut self, id: &NodeId) {
+        let Some(node) = self.nodes.get_mut(id) else { return };
+        let Some(removal) = node.maintenance.removal.take() else { return };
+        let early = removal.replacement.filter(|replacement| replacement.approval.is_none());
+        if let Some(early) = early.filter(|it| self.nodes.get(&it.node).is_some_and(|machine| machine.attempt == 0)) {
+            remove(self, &early.node, msg::replacement_cancelled());
+        }
+        self.node_event(true, Reason::MaintenanceEnded, msg::removal_cancelled(), id);
+    }
+
+    /// Ends the open removals of a cluster that is being restored, because they rely on the old
+    /// etcd's membership. The removal of a worker whose reset has begun continues.
+    pub(crate) fn abort_removals(&mut self, cluster: &ClusterId) {
+        let is_aborted = |node: &&Node| {
+            node.maintenance.removal.as_ref().is_some_and(|removal| node.is_control_plane() || !removal.is_final)
+        };
+        for id in self.nodes_of(cluster).filter(is_aborted).map(|node| node.id.clone()).collect::<Vec<_>>() {
+            self.unschedule_member_removal(cluster, &id);
+            let Some(node) = self.nodes.get_mut(&id) else { continue };
+            (node.maintenance.removal, node.maintenance.asked) = (None, None);
+            if node.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Remove) {
+                node.withdraw_jobs(Job::is_maintenance, msg::cancelled(), self.now_ms);
+                node.maintenance.turn = Some(Turn::new(Purpose::Drain, Step::Uncordoning, self.now_ms));
+                node.maintenance.failure = None;
+            }
+            self.node_event(true, Reason::MaintenanceEnded, msg::removal_cancelled(), &id);
+            self.refresh_node(&id);
+        }
+        self.refresh_cluster(cluster);
+    }
+
+    /// Returns why an approved machine must not begin its join yet: an old Node with its name is
+    /// still to be deleted, or the control-plane node that it replaces has not been removed.
+    pub fn join_blocker(&self, node: &Node) -> Option<Message> {
+        let place = node.placement()?;
+        if node.has_left() {
+            return Some(msg::node_is_being_removed());
+        } else if self.clusters.get(&place.cluster)?.nodes_to_delete.contains(&place.name) {
+            return Some(msg::join_waits_for_deletion());
+        }
+        let is_replaced = |old: &&Node| {
+            let replacement = old.maintenance.removal.as_ref().and_then(|removal| removal.replacement.as_ref());
+            replacement.is_some_and(|replacement| replacement.node == node.id)
+        };
+        let old = self.control_planes(&place.cluster).find(is_replaced)?;
+        Some(msg::join_waits_for_removal(&old.label()))
+    }
+}
+
+/// Returns the action that removes the listed etcd member `id`, or what prevents it now.
+fn member_action(cluster: &Cluster, removal: &Removal, id: &str, now_ms: u64) -> Result<Action, Message> {
+    let view = cluster.etcd.as_ref().ok_or_else(msg::etcd_not_listed_yet)?;
+    if !checks::has_etcd_key(cluster) {
+        return Err(msg::member_needs_etcdctl(&id));
+    } else if let Some(pending) = view.removals.first() {
+        return Err(msg::etcd_join_waits_for_removal(&pending.member));
+    }
+    check_removal(&view.members, id).map_err(|why| msg::detail(&checks::arithmetic(&view.members, id), &why))?;
+    let is_due = removal.member_requested_ms == 0 || now_ms >= removal.member_requested_ms + MEMBER_RETRY_MS;
+    if is_due { Ok(Action::RemoveMember(id.to_owned())) } else { Err(msg::member_removal_retried(&id)) }
+}

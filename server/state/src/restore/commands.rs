@@ -1,0 +1,344 @@
+//! State machine commands for restores.
+
+use std::collections::BTreeSet;
+
+use muster_cluster::{claim, restore::RestoreTarget};
+use serde::{Deserialize, Serialize};
+
+use super::RestoreProgress;
+use crate::{
+    ClusterId, Digest, NodeId, NodeName, Refusal, State,
+    command::{ApproveNode, RetryNode},
+    etcd::addresses,
+    jobs::control_plane_lock::why_unable,
+    limits,
+    message::{Message, msg},
+    nodes::commands::remove,
+    record::{ApprovalStatus, Cluster, JobKind, Node, Restore, RestoreStage, Role, Snapshot},
+    state::Context,
+};
+
+/// The revisions that a restore skips per millisecond since the Unix epoch. etcd commits fewer
+/// writes than that, so each restore starts above every revision of the earlier ones.
+const REVISIONS_PER_MS: u64 = 100;
+/// The minimum distance between the revisions of the kept snapshots and of the restored etcd, in
+/// case an earlier manual restore skipped more revisions.
+const REVISION_MARGIN: u64 = 1_000_000_000;
+
+/// Starts to restore a cluster from one of its etcd snapshots, replacing any other running restore.
+/// If the same restore is already running, only adds the confirmations and retries a failed step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RestoreCluster {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The number of the snapshot.
+    pub snapshot: u64,
+    /// The machines that become control planes. The first receives the data. If empty, a connected
+    /// control-plane node is chosen.
+    pub machines: Vec<RestoreMachine>,
+    /// The names of the old control planes that the user has confirmed to be powered off.
+    pub powered_off: BTreeSet<NodeName>,
+}
+
+/// A control-plane node, or a pending machine that the restore approves as one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RestoreMachine {
+    /// The machine.
+    pub node: NodeId,
+    /// The key fingerprint that the user verified.
+    pub key: Digest,
+    /// The revision of the machine's facts that the user reviewed.
+    pub facts_revision: u64,
+}
+
+impl RestoreCluster {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        *state = self.applied_to(state, context)?;
+        Ok(())
+    }
+
+    /// Returns the state as it would be after this command.
+    ///
+    /// # Errors
+    /// Returns the refusal with which the command would be rejected.
+    pub fn preview(&self, state: &State) -> Result<State, Refusal> {
+        self.applied_to(state, Context { now_ms: state.now_ms, room: limits::STATE_BYTES_MAX })
+    }
+
+    /// Applies the command to a copy of the state. An approval can be checked only after the node
+    /// that it replaces is removed, and a rejected command must change nothing.
+    fn applied_to(&self, state: &State, context: Context) -> Result<State, Refusal> {
+        let cluster = state.cluster(&self.cluster)?;
+        let snapshot = self.check_snapshot(state, cluster)?;
+        let running = cluster.restore.as_ref().filter(|running| self.continues(state, cluster, running));
+        if running.is_some_and(|running| running.stage == RestoreStage::Rejoin) {
+            return Ok(state.clone());
+        }
+        let unreachable = state.unreachable_control_planes(cluster);
+        self.check_powered_off(state, cluster, &unreachable)?;
+        let mut next = state.clone();
+        let gone: Vec<&Node> = unreachable.iter().filter_map(|name| state.node_named(&cluster.id, name)).collect();
+        for node in &gone {
+            remove(&mut next, &node.id, msg::confirmed_powered_off());
+            if node.has_verified_key() && node.has_joined() {
+                next.keep_for_undo((*node).clone());
+            }
+        }
+        for machine in &self.machines {
+            self.admit(&mut next, machine, &gone, context)?;
+        }
+        let target = running.map_or_else(|| self.target(&next, snapshot), |running| Ok(running.node.clone()))?;
+        check_endpoint(state, cluster, next.node(&target)?)?;
+        let mut restore = running.cloned().unwrap_or_else(|| self.begin(&mut next, cluster, target));
+        restore.powered_off.extend(gone.iter().map(|node| node.id.clone()));
+        // A control plane that a user has only forgotten still has its data.
+        let is_confirmed =
+            |name: &NodeName| unreachable.contains(name) && state.node_named(&cluster.id, name).is_none();
+        let forgotten = state.removed_nodes.iter().filter(|(_, removed)| {
+            removed.name.as_ref().is_some_and(|(of, name)| *of == cluster.id && is_confirmed(name))
+        });
+        restore.powered_off.extend(forgotten.map(|(id, _)| id.clone()));
+        restore.powered_off.retain(|id| next.removed_nodes.contains_key(id));
+        restore.powered_off_names.extend(unreachable);
+        let forgotten = restore.stopping.iter().filter(|id| !next.nodes.contains_key(*id));
+        restore.powered_off.extend(forgotten.cloned().collect::<Vec<NodeId>>());
+        restore.stopping.retain(|id| next.nodes.contains_key(id));
+        let (stage, node) = (restore.stage, restore.node.clone());
+        next.clusters.entry(cluster.id.clone()).and_modify(|cluster| cluster.restore = Some(restore));
+        if running.is_none() {
+            next.enter_restore_stage(&cluster.id, RestoreStage::Prepare, Message::default());
+        } else if stage > RestoreStage::Prepare {
+            next.mark_superseded(&cluster.id);
+        }
+        if stage == RestoreStage::Start && next.node(&node)?.failure.is_some() {
+            RetryNode { node, automatic: false }.apply(&mut next, context)?;
+        }
+        next.refresh_cluster(&cluster.id);
+        Ok(next)
+    }
+
+    fn check_snapshot<'a>(&self, state: &State, cluster: &'a Cluster) -> Result<&'a Snapshot, Refusal> {
+        if cluster.spec.has_external_etcd() {
+            return Err(Refusal::Etcd(msg::restore_of_external_etcd()));
+        }
+        let snapshot = cluster.snapshots.kept.iter().find(|snapshot| snapshot.number == self.snapshot);
+        let snapshot = snapshot.filter(|snapshot| state.holders(snapshot).next().is_some());
+        let snapshot = snapshot.ok_or_else(|| Refusal::not_found("snapshot", self.snapshot))?;
+        // The workers and the snapshot's ConfigMaps would name different endpoints.
+        let endpoint = cluster.snapshot_generation(snapshot).map(|generation| &generation.settings.endpoint);
+        if let Some(endpoint) = endpoint.filter(|it| **it != cluster.configuration.published.settings.endpoint) {
+            return Err(Refusal::Etcd(msg::snapshot_has_other_endpoint(&self.snapshot, endpoint)));
+        }
+        Ok(snapshot)
+    }
+
+    /// Checks that exactly the unreachable control planes are confirmed to be powered off, and that
+    /// none of them shows signs of running.
+    fn check_powered_off(&self, state: &State, cluster: &Cluster, unreachable: &[NodeName]) -> Result<(), Refusal> {
+        // When a request is repeated, a new machine may already have the name of a confirmed one.
+        let unfinished = cluster.restore.as_ref().filter(|restore| restore.stage != RestoreStage::Done);
+        let confirmed = |name: &NodeName| {
+            let is_old = state.old_control_planes(cluster).any(|node| node.label() == name.as_str());
+            !is_old && !unreachable.contains(name) && unfinished.is_some_and(|it| it.powered_off_names.contains(name))
+        };
+        for name in &self.powered_off {
+            if let Some(sign) = state.sign_of_life(cluster, name).filter(|_| !confirmed(name)) {
+                return Err(Refusal::Etcd(msg::not_powered_off(name, &sign)));
+            }
+            if !unreachable.contains(name) && !confirmed(name) {
+                return Err(Refusal::invalid("powered_off", msg::not_an_old_control_plane(name)));
+            }
+        }
+        let missing: Vec<&NodeName> = unreachable.iter().filter(|name| !self.powered_off.contains(*name)).collect();
+        if missing.is_empty() {
+            return Ok(());
+        }
+        Err(Refusal::Etcd(msg::confirm_powered_off(&Message::list(missing))))
+    }
+
+    /// Approves a pending machine as a control plane. It takes the name that belongs to its address
+    /// in the cluster file, or that a control plane in `gone` had at that address.
+    fn admit(
+        &self,
+        state: &mut State,
+        machine: &RestoreMachine,
+        gone: &[&Node],
+        context: Context,
+    ) -> Result<(), Refusal> {
+        let (node, spec) = (state.node(&machine.node)?, &state.cluster(&self.cluster)?.spec);
+        let ApprovalStatus::Pending { suggested, .. } = &node.approval_status else {
+            let is_own = node.placement().is_some_and(|it| it.cluster == self.cluster && it.role == Role::ControlPlane);
+            return is_own
+                .then_some(())
+                .ok_or_else(|| Refusal::invalid("machines", msg::cannot_restore_on(&node.label())));
+        };
+        let pools = || spec.pools.iter().filter(|pool| pool.role == Role::ControlPlane);
+        let own = &node.facts.addresses;
+        let declared = pools().flat_map(|pool| pool.nodes.iter().map(move |named| (&pool.name, named)));
+        let declared = declared.filter(|(_, named)| own.iter().any(|address| named.has_address(address)));
+        let suggested =
+            suggested.iter().filter(|to| to.cluster == self.cluster && pools().any(|it| it.name == to.pool));
+        let replaced = gone.iter().filter(|old| old.facts.addresses.first().is_some_and(|it| own.contains(it)));
+        let mut places = (declared.map(|(pool, named)| (pool, &named.name)))
+            .chain(suggested.filter_map(|to| Some((&to.pool, to.name.as_ref()?))))
+            .chain(replaced.filter_map(|old| old.placement()).map(|place| (&place.pool, &place.name)));
+        let place = places.find(|(_, name)| state.node_named(&self.cluster, name).is_none());
+        let approval = ApproveNode {
+            node: machine.node.clone(),
+            key: machine.key,
+            facts_revision: machine.facts_revision,
+            cluster: Some(self.cluster.clone()),
+            pool: place.map(|(pool, _)| pool).or(pools().next().map(|pool| &pool.name)).cloned(),
+            name: place.map(|(_, name)| name.clone()),
+            replace: false,
+            alongside: false,
+            undo: false,
+            // Otherwise, the approval of a sole control plane's machine would undo its removal.
+            force: true,
+            workers_only: false,
+        };
+        approval.apply(state, context)
+    }
+
+    /// Checks whether this command asks for the restore that is already running.
+    fn continues(&self, state: &State, cluster: &Cluster, running: &Restore) -> bool {
+        let is_target_usable = state
+            .nodes
+            .get(&running.node)
+            .is_some_and(|it| !it.placement().is_some_and(|place| self.powered_off.contains(&place.name)));
+        running.is_running()
+            && running.target.snapshot == self.snapshot
+            && self.machines.first().is_none_or(|machine| machine.node == running.node)
+            && is_target_usable
+            && (running.stage < RestoreStage::Rejoin || cluster.is_connected())
+    }
+
+    /// Returns the node that receives the data: the first of `machines`, or else the connected
+    /// control plane that has the endpoint's address or took the snapshot.
+    fn target(&self, state: &State, snapshot: &Snapshot) -> Result<NodeId, Refusal> {
+        if let Some(machine) = self.machines.first() {
+            return Ok(machine.node.clone());
+        }
+        let cluster = state.cluster(&self.cluster)?;
+        let able = state.control_planes(&cluster.id).filter(|it| why_unable(it, JobKind::PrepareRestore).is_none());
+        let best =
+            able.max_by_key(|it| (has_endpoint(cluster, it), it.label() == snapshot.node.as_str(), it.has_joined()));
+        best.map(|node| node.id.clone()).ok_or_else(|| Refusal::Etcd(msg::no_restore_target()))
+    }
+
+    /// Creates the record of a new restore. It inherits the nodes that an unfinished restore had yet
+    /// to stop.
+    fn begin(&self, state: &mut State, cluster: &Cluster, node: NodeId) -> Restore {
+        let last = cluster.restore.as_ref();
+        let id = state.now_ms.max(last.map_or(0, |last| last.target.id + 1));
+        let seen = cluster.snapshots.kept.iter().map(|it| it.content.revision).chain(last.map(|it| it.target.revision));
+        let revision = seen.max().unwrap_or_default().saturating_add(REVISION_MARGIN);
+        let revision = revision.max(id.saturating_mul(REVISIONS_PER_MS));
+        let mut stopping = last.map(|last| last.stopping.clone()).unwrap_or_default();
+        if let Some(last) = last.filter(|last| last.stage == RestoreStage::Start) {
+            stopping.insert(last.node.clone());
+            state.forget_join(&last.node);
+        }
+        state.drop_tasks(&cluster.id, |job, _| job.kind == JobKind::PrepareRestore);
+        if last.is_some_and(|last| last.stage < RestoreStage::Start) {
+            state.discard_staged_data(&cluster.id);
+        }
+        let unfinished = last.filter(|last| last.stage != RestoreStage::Done);
+        Restore {
+            target: RestoreTarget { id, snapshot: self.snapshot, token: format!("{}-{id}", cluster.id), revision },
+            node,
+            stage: RestoreStage::Prepare,
+            stage_ms: state.now_ms,
+            stopping,
+            powered_off: last.map(|last| last.powered_off.clone()).unwrap_or_default(),
+            powered_off_names: unfinished.map(|last| last.powered_off_names.clone()).unwrap_or_default(),
+            problem: Message::default(),
+            holds_joins: false,
+        }
+    }
+}
+
+/// Checks whether the cluster's endpoint is one of the node's own addresses.
+fn has_endpoint(cluster: &Cluster, node: &Node) -> bool {
+    let host = cluster.endpoint().rsplit_once(':').map_or(cluster.endpoint(), |(host, _)| host);
+    let host = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().ok();
+    host.is_some() && addresses(cluster, node).iter().any(|address| address.parse().ok() == host)
+}
+
+/// Rejects a target that workers could not reach, because the endpoint is another node's address.
+fn check_endpoint(state: &State, cluster: &Cluster, target: &Node) -> Result<(), Refusal> {
+    match state.control_planes(&cluster.id).find(|node| has_endpoint(cluster, node)) {
+        Some(owner) if !has_endpoint(cluster, target) => {
+            let problem = msg::restore_target_lacks_endpoint(&cluster.endpoint(), &owner.label(), &target.label());
+            Err(Refusal::invalid("machines", problem))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+impl State {
+    /// Returns the sorted names of the old control planes that a restore cannot stop, including
+    /// etcd members that have no node record.
+    pub fn unreachable_control_planes(&self, cluster: &Cluster) -> Vec<NodeName> {
+        let nodes = self.old_control_planes(cluster).filter(|it| why_unable(it, JobKind::StopControlPlane).is_some());
+        let restore = cluster.restore.as_ref();
+        // After an aborted restore, a user may have powered machines on again.
+        let released = restore.iter().filter(|it| it.stage == RestoreStage::Aborted).flat_map(|it| &it.powered_off);
+        let removed = restore.iter().flat_map(|it| &it.stopping).chain(released);
+        let removed = removed.filter_map(|id| self.removed_nodes.get(id)).filter(|it| !it.superseded);
+        let members = cluster.etcd.iter().flat_map(|view| &view.members).map(|it| &it.member.name);
+        let unmanaged = members.chain(removed.map(|it| &it.label)).filter_map(|name| NodeName::parse(name).ok());
+        let is_confirmed =
+            |name: &NodeName| restore.is_some_and(|it| it.is_running() && it.powered_off_names.contains(name));
+        let unmanaged = unmanaged.filter(|name| self.node_named(&cluster.id, name).is_none() && !is_confirmed(name));
+        let names = nodes.filter_map(Node::placement).map(|place| place.name.clone()).chain(unmanaged);
+        names.collect::<BTreeSet<NodeName>>().into_iter().collect()
+    }
+
+    /// Aborts the cluster's restore, unless it has begun to stop control planes.
+    pub(crate) fn cancel_restore(&mut self, id: &ClusterId) -> Result<(), Refusal> {
+        if self.restore_mut(id).is_none_or(|restore| restore.stage != RestoreStage::Prepare) {
+            return Err(Refusal::Etcd(msg::restore_not_cancellable()));
+        }
+        self.enter_restore_stage(id, RestoreStage::Aborted, msg::cancelled_by_user());
+        Ok(())
+    }
+
+    /// Returns the evidence that the control plane `name` is running, if there is any.
+    pub fn sign_of_life(&self, cluster: &Cluster, name: &NodeName) -> Option<Message> {
+        let node = self.node_named(&cluster.id, name);
+        let members = cluster.etcd.iter().filter(|view| view.is_current()).flat_map(|view| &view.members);
+        let version = cluster.health.api_server_versions.get(name.as_str()).filter(|_| cluster.is_connected());
+        let is_same_agent =
+            |it: &&Node| it.pending_from().is_some() && node.is_some_and(|node| it.facts.was_node == node.id.as_str());
+        if node.is_some_and(|node| node.attached.is_some()) {
+            Some(msg::its_agent_is_connected())
+        } else if let Some(machine) = self.nodes.values().find(is_same_agent) {
+            Some(msg::its_agent_awaits_approval(&claim::word(machine.id.as_str())))
+        } else if members.into_iter().any(|it| it.healthy && it.member.name == name.as_str()) {
+            Some(msg::its_etcd_member_responds())
+        } else {
+            version.is_some_and(|version| !version.is_empty()).then(msg::its_api_server_responds)
+        }
+    }
+}
+
+/// Applies the next action of a cluster's restore, if one is due.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AdvanceRestore {
+    /// The cluster.
+    pub cluster: ClusterId,
+}
+
+impl AdvanceRestore {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let progress = state.restore_progress(state.cluster(&self.cluster)?, context.now_ms);
+        if let Some(RestoreProgress::Due(action)) = progress {
+            state.apply_restore_action(&self.cluster, action);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,233 @@
+//! The changes to the records that each stage of a restore makes.
+
+use muster_cluster::{claim, configuration::difference::Component};
+
+use super::RestoreAction;
+use crate::{
+    Change, ClusterId, NodeId, NodeName, PauseReason, Reason, State,
+    message::{Message, msg},
+    record::{
+        Cluster, Job, JobInput, JobKind, JobState, Labelling, LockKind, ManifestsOutcome, Node, Restore, RestoreStage,
+        Snapshot, Task,
+    },
+};
+
+impl Cluster {
+    pub(super) fn restored_snapshot(&self) -> Option<&Snapshot> {
+        let number = self.restore_snapshot()?;
+        self.snapshots.kept.iter().find(|snapshot| snapshot.number == number)
+    }
+}
+
+impl State {
+    pub(super) fn restore_mut(&mut self, id: &ClusterId) -> Option<&mut Restore> {
+        self.clusters.get_mut(id)?.restore.as_mut()
+    }
+
+    pub(super) fn apply_restore_action(&mut self, id: &ClusterId, action: RestoreAction) {
+        match action {
+            RestoreAction::Open(node, kind) => self.open_restore_job(id, &node, kind),
+            RestoreAction::Instruct => self.instruct_restore(id),
+            RestoreAction::Enter(stage, problem) => self.enter_restore_stage(id, stage, problem),
+            RestoreAction::DeleteNode(former) => {
+                self.restore_mut(id).into_iter().for_each(|restore| _ = restore.powered_off.remove(&former));
+                let name = self.removed_nodes.get(&former).and_then(|it| NodeName::parse(&it.label).ok());
+                self.delete_stale_nodes(id, name);
+            }
+        }
+        self.refresh_cluster(id);
+    }
+
+    fn open_restore_job(&mut self, id: &ClusterId, node: &NodeId, kind: JobKind) {
+        let Some(restore) = self.restore_mut(id).map(|restore| restore.clone()) else { return };
+        // The count of earlier failures sets the backoff.
+        let failures = self.nodes.get(node).and_then(|node| restore.job(node, kind)).map_or(0, |job| job.failures);
+        let input = JobInput::Task(Box::new(Task::Restore(restore.target)));
+        self.add_job(node, kind, |job| Job { input, failures, ..job });
+    }
+
+    /// Asks the target of an abandoned restore to delete its copy of the snapshot.
+    pub(super) fn discard_staged_data(&mut self, id: &ClusterId) {
+        let Some(target) = self.restore_mut(id).map(|restore| restore.node.clone()) else { return };
+        let is_able = |node: &&Node| node.has_verified_key() && node.locked.is_none();
+        if self.nodes.get(&target).filter(is_able).is_some_and(|node| node.job_kinds.contains(JobKind::DiscardRestore))
+        {
+            self.open_restore_job(id, &target, JobKind::DiscardRestore);
+        }
+    }
+
+    fn instruct_restore(&mut self, id: &ClusterId) {
+        let Some(target) = self.restore_mut(id).map(|restore| restore.node.clone()) else { return };
+        let pool = self.nodes.get(&target).and_then(|node| self.clusters.get(id)?.spec.pool(&node.placement()?.pool));
+        let labelling = pool.map(Labelling::at_registration).unwrap_or_default();
+        let Some(node) = self.nodes.get_mut(&target) else { return };
+        node.attempt += 1;
+        node.steps = Job::steps(&target, &[JobKind::Restore, JobKind::WaitReady], self.now_ms);
+        // The preflight checks of a join need a running cluster. `prepare-restore` has replaced them.
+        (node.preflight_passed, node.labelling, node.observation) = (true, labelling, None);
+        let text = msg::attempt_started(&node.attempt);
+        self.node_event(false, Reason::JoinStarted, text, &target);
+        self.refresh_node(&target);
+    }
+
+    pub(crate) fn enter_restore_stage(&mut self, id: &ClusterId, stage: RestoreStage, problem: Message) {
+        let now_ms = self.now_ms;
+        let Some(restore) = self.restore_mut(id) else { return };
+        (restore.stage, restore.stage_ms, restore.problem) = (stage, now_ms, problem.clone());
+        let number = restore.target.snapshot;
+        let (reason, text) = match stage {
+            RestoreStage::Prepare => (Reason::RestoreStarted, msg::restore_started(&number)),
+            RestoreStage::Stop => (Reason::RestoreAdvanced, msg::restore_stage_stop(&number)),
+            RestoreStage::Start => (Reason::RestoreAdvanced, msg::restore_stage_start()),
+            RestoreStage::Rejoin => (Reason::RestoreAdvanced, msg::restore_stage_rejoin(&number)),
+            RestoreStage::Done if problem.is_empty() => (Reason::RestoreEnded, msg::restore_completed(&number)),
+            RestoreStage::Done => (Reason::RestoreEnded, msg::restore_completed_except(&number, &problem)),
+            RestoreStage::Aborted => (Reason::RestoreEnded, msg::restore_aborted(&number, &problem)),
+        };
+        self.event(stage == RestoreStage::Prepare || !problem.is_empty(), reason, text, Some(id.clone()), None);
+        match stage {
+            RestoreStage::Prepare => self.pause(id, PauseReason::Restoring),
+            RestoreStage::Stop => self.supersede_control_planes(id),
+            RestoreStage::Start => self.revert_cluster_records(id),
+            RestoreStage::Rejoin => self.reconcile_nodes(id),
+            RestoreStage::Done => {}
+            RestoreStage::Aborted => {
+                self.drop_tasks(id, |job, _| matches!(job.kind, JobKind::PrepareRestore | JobKind::StopControlPlane));
+                self.discard_staged_data(id);
+            }
+        }
+        if stage >= RestoreStage::Rejoin {
+            self.end_pause(id, PauseReason::Restoring);
+        }
+        self.touch_cluster(id);
+    }
+
+    /// Ends all work on the old control planes, and marks them as nodes that must stop.
+    fn supersede_control_planes(&mut self, id: &ClusterId) {
+        self.abort_removals(id);
+        let (now_ms, why) = (self.now_ms, msg::cluster_is_restored());
+        let Some(cluster) = self.clusters.get(id) else { return };
+        let old: Vec<NodeId> = self.old_control_planes(cluster).map(|node| node.id.clone()).collect();
+        for node in self.nodes.values_mut().filter(|it| it.placement().is_some_and(|place| place.cluster == *id)) {
+            node.maintenance.asked = None;
+            node.hold(why.clone(), now_ms);
+            if old.contains(&node.id) {
+                node.withdraw_jobs(|_| true, why.clone(), now_ms);
+                node.maintenance.turn = None;
+            }
+        }
+        let joining = old.iter().filter(|node| self.nodes.get(*node).is_some_and(|node| !node.has_joined()));
+        joining.cloned().collect::<Vec<NodeId>>().iter().for_each(|node| self.forget_join(node));
+        let Some(cluster) = self.clusters.get_mut(id) else { return };
+        if let Some(rollout) = cluster.maintenance.running_mut() {
+            (rollout.ended_ms, rollout.cancelled) = (now_ms, true);
+        }
+        cluster.maintenance.left_turns.clear();
+        cluster.renewals.clear();
+        cluster.snapshots.pending = None;
+        cluster.etcd.iter_mut().for_each(|view| view.removals.clear());
+        if let Some(lock) = cluster.locks.get_mut(&LockKind::EtcdJoin) {
+            (lock.holder, lock.etcd_check_requested) = (None, false);
+        }
+        let Some(restore) = &mut cluster.restore else { return };
+        restore.stopping.extend(old);
+        self.mark_superseded(id);
+    }
+
+    /// Records that the powered-off control planes must stop if they are ever powered on.
+    pub(super) fn mark_superseded(&mut self, id: &ClusterId) {
+        for former in self.restore_mut(id).map(|restore| restore.powered_off.clone()).unwrap_or_default() {
+            let Some(removed) = self.removed_nodes.get_mut(&former) else { continue };
+            // Undoing the removal would bring an old etcd member back.
+            (removed.superseded, removed.record) = (true, None);
+            let keys = removed.keys.clone();
+            let returned: Vec<NodeId> = keys.iter().filter_map(|key| Some(self.node_of_key(key)?.id.clone())).collect();
+            returned.iter().for_each(|node| self.refresh_node(node));
+        }
+    }
+
+    /// Resets the node's record to that of an approved machine that has not begun to join.
+    pub(super) fn forget_join(&mut self, id: &NodeId) {
+        let Some(node) = self.nodes.get_mut(id) else { return };
+        node.steps.clear();
+        (node.failure, node.failures, node.observation, node.api) = (None, 0, None, None);
+        (node.preflight_passed, node.preflight_judged) = (false, 0);
+        let token = node.bootstrap_token.take();
+        token.iter().for_each(|token| self.revoke_bootstrap_token(token));
+        self.refresh_node(id);
+    }
+
+    /// Records the end of one of a restore's jobs.
+    pub(crate) fn record_restore_job(&mut self, id: &ClusterId, job: &Job) {
+        if job.kind == JobKind::StopControlPlane && job.state == JobState::Done {
+            self.restore_mut(id).into_iter().for_each(|restore| _ = restore.stopping.remove(&job.node));
+            self.forget_join(&job.node);
+            // The summary names the directories to which the data was moved.
+            let text = msg::detail(&msg::control_plane_stopped(), &job.evidence.message);
+            self.node_event(false, Reason::RestoreAdvanced, text, &job.node);
+        }
+        self.refresh_cluster(id);
+    }
+
+    /// Discards what Muster knows about the old cluster, and makes the snapshot's version and
+    /// configuration those that joining nodes get.
+    fn revert_cluster_records(&mut self, id: &ClusterId) {
+        let now_ms = self.now_ms;
+        let Some(cluster) = self.clusters.get_mut(id) else { return };
+        let Some(snapshot) = cluster.restored_snapshot().cloned() else { return };
+        (cluster.etcd, cluster.link, cluster.rbac_installed) = (None, None, false);
+        (cluster.certificates_uploaded_ms, cluster.snapshots.failures) = (0, 0);
+        cluster.health = Default::default();
+        cluster.maintenance.gate = Default::default();
+        cluster.drift.settings.changed_ms = now_ms;
+        cluster.configuration.config_map_drift.clear();
+        if let Some(manifests) = cluster.manifests.as_mut().filter(|it| it.since_ms >= snapshot.taken_ms) {
+            (manifests.outcome, manifests.since_ms) = (ManifestsOutcome::Waiting, now_ms);
+        }
+        if let Some(generation) = cluster.snapshot_generation(&snapshot).cloned() {
+            cluster.configuration.roll_back(generation);
+        }
+        let version = claim::word(&snapshot.content.kubernetes_version);
+        if !version.is_empty() && version != cluster.spec.kubernetes.version {
+            cluster.spec.kubernetes.version = version;
+            cluster.revision += 1;
+        }
+        // The restored cluster lacks the Secrets of their bootstrap tokens.
+        let waiting = self.nodes_of(id).filter(|node| node.steps.is_empty()).map(|node| node.id.clone());
+        waiting.collect::<Vec<NodeId>>().iter().for_each(|node| self.forget_join(node));
+        self.changes.push(Change::Other);
+    }
+
+    /// Makes the restored cluster's Nodes match the machines that exist now.
+    fn reconcile_nodes(&mut self, id: &ClusterId) {
+        let Some(cluster) = self.clusters.get(id) else { return };
+        let taken_ms = cluster.restored_snapshot().map_or(0, |snapshot| snapshot.taken_ms);
+        let has_own_keys = cluster.restored_snapshot().is_some_and(|snapshot| !snapshot.content.stale_pki.is_empty());
+        let drift = cluster.restore.iter().filter_map(|it| self.nodes.get(&it.node)).flat_map(Node::local_changes);
+        let has_own_flags = drift.into_iter().any(|it| matches!(it.component, Component::ApiServer | Component::File));
+        let stopped = self.control_planes(id).filter(|node| node.attempt > 0).filter_map(Node::placement);
+        let removed = self.removed_nodes.values().filter(|it| it.node_deleted && it.removed_ms >= taken_ms);
+        let removed = removed.filter_map(|it| it.name.as_ref()).filter(|(of, _)| of == id).map(|(_, name)| name);
+        let powered_off = cluster.restore.iter().flat_map(|restore| &restore.powered_off_names);
+        let stale: Vec<NodeName> =
+            stopped.map(|place| &place.name).chain(removed).chain(powered_off).cloned().collect();
+        // A kubelet registers its Node only when it starts.
+        let is_unknown = |node: &&Node| {
+            let has_joined_since = node.steps.iter().any(|step| step.kind.ends_join() && step.finished_ms >= taken_ms);
+            let is_able = node.has_joined() && node.has_verified_key() && node.locked.is_none();
+            has_joined_since && is_able && !node.is_control_plane() && node.job_kinds.contains(JobKind::RestartKubelet)
+        };
+        for node in self.nodes_of(id).filter(is_unknown).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
+            self.open_restore_job(id, &node, JobKind::RestartKubelet);
+        }
+        self.delete_stale_nodes(id, stale);
+        self.restore_mut(id).into_iter().for_each(|restore| restore.holds_joins = has_own_keys || has_own_flags);
+    }
+
+    /// Asks the leader to delete these Nodes, except those whose machine has begun to join.
+    fn delete_stale_nodes(&mut self, id: &ClusterId, names: impl IntoIterator<Item = NodeName>) {
+        let is_stale = |name: &NodeName| self.node_named(id, name).is_none_or(|node| node.steps.is_empty());
+        let stale: Vec<NodeName> = names.into_iter().filter(is_stale).collect();
+        self.clusters.get_mut(id).into_iter().for_each(|cluster| cluster.nodes_to_delete.extend(stale.clone()));
+    }
+}

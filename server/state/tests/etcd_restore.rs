@@ -1,0 +1,251 @@
+//! Tests of restoring a cluster from an etcd snapshot.
+
+mod histories;
+
+use muster_state::{
+    ClusterId, NodeId, PauseReason, Refusal,
+    command::{
+        AdvanceRestore, ControlMaintenance, JobOutcome, MaintenanceAction, RecordApiAccess, RecordDisconnection,
+        RecordHello, RemoveNode, Report, RestoreCluster, RestoreMachine,
+    },
+    record::{Attachment, Cluster, JobKind, LinkCondition, Restore, RestoreStage, StreamEnd},
+    restore::RestoreProgress,
+};
+
+use crate::snapshots;
+use crate::world::{self, World, driver};
+
+const STREAM: Attachment = Attachment { server: 1, start: 9, stream: 9 };
+
+fn c1() -> ClusterId {
+    "c1".into()
+}
+
+fn id(machine: u8) -> NodeId {
+    format!("{machine:02}node").as_str().into()
+}
+
+fn cluster(world: &World) -> &Cluster {
+    &world.state.clusters[&c1()]
+}
+
+fn record(world: &World) -> &Restore {
+    cluster(world).restore.as_ref().unwrap()
+}
+
+fn connect(world: &mut World, node: &NodeId) {
+    let _ = world.apply(RecordHello { stream: Some(STREAM), ..world::hello(node, world.node(node).facts.clone()) });
+}
+
+fn disconnect(world: &mut World, node: &NodeId) {
+    let _ = world.apply(RecordDisconnection { node: node.clone(), stream: STREAM, how: StreamEnd::Silent });
+}
+
+/// Returns a cluster with 3 control planes (machines 1 to 3), 2 workers and snapshot 1. Machine 6
+/// awaits approval.
+fn with_snapshot() -> World {
+    let mut world = World::busy();
+    world.settle();
+    world.done(world::record_server(1));
+    (1..=5).for_each(|machine| connect(&mut world, &id(machine)));
+    world.now_ms += 1_000;
+    world.done(snapshots::begin(1));
+    world.done(snapshots::record(1, 10_000));
+    world.settle();
+    world
+}
+
+pub(crate) fn restore(powered_off: &[&str]) -> RestoreCluster {
+    let powered_off = powered_off.iter().map(|name| world::name(name)).collect();
+    RestoreCluster { cluster: c1(), snapshot: 1, machines: Vec::new(), powered_off }
+}
+
+fn on(world: &World, machine: u8, command: RestoreCluster) -> RestoreCluster {
+    let node = world.node(&id(machine));
+    let machine = RestoreMachine { node: node.id.clone(), key: node.identity.key, facts_revision: node.facts_revision };
+    RestoreCluster { machines: vec![machine], ..command }
+}
+
+/// Applies the restore's actions until it waits for something.
+fn advance(world: &mut World) {
+    while let Some(RestoreProgress::Due(_)) = world.state.restore_progress(cluster(world), world.now_ms) {
+        world.done(AdvanceRestore { cluster: c1() });
+    }
+}
+
+fn end_job(world: &mut World, machine: u8, kind: JobKind, outcome: JobOutcome) {
+    advance(world);
+    let job = world.node(&id(machine)).open_jobs().find(|job| job.kind == kind).expect("an open job").id.clone();
+    world.done(Report::new(id(machine), job, outcome));
+    advance(world);
+}
+
+fn link_up() -> RecordApiAccess {
+    let condition = LinkCondition::Connected;
+    RecordApiAccess { cluster: c1(), condition, message: String::new(), cluster_info_public: None }
+}
+
+fn refusal(world: &mut World, command: RestoreCluster) -> String {
+    world.apply(command).unwrap_err().to_string()
+}
+
+#[test]
+fn restore_requires_confirmation_for_exactly_the_unreachable_control_planes() {
+    let mut world = with_snapshot();
+    [2, 3].into_iter().for_each(|machine| disconnect(&mut world, &id(machine)));
+    assert!(refusal(&mut world, restore(&["cp2"])).contains("cannot stop the control planes cp3"));
+    assert!(refusal(&mut world, restore(&["cp1", "cp2", "cp3"])).contains("cp1 is not powered off"));
+    assert!(refusal(&mut world, restore(&["cp2", "cp3", "cp9"])).contains("cp9 is not an unreachable"));
+    let unknown = RestoreCluster { snapshot: 7, ..restore(&["cp2", "cp3"]) };
+    assert!(matches!(world.apply(unknown), Err(Refusal::NotFound { .. })));
+    world.done(restore(&["cp2", "cp3"]));
+    assert_eq!(record(&world).node, id(1));
+}
+
+#[test]
+fn control_plane_whose_etcd_member_responds_cannot_be_confirmed_as_powered_off() {
+    let mut world = with_snapshot();
+    disconnect(&mut world, &id(3));
+    let members = ["cp1", "cp2", "cp3", "unmanaged"].map(|name| driver::member(name, false));
+    world.done(driver::observe_etcd(&world.state, &c1(), members.into()));
+    assert!(refusal(&mut world, restore(&["cp3"])).contains("its etcd member responds"));
+    assert!(refusal(&mut world, restore(&[])).contains("cp3, unmanaged"));
+}
+
+#[test]
+fn only_the_restore_target_may_download_the_snapshot_and_only_while_its_job_is_open() {
+    let mut world = with_snapshot();
+    world.done(restore(&[]));
+    advance(&mut world);
+    let allowed = |world: &World| [1, 2, 4].map(|it| world.state.snapshot_to_restore(&id(it)).ok().map(|it| it.1));
+    assert_eq!(allowed(&world), [Some(1), None, None]);
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::failed("truncated"));
+    assert_eq!(allowed(&world), [None; 3]);
+}
+
+#[test]
+fn snapshot_of_a_restore_is_not_pruned() {
+    let mut world = with_snapshot();
+    world.done(restore(&[]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::failed("no space"));
+    for number in 2..=9 {
+        world.done(snapshots::begin(number));
+        world.done(snapshots::record(number, 400));
+    }
+    assert_eq!(cluster(&world).snapshots.kept.iter().map(|it| it.number).collect::<Vec<_>>(), [1, 7, 8, 9]);
+}
+
+#[test]
+fn refused_snapshot_stops_nothing_and_supersedes_no_machine() {
+    let mut world = with_snapshot();
+    disconnect(&mut world, &id(3));
+    world.done(restore(&["cp3"]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::failed("truncated"));
+    assert_eq!(record(&world).stage, RestoreStage::Aborted);
+    assert!([1, 2].iter().all(|machine| world.node(&id(*machine)).has_joined()));
+    let open: Vec<JobKind> = world.state.nodes.values().flat_map(|node| node.open_jobs()).map(|job| job.kind).collect();
+    assert_eq!(open, [JobKind::DiscardRestore]);
+    let removed = &world.state.removed_nodes[&id(3)];
+    assert!(!removed.superseded && removed.record.is_some(), "the removal can be undone");
+    assert_eq!(cluster(&world).safety_pause(), None);
+}
+
+#[test]
+fn restored_control_plane_starts_only_after_every_old_one_has_stopped() {
+    let mut world = with_snapshot();
+    world.done(restore(&[]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    end_job(&mut world, 1, JobKind::StopControlPlane, driver::done(None));
+    end_job(&mut world, 2, JobKind::StopControlPlane, driver::failed("etcd still runs"));
+    // Forgetting a node does not stop its machine.
+    world.done(RemoveNode { node: id(3), reason: String::new(), force: true });
+    world.now_ms += 60_000;
+    end_job(&mut world, 2, JobKind::StopControlPlane, driver::done(None));
+    assert_eq!(record(&world).stage, RestoreStage::Stop);
+    assert!(refusal(&mut world, restore(&[])).contains("cp3"));
+
+    world.done(restore(&["cp3"]));
+    advance(&mut world);
+    assert_eq!(world.node(&id(1)).current_step().map(|step| step.kind), Some(JobKind::Restore));
+    assert!(world.state.removed_nodes[&id(3)].superseded);
+}
+
+#[test]
+fn restore_on_an_empty_machine_supersedes_the_lost_control_planes_and_deletes_their_nodes() {
+    let mut world = with_snapshot();
+    (1..=3).for_each(|machine| disconnect(&mut world, &id(machine)));
+    world.now_ms += 1_000;
+    let late = world.worker(7);
+    world.settle();
+    let all = || restore(&["cp1", "cp2", "cp3"]);
+    assert!(refusal(&mut world, all()).contains("no control plane is connected"));
+    let on_worker = on(&world, 4, all());
+    assert!(refusal(&mut world, on_worker).contains("neither a control plane"));
+    world.done(on(&world, 6, all()));
+    connect(&mut world, &id(6));
+    end_job(&mut world, 6, JobKind::PrepareRestore, driver::done(None));
+    world.report(&id(6), driver::done(None));
+    advance(&mut world);
+
+    assert_eq!(record(&world).stage, RestoreStage::Rejoin);
+    assert!((1..=3).all(|machine| world.state.removed_nodes[&id(machine)].superseded));
+    assert_eq!(cluster(&world).nodes_to_delete, ["cp1", "cp2", "cp3"].map(world::name).into());
+    let restarts = |node: &NodeId| world.node(node).open_jobs().any(|job| job.kind == JobKind::RestartKubelet);
+    assert_eq!([restarts(&late), restarts(&id(4))], [true, false], "only the worker that the snapshot lacks");
+}
+
+#[test]
+fn confirmation_of_an_aborted_restore_must_be_repeated() {
+    let mut world = with_snapshot();
+    disconnect(&mut world, &id(3));
+    world.done(restore(&["cp3"]));
+    world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::CancelRollout });
+    assert!(refusal(&mut world, restore(&[])).contains("cannot stop the control planes cp3"));
+}
+
+#[test]
+fn forgotten_control_plane_is_superseded_when_it_is_confirmed_to_be_off() {
+    let mut world = with_snapshot();
+    let members = ["cp1", "cp2", "cp3"].map(|name| driver::member(name, false));
+    world.done(driver::observe_etcd(&world.state, &c1(), members.into()));
+    let seen = muster_state::command::EtcdObserved::Nothing("no quorum".into());
+    world.done(muster_state::command::ObserveEtcd { cluster: c1(), after: 0, seen });
+    world.done(RemoveNode { node: id(3), reason: String::new(), force: true });
+    world.done(restore(&["cp3"]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    let removed = &world.state.removed_nodes[&id(3)];
+    assert!(removed.superseded && removed.record.is_none());
+}
+
+#[test]
+fn control_planes_wait_for_a_user_if_the_snapshot_has_keys_that_they_would_not_get() {
+    let mut world = with_snapshot();
+    world.state.clusters.get_mut(&c1()).unwrap().snapshots.kept[0].content.stale_pki = vec!["sa.pub".into()];
+    world.done(restore(&[]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    (1..=3).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
+    world.report(&id(1), driver::done(None));
+    advance(&mut world);
+    assert!(cluster(&world).why_control_planes_wait().is_some());
+    world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::Resume });
+    assert_eq!(cluster(&world).why_control_planes_wait(), None);
+}
+
+#[test]
+fn each_restore_of_a_snapshot_has_a_new_token_and_a_higher_revision() {
+    let mut world = with_snapshot();
+    let cancel = ControlMaintenance { cluster: c1(), action: MaintenanceAction::CancelRollout };
+    world.done(restore(&[]));
+    let first = record(&world).target.clone();
+    world.done(restore(&[]));
+    assert_eq!(record(&world).target, first, "repeating the request continues the restore");
+    world.done(cancel.clone());
+    world.done(restore(&[]));
+    let second = &record(&world).target;
+    assert!(second.token != first.token && second.revision > first.revision && second.id > first.id);
+
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    assert!(world.apply(cancel).unwrap_err().to_string().contains("can no longer be cancelled"));
+    world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::Resume });
+    assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::Restoring));
+}

@@ -1,0 +1,53 @@
+# shellcheck shell=bash
+# Sourced after lab.sh and upgrade/configuration.sh by tests that restore a cluster.
+
+VIRTUAL_IP=192.0.2.100
+
+# Forms a cluster of these control planes and the worker n4, with an encrypted Secret and a Pod.
+set_up_cluster() { # CONTROL-PLANE…
+  local name
+  section "form the cluster"
+  machines "$@" n4
+  serve
+  write_encryption one
+  cp "$HERE/restore.yaml" "$WORK/cluster.yaml"
+  edit_spec encryption
+  cp "$WORK/cluster.yaml" "$WORK/given.yaml"
+  apply "$WORK/given.yaml"
+  for name; do new_token "$name" cp; done
+  new_token n4 worker
+  agent "$1"
+  retry 120 node exec "$1" pgrep -x kubeadm
+  agents "${@:2}" n4
+  muster wait cluster/lab --for "control-planes=$#,workers=1" --timeout 8m
+  kubectl run stays --image "$(image pause)"
+  kubectl create secret generic before --from-literal word=written-before
+  kubectl wait pod/stays --for condition=Ready --timeout 2m
+  container_of_pod >"$WORK/container"
+  node exec "$1" cat /etc/kubernetes/admin.conf >"$WORK/old.conf"
+  check "the Secret is encrypted in etcd" "$(node exec "$1" grep -rlF written-before /var/lib/etcd || true)" ""
+  wait_for_observer
+}
+
+container_of_pod() { node exec n4 sh -c 'ls /var/log/pods/default_stays_*/stays'; kubectl get pod stays -o jsonpath='{.status.containerStatuses[0].containerID}'; }
+secret() { kubectl get secret "$1" -o jsonpath='{.data.word}' | base64 -d; } # NAME
+take_snapshot() { muster cluster snapshot take lab -o json | jq -r '(.items[0] // .).number'; }
+
+# A write that only the lost members have applied is lost by design, so the observer stops writing before etcd loses quorum.
+pause_observer() { kill -STOP "$OBSERVER"; retry 30 kubectl create configmap "barrier-$RANDOM"; sleep 1; }
+resume_observer() { kill -CONT "$OBSERVER"; }
+# Drops the observer's writes from after a snapshot was requested until the restore ended.
+forget_writes_since() { # UNIX-TIME
+  kill -STOP "$OBSERVER"
+  awk -v since="$1" '$3 != "api" || $2 < since' "$WORK/observer/results" >"$WORK/results"
+  cat "$WORK/results" >"$WORK/observer/results"
+  resume_observer
+}
+
+check_restored() { # CONTROL-PLANES WORKERS
+  check "the encrypted Secret is readable" "$(secret before)" written-before
+  check "the old kubeconfig works" "$(in_lab "$K8S_LAB/bin/kubectl" --kubeconfig "$WORK/old.conf" get secret before -o name)" secret/before
+  verify_cluster "$@"
+  check "the worker's Pod was not restarted" "$(container_of_pod)" "$(<"$WORK/container")"
+  check "the kubelet uses the certificate that it renews" "$(node exec "$CONTROL_PLANE" grep -c kubelet-client-current.pem /etc/kubernetes/kubelet.conf)" 2
+}

@@ -1,0 +1,77 @@
+//! Tests `muster cluster restore` with real servers and agents on simulated machines.
+
+use std::fs;
+
+use anyhow::{Context as _, Result, ensure};
+use muster_tests::{ClusterFile, Machine, Server};
+
+const RESTORE: [&str; 4] = ["cluster", "restore", "prod", "--yes"];
+
+/// Forms a cluster with 2 control planes, and takes snapshot 1.
+fn formed(server: &Server) -> Result<Vec<Machine>> {
+    let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]).apply(server)?;
+    let mut machines = vec![server.machine("cp1")?, server.machine("cp2")?];
+    for (machine, enrolment) in machines.iter_mut().zip(&lines) {
+        machine.paste(&enrolment.line, "")?;
+    }
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=2", "--timeout", "2m"])?;
+    server.done(&["wait", "cluster/prod", "--for", "condition=EtcdQuorum", "--timeout", "2m"])?;
+    server.done(&["cluster", "snapshot", "take", "prod"])?;
+    Ok(machines)
+}
+
+fn refusal(server: &Server, options: &[&str]) -> Result<String> {
+    let output = server.muster(&[&RESTORE, options].concat())?;
+    ensure!(output.code != 0, "{output:?}");
+    Ok(output.stderr)
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn healthy_cluster_is_restored_only_from_an_explicit_and_intact_snapshot() -> Result<()> {
+    let server = Server::bootstrap()?;
+    let machines = formed(&server)?;
+    let file = fs::read_dir(server.data_dir().join("etcd-snapshots"))?.next().context("no snapshot")??.path();
+    ensure!(refusal(&server, &[])?.contains("etcd has quorum"));
+
+    let restored = server.muster(&[&RESTORE[..], &["--snapshot", "1"]].concat())?;
+    ensure!(restored.code == 0 && restored.stderr.contains("everything written after"), "{restored:?}");
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=2", "--timeout", "2m"])?;
+    let steps = || machines.iter().flat_map(Machine::simulated_steps).collect::<Vec<_>>();
+    let before = steps();
+    assert_eq!(before.iter().filter(|step| step.ends_with(" restore")).count(), 1, "{before:?}");
+
+    let whole = fs::read(&file)?;
+    fs::write(&file, &whole[..whole.len() / 2])?;
+    let refused = refusal(&server, &["--snapshot", "1"])?;
+    ensure!(refused.contains("snapshot 1"), "{refused}");
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=2", "--timeout", "5s"])?;
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn lost_cluster_is_restored_on_a_pending_machine_and_a_returning_control_plane_is_stopped() -> Result<()> {
+    let server = Server::bootstrap()?;
+    let mut old = formed(&server)?;
+    for machine in &mut old {
+        machine.report_fault(&server, "ApiServerDown EtcdNoQuorum")?;
+    }
+    for machine in &mut old {
+        machine.kill()?;
+    }
+    let mut empty = server.machine("empty")?;
+    empty.run(&server.endpoint()?, None, &[])?;
+    server.done(&["wait", "node/empty", "--for", "phase=PendingApproval", "--timeout", "1m"])?;
+    let pending = server.json(&["get", "nodes", "empty"])?;
+    let id = pending.pointer("/items/0/id").or(pending.get("id")).and_then(|id| id.as_str()).context("no ID")?;
+
+    let unconfirmed = refusal(&server, &["--on", id, "--snapshot", "1"])?;
+    ensure!(unconfirmed.contains("--powered-off cp1,cp2"), "{unconfirmed}");
+    server.done(&[&RESTORE[..], &["--on", id, "--powered-off", "cp1,cp2"]].concat())?;
+    assert_eq!(server.nodes()?.len(), 1);
+
+    old[0].run_with_saved_config()?;
+    old[0].wait_log(muster_tests::LONG_TIMEOUT, &["superseded"])?;
+    Ok(())
+}
