@@ -76,6 +76,18 @@ pub(super) fn patch_files(host: &dyn Host) -> Vec<String> {
     directories.iter().flat_map(|directory| Patches::list(host, directory).unwrap_or_default()).collect()
 }
 
+/// Returns the `rendered` manifest with the startup probe's `failureThreshold` of the `live` one.
+/// kubeadm derives it from the timeouts of `kubeadm init` or `join`, which no ConfigMap records.
+fn with_startup_threshold(rendered: &str, live: &str) -> String {
+    let threshold =
+        |text: &str| manifest::parse(text)["spec"]["containers"][0]["startupProbe"]["failureThreshold"].as_u64();
+    let Some(((old, new), at)) = threshold(rendered).zip(threshold(live)).zip(rendered.find("startupProbe:")) else {
+        return rendered.to_owned();
+    };
+    let (before, probe) = rendered.split_at(at);
+    before.to_owned() + &probe.replacen(&format!("failureThreshold: {old}"), &format!("failureThreshold: {new}"), 1)
+}
+
 impl DeliveredFile {
     /// Describes a file from a job's payload.
     pub(crate) fn of(file: &PayloadFile) -> Self {
@@ -168,6 +180,9 @@ impl Baseline {
             let patches = Patches::read(host, &scope.part(node).patches)?;
             rendered.extend(Box::pin(renderer.render(*scope, &maps, &patches)).await?);
         }
+        for (path, text) in &mut rendered {
+            *text = with_startup_threshold(text, &read(host, path));
+        }
         for (certificate, names) in configured_sans(&maps.cluster) {
             self.sans.entry(certificate).or_default().extend(names);
         }
@@ -206,5 +221,22 @@ impl Baseline {
         let Some((component, expected)) = component.zip(self.rendered.get(path)) else { return false };
         self.is_current(host)
             && manifest::document(component, &read(host, path)) == manifest::document(component, expected)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::with_startup_threshold;
+
+    #[test]
+    fn rendered_manifest_takes_only_the_startup_threshold_from_the_live_one() {
+        let pod = |liveness: u32, startup: u32| {
+            format!(
+                "spec:\n  containers:\n  - livenessProbe:\n      failureThreshold: {liveness}\n    \
+                 startupProbe:\n      failureThreshold: {startup}\n"
+            )
+        };
+        assert_eq!(with_startup_threshold(&pod(24, 24), &pod(3, 60)), pod(24, 60));
+        assert_eq!(with_startup_threshold(&pod(8, 24), ""), pod(8, 24));
     }
 }

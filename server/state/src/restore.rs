@@ -23,6 +23,8 @@ use crate::{
 const SUPERSEDED_STOP_MS: u64 = 30_000;
 /// The number of consecutive failed snapshots after which a restore ends without a new snapshot.
 const SNAPSHOT_FAILURES_MAX: u32 = 3;
+/// How long the last stage of a restore waits for a disconnected agent, in milliseconds.
+const RECONNECT_TIMEOUT_MS: u64 = 120_000;
 
 /// The next action of a restore, or the reason why there is none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,7 +105,7 @@ impl State {
             (RestoreStage::Prepare, Some(target)) => self.prepare_progress(cluster, restore, target),
             (RestoreStage::Stop, Some(_)) => self.stop_progress(restore, now_ms),
             (RestoreStage::Start, Some(target)) => start_progress(target),
-            (RestoreStage::Rejoin, _) => self.rejoin_progress(cluster, restore),
+            (RestoreStage::Rejoin, _) => self.rejoin_progress(cluster, restore, now_ms),
         })
     }
 
@@ -159,9 +161,15 @@ impl State {
         progress.unwrap_or_else(|| RestoreProgress::Waiting(msg::restore_stopping(&names)))
     }
 
-    fn rejoin_progress(&self, cluster: &Cluster, restore: &Restore) -> RestoreProgress {
+    fn rejoin_progress(&self, cluster: &Cluster, restore: &Restore, now_ms: u64) -> RestoreProgress {
         if !cluster.is_connected() {
             return RestoreProgress::Waiting(msg::restore_waits_for_api());
+        }
+        let may_reconnect = |node: &&Node| {
+            node.disconnection().is_some_and(|it| now_ms.saturating_sub(it.at_ms) < RECONNECT_TIMEOUT_MS)
+        };
+        if let Some(node) = self.control_planes(&cluster.id).find(may_reconnect) {
+            return RestoreProgress::Waiting(msg::detail(&node.label(), &msg::agent_not_connected()));
         }
         // Until then, the newest snapshot holds data from before the restore.
         let snapshots = &cluster.snapshots;
@@ -189,6 +197,10 @@ impl State {
         }
         let why = |node: &Node| cluster.why_control_planes_wait().unwrap_or_else(|| node.message.clone());
         let problem = stuck.first().map(|node| msg::restore_node_not_joined(&node.label(), &why(node)));
+        let problem = problem.or_else(|| {
+            let node = self.control_planes(&cluster.id).find(|it| it.attached.is_none() && !it.has_joined())?;
+            Some(msg::restore_node_not_joined(&node.label(), &msg::agent_not_connected()))
+        });
         let problem = problem.or_else(|| (!has_snapshot).then(msg::restore_without_snapshot));
         enter(RestoreStage::Done, problem.unwrap_or_default())
     }

@@ -192,6 +192,12 @@ fn restore_on_an_empty_machine_supersedes_the_lost_control_planes_and_deletes_th
     assert_eq!(cluster(&world).nodes_to_delete, ["cp1", "cp2", "cp3"].map(world::name).into());
     let restarts = |node: &NodeId| world.node(node).open_jobs().any(|job| job.kind == JobKind::RestartKubelet);
     assert_eq!([restarts(&late), restarts(&id(4))], [true, false], "only the worker that the snapshot lacks");
+
+    // An agent that restarts must not end the restore without a new snapshot.
+    world.done(link_up());
+    disconnect(&mut world, &id(6));
+    let progress = world.state.restore_progress(cluster(&world), world.now_ms);
+    assert!(matches!(&progress, Some(RestoreProgress::Waiting(why)) if why.to_string().contains("not connected")));
 }
 
 #[test]

@@ -126,7 +126,8 @@ fn unknown_key_error_has_location_and_suggestion() {
     check_refused(
         &FILE.replace("podSubnet", "podSubnets"),
         "cluster.yaml:5:62: unknown key \"podSubnets\"; did you mean \"podSubnet\"? (known here: version, endpoint, \
-         podSubnet, serviceSubnet, dnsDomain, csrApproval, clusterInfo, packageRepository)\n  5 |   kubernetes: { version",
+         virtualIP, podSubnet, serviceSubnet, dnsDomain, csrApproval, clusterInfo, packageRepository)\n\
+         \u{20} 5 |   kubernetes: { version",
     );
     check_refused(
         &FILE.replace("count: 3", "flavour: 3"),
