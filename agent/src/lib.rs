@@ -74,3 +74,11 @@ pub use session::run;
 pub use settings::{FactSource, RequestedAttributes, Settings, Token};
 pub use simulator::{Injection, Options as SimulatorOptions, Simulator};
 pub use url::{ServerUrl, UrlError};
+
+/// Returns the path of a binary of the Kubernetes lab, such as `etcd`.
+#[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "the test reads the lab's location from the environment")]
+fn lab_program(name: &str) -> std::path::PathBuf {
+    let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
+    std::path::Path::new(&lab).join("bin").join(name)
+}

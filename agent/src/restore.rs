@@ -19,6 +19,7 @@ mod verify;
 use std::io;
 use std::time::Duration;
 
+use ipnet::IpNet;
 use muster_cluster::restore::{FILES, RestoreTarget};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -55,6 +56,10 @@ const BEGUN: &str = "begun";
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 /// How long a restarted kubelet may take to register its Node.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(3 * 60);
+/// How long the controller manager may take to allocate a Pod CIDR. It may be configured not to.
+const POD_CIDR_TIMEOUT: Duration = Duration::from_secs(90);
+/// The interface of the `bridge` CNI plugin, which flannel also uses.
+const BRIDGE: &str = "cni0";
 /// The interval between checks while a job waits for a component.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -130,7 +135,8 @@ impl Kubeadm {
         self.inspect(reporter).await
     }
 
-    /// Restarts the kubelet, and waits until the cluster has this machine's Node.
+    /// Restarts the kubelet, and waits until the cluster has this machine's Node. Recreates the Pods
+    /// if the Node has another Pod CIDR than before the restore.
     pub(crate) async fn register_again(&self, job: &Job) -> JobResult {
         let (host, started_at) = (self.host.as_ref(), Instant::now());
         let work = async {
@@ -143,9 +149,28 @@ impl Kubeadm {
                 }
                 pause(&job.stop).await?;
             }
+            if Box::pin(has_stale_bridge(host, job)).await? {
+                Box::pin(self.delete_bridge(job)).await?;
+                return Ok(done("the Node has another Pod CIDR, so its Pods were recreated".to_owned()));
+            }
             Ok(done("the kubelet has registered its Node".to_owned()))
         };
         Box::pin(work).await.map_or_else(|outcome| outcome, JobResult::Succeeded)
+    }
+
+    /// Stops all Pods, and deletes the bridge and the Pod routes. The network plugin recreates both.
+    async fn delete_bridge(&self, job: &Job) -> Result<(), JobResult> {
+        let host = self.host.as_ref();
+        run(host, "systemctl", &["stop", "kubelet"], &job.stop).await?;
+        if let Err(error) = host.stop_pod_sandboxes(&self.image_pulls().await.socket).await {
+            tracing::warn!(%error, "cannot stop the Pods");
+        }
+        if let Err(error) = self.delete_pod_routes().await {
+            tracing::warn!(%error, "cannot delete the routes to other nodes' Pods");
+        }
+        let deleted = run(host, "ip", &["link", "delete", "dev", BRIDGE], &job.stop).await;
+        run(host, "systemctl", &["start", "kubelet"], &CancellationToken::new()).await?;
+        deleted.map(drop)
     }
 }
 
@@ -223,6 +248,26 @@ impl<'a> Restore<'a> {
     async fn run(&self, program: &'static str, arguments: &[&str]) -> Result<Vec<String>, JobResult> {
         run(self.host, program, arguments, &self.job.stop).await
     }
+}
+
+/// Checks whether the bridge has an address outside the Node's Pod CIDRs. The `bridge` plugin then
+/// fails for every new Pod. A Node that registers again does not get its former Pod CIDR back.
+async fn has_stale_bridge(host: &dyn Host, job: &Job) -> Result<bool, JobResult> {
+    let arguments = ["-o", "address", "show", "dev", BRIDGE, "scope", "global"];
+    let Ok(lines) = run(host, "ip", &arguments, &job.stop).await else { return Ok(false) };
+    let words = lines.iter().flat_map(|line| line.split_whitespace());
+    let addresses: Vec<IpNet> = words.filter_map(|word| word.parse().ok()).collect();
+    let started_at = Instant::now();
+    while !addresses.is_empty() && started_at.elapsed() < POD_CIDR_TIMEOUT {
+        let node = api::call(host, api::KUBELET, &api::Request::get_node(&job.node_name)).await;
+        let node = node.ok().flatten().unwrap_or_default();
+        if let Ok(cidrs) = serde_json::from_value::<Vec<String>>(node["spec"]["podCIDRs"].clone()) {
+            let cidrs: Vec<IpNet> = cidrs.iter().filter_map(|cidr| cidr.parse().ok()).collect();
+            return Ok(addresses.iter().any(|address| !cidrs.iter().any(|cidr| cidr.contains(&address.addr()))));
+        }
+        pause(&job.stop).await?;
+    }
+    Ok(false)
 }
 
 /// Runs `program` and returns its stdout.

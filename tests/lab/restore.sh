@@ -4,11 +4,12 @@
 #   refusals       A healthy cluster needs --snapshot, and a damaged snapshot changes nothing.
 #   quorum_lost    Two control planes are destroyed. The survivor's data is newer than the snapshot, and is used.
 #   again          One snapshot is restored twice. Revisions move forward, and a worker that joined later registers again.
+#   rejoined       A worker joins again after the snapshot, with another name and Pod CIDR. It runs Pods after the restore.
 #   old_members    Two control planes are off during the restore, and are then powered on.
 #   all_destroyed  All control planes are destroyed, after their configuration was changed by hand.
 #   site_lost      Muster's server is destroyed too. The bucket and the backup key are enough.
 set -euo pipefail
-SECTIONS=(refusals quorum_lost again old_members all_destroyed site_lost)
+SECTIONS=(refusals quorum_lost again rejoined old_members all_destroyed site_lost)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -77,6 +78,32 @@ test_again() {
   done
   muster node remove n5 --yes
   destroy n5
+}
+
+test_rejoined() {
+  local number since
+  machine n5; new_token n5 worker; agent n5
+  muster wait node/n5 --for phase=Ready --timeout 3m
+  since=$EPOCHREALTIME number=$(take_snapshot)
+  muster node remove n5 --yes
+  retry 60 pending_id n5
+  muster node approve "$(pending_id n5)" --pool worker --name renamed --yes
+  muster wait node/renamed --for phase=Ready --timeout 3m
+  run_pod() {
+    retry 60 kubectl run "$1" --image "$(tools_image)" --overrides '{"spec":{"nodeName":"renamed"}}' --command -- sh -c 'sleep 3600'
+    check_succeeds "Pod $1 runs" kubectl wait "pod/$1" --for condition=Ready --timeout 90s
+  }
+  run_pod before
+  # Stands for a Pod CIDR that the restored controller manager allocates to another Node.
+  node exec n5 sh -c 'ip address flush dev cni0 && ip address add 10.244.200.1/24 dev cni0'
+  check_succeeds "the snapshot is restored" muster cluster restore lab --snapshot "$number" --yes
+  forget_writes_since "$since"
+  check "the Node with the former name is deleted" "$(kubectl get node n5 --ignore-not-found)" ""
+  run_pod after
+  kubectl delete pod after --grace-period 1
+  muster node remove renamed --yes
+  destroy n5
+  check_restored 3 1
 }
 
 test_old_members() {

@@ -119,7 +119,7 @@ impl Etcd {
              --cert-file=etc/kubernetes/pki/etcd/healthcheck-client.crt \
              --key-file=etc/kubernetes/pki/etcd/healthcheck-client.key"
         );
-        let mut etcd = Command::new("etcd");
+        let mut etcd = Command::new(crate::lab_program("etcd"));
         etcd.args(arguments.split_whitespace()).current_dir(self.root.path()).stderr(Stdio::null());
         self.members.push(etcd.spawn().unwrap());
     }
@@ -133,7 +133,7 @@ impl Etcd {
 
     /// Runs etcdctl with `input`, and returns the revision in its response.
     fn etcdctl(&self, arguments: &[&str], input: &[u8]) -> u64 {
-        let mut etcdctl = Command::new("etcdctl");
+        let mut etcdctl = Command::new(crate::lab_program("etcdctl"));
         etcdctl.arg(format!("--endpoints=127.0.0.1:{}", self.ports[0][2])).args(["-w", "json"]).args(arguments);
         let mut child = etcdctl.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(input).unwrap();
@@ -158,8 +158,9 @@ impl Etcd {
         let mut database = Vec::new();
         io::Read::read_to_end(&mut file, &mut database).unwrap();
         let unpacked = unpack(&archive(&preamble, &database), &self.root.path().join("restore")).await?;
-        let mut etcdutl = Command::new("etcdutl");
-        let output = etcdutl.args(["snapshot", "restore", DATABASE]).current_dir(&unpacked.directory).output().unwrap();
+        let mut etcdutl = Command::new(crate::lab_program("etcdutl"));
+        etcdutl.args(["snapshot", "restore", DATABASE, "--data-dir=data"]);
+        let output = etcdutl.current_dir(&unpacked.directory).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         Ok(unpacked)
     }

@@ -158,7 +158,7 @@ impl Kubeadm {
     }
 
     /// Deletes the routes to other nodes' Pods. One of them may cover this machine's next Pod CIDR.
-    async fn delete_pod_routes(&self) -> Result<(), String> {
+    pub(crate) async fn delete_pod_routes(&self) -> Result<(), String> {
         let (host, pod_subnet) = (self.host.as_ref(), self.requirements().unwrap_or_default().pod_subnet);
         for subnet in subnets(&pod_subnet).collect::<Vec<_>>() {
             let family = if subnet.addr().is_ipv4() { "-4" } else { "-6" };

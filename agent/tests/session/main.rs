@@ -307,8 +307,9 @@ async fn superseded_machine_stops_but_not_after_it_has_joined_again() {
     let agent = fleet.agent(Settings { once: false, ..fleet.settings(dir.path(), "n1") }, quick("n1"));
     fleet.until("joined", |world| world.ended("ready")).await;
     fleet.change(|world| world.superseded = world.nodes.keys().next().cloned());
-    // The simulator logs one reset for each new node ID, and one for each stop.
-    for resets in [2, 3] {
+    // The simulator logs one reset for each new node ID, and one for each stop. A removed machine
+    // sends 2 enrolment requests, and repeats the idempotent stop for each.
+    for resets in [3, 4] {
         fleet.change(fake::World::remove_nodes);
         fleet.until("joined again", |world| world.ended("ready")).await;
         assert_eq!(log(dir.path(), "n1").iter().filter(|line| *line == "reset").count(), resets);

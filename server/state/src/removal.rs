@@ -235,7 +235,6 @@ impl State {
         node.maintenance.turn = None;
         let Some((removal, place)) = node.maintenance.removal.take().zip(node.placement().cloned()) else { return };
         remove(self, id, removal.reason);
-        self.removed_nodes.get_mut(id).into_iter().for_each(|removed| removed.node_deleted = true);
         if let Some(approval) = removal.replacement.and_then(|replacement| replacement.approval) {
             // The key identifies the machine. Facts such as its addresses may have changed since.
             let facts_revision = self.nodes.get(&approval.node).map_or(0, |machine| machine.facts_revision);

@@ -255,3 +255,12 @@ fn each_restore_of_a_snapshot_has_a_new_token_and_a_higher_revision() {
     world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::Resume });
     assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::Restoring));
 }
+
+#[test]
+fn restore_needs_the_endpoints_address_even_if_its_owner_was_forgotten() {
+    let mut world = with_snapshot();
+    world.state.clusters.get_mut(&c1()).unwrap().configuration.published.settings.endpoint = "192.0.2.203:6443".into();
+    world.state.nodes.get_mut(&id(3)).unwrap().facts.addresses = vec!["192.0.2.203".into()];
+    world.done(RemoveNode { node: id(3), reason: String::new(), force: true });
+    assert!(refusal(&mut world, restore(&[])).contains("is the address of cp3"));
+}

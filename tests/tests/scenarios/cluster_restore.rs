@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, Machine, Server};
+use muster_tests::{ClusterFile, LONG_TIMEOUT, Machine, Server, eventually};
 
 const RESTORE: [&str; 4] = ["cluster", "restore", "prod", "--yes"];
 
@@ -66,12 +66,15 @@ fn lost_cluster_is_restored_on_a_pending_machine_and_a_returning_control_plane_i
     let pending = server.json(&["get", "nodes", "empty"])?;
     let id = pending.pointer("/items/0/id").or(pending.get("id")).and_then(|id| id.as_str()).context("no ID")?;
 
-    let unconfirmed = refusal(&server, &["--on", id, "--snapshot", "1"])?;
+    let unconfirmed = eventually("Muster observes that the old members are down", LONG_TIMEOUT, || {
+        let refused = refusal(&server, &["--on", id, "--snapshot", "1"]).map_err(|error| format!("{error:#}"))?;
+        if refused.contains("is not powered off") { Err(refused) } else { Ok(refused) }
+    })?;
     ensure!(unconfirmed.contains("--powered-off cp1,cp2"), "{unconfirmed}");
     server.done(&[&RESTORE[..], &["--on", id, "--powered-off", "cp1,cp2"]].concat())?;
     assert_eq!(server.nodes()?.len(), 1);
 
     old[0].run_with_saved_config()?;
-    old[0].wait_log(muster_tests::LONG_TIMEOUT, &["superseded"])?;
+    old[0].wait_log(LONG_TIMEOUT, &["the cluster was restored without this node"])?;
     Ok(())
 }

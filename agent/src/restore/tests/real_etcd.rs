@@ -2,20 +2,12 @@
 
 use std::io::Write as _;
 use std::net::TcpListener;
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use super::*;
 use crate::etcd::alarm;
 
 const PKI: &str = "/etc/kubernetes/pki/etcd";
-
-#[expect(clippy::disallowed_methods, reason = "the test reads the lab's location from the environment")]
-fn program(name: &str) -> PathBuf {
-    Path::new(&std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`"))
-        .join("bin")
-        .join(name)
-}
 
 /// A running etcd with a quota of 3 MB.
 struct Etcd {
@@ -38,7 +30,7 @@ impl Etcd {
         let file = |path: &str| host.machine.real_path(path).display().to_string();
         let listens = format!("--listen-client-urls=https://{client}");
         host.put(&ETCD.manifest(), &listens);
-        let process = Command::new(program("etcd"))
+        let process = Command::new(crate::lab_program("etcd"))
             .args([
                 listens,
                 format!("--advertise-client-urls=https://{client}"),
@@ -62,7 +54,7 @@ impl Etcd {
     }
 
     fn etcdctl(&self) -> Command {
-        let mut command = Command::new(program("etcdctl"));
+        let mut command = Command::new(crate::lab_program("etcdctl"));
         command.args(&self.client).arg("--command-timeout=1m").stdout(Stdio::piped()).stderr(Stdio::null());
         command
     }
@@ -100,7 +92,7 @@ fn write_certificates(host: &TestHost) {
 #[ignore = "e2e: needs etcd"]
 async fn each_restore_of_a_full_etcd_yields_a_new_cluster_id_a_higher_revision_and_no_alarm() {
     let host = TestHost::new();
-    host.state().etcdutl = Some(program("etcdutl"));
+    host.state().etcdutl = Some(crate::lab_program("etcdutl"));
     host.state().missing = "ctr";
     write_certificates(&host);
     let old = Etcd::start(&host, "/var/lib/etcd").await;

@@ -189,6 +189,7 @@ fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> String {
         (_, "RolloutCancelled") => {
             "apply the new or the previous cluster file: muster cluster apply -f FILE".to_owned()
         }
+        (_, "Restored") => "apply the cluster file again: muster cluster apply -f FILE".to_owned(),
         _ => format!("muster cluster describe {name} shows what the update waits for"),
     }
 }

@@ -146,6 +146,10 @@ pub struct Cluster {
     /// the Node is gone, and a machine with that name does not begin its join before that.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub nodes_to_delete: BTreeSet<NodeName>,
+    /// When the leader last deleted each Node, in Unix milliseconds. A restore from an older snapshot
+    /// brings the Node back. Entries that are older than every snapshot are pruned.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub deleted_nodes: BTreeMap<NodeName, u64>,
     /// The certificate renewals that were requested or started and have not succeeded yet, by
     /// control-plane node.
     #[serde(default, skip_serializing_if = "crate::is_default")]

@@ -27,7 +27,6 @@ impl State {
             hardware: Facts { uuid, serial, product, macs: macs.clone(), ..Facts::default() },
             name: node.placement().map(|place| (place.cluster.clone(), place.name.clone())),
             superseded: false,
-            node_deleted: false,
             record: None,
         };
         removed.name.iter().for_each(|(cluster, name)| self.remember_name(cluster, name));

@@ -269,7 +269,12 @@ fn has_endpoint(cluster: &Cluster, node: &Node) -> bool {
 
 /// Rejects a target that workers could not reach, because the endpoint is another node's address.
 fn check_endpoint(state: &State, cluster: &Cluster, target: &Node) -> Result<(), Refusal> {
-    match state.control_planes(&cluster.id).find(|node| has_endpoint(cluster, node)) {
+    // Forgetting a machine does not move its address.
+    let forgotten = state.removed_nodes.values().filter_map(|it| it.record.as_deref());
+    let forgotten = forgotten.filter(|_| cluster.spec.kubernetes.virtual_ip.is_empty());
+    let forgotten =
+        forgotten.filter(|it| it.is_control_plane() && it.placement().is_some_and(|it| it.cluster == cluster.id));
+    match state.control_planes(&cluster.id).chain(forgotten).find(|node| has_endpoint(cluster, node)) {
         Some(owner) if !has_endpoint(cluster, target) => {
             let problem = msg::restore_target_lacks_endpoint(&cluster.endpoint(), &owner.label(), &target.label());
             Err(Refusal::invalid("machines", problem))

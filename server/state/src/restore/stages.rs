@@ -206,8 +206,7 @@ impl State {
         let drift = cluster.restore.iter().filter_map(|it| self.nodes.get(&it.node)).flat_map(Node::local_changes);
         let has_own_flags = drift.into_iter().any(|it| matches!(it.component, Component::ApiServer | Component::File));
         let stopped = self.control_planes(id).filter(|node| node.attempt > 0).filter_map(Node::placement);
-        let removed = self.removed_nodes.values().filter(|it| it.node_deleted && it.removed_ms >= taken_ms);
-        let removed = removed.filter_map(|it| it.name.as_ref()).filter(|(of, _)| of == id).map(|(_, name)| name);
+        let removed = cluster.deleted_nodes.iter().filter(|(_, at_ms)| **at_ms >= taken_ms).map(|(name, _)| name);
         let powered_off = cluster.restore.iter().flat_map(|restore| &restore.powered_off_names);
         let stale: Vec<NodeName> =
             stopped.map(|place| &place.name).chain(removed).chain(powered_off).cloned().collect();

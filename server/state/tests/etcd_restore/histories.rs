@@ -84,6 +84,19 @@ impl Model {
         RestoreCluster { powered_off, ..restore(&[]) }
     }
 
+    /// Returns the request that a blocked restore asks for. It names another machine if the target is off.
+    fn unblocking_request(&self) -> RestoreCluster {
+        let target = &cluster(&self.world).restore.as_ref().unwrap().node;
+        let is_usable = |machine: &u8| {
+            let node = self.world.state.nodes.get(&id(*machine));
+            node.is_some_and(|node| node.is_control_plane() && !self.powered_off.contains(&node.id))
+        };
+        match MACHINES.into_iter().find(is_usable).filter(|_| self.powered_off.contains(target)) {
+            Some(machine) => on(&self.world, machine, self.request()),
+            None => self.request(),
+        }
+    }
+
     /// Returns the commands of the leader and the agents that would make progress.
     fn progress(&self) -> Vec<Command> {
         let mut commands = driver::next(&self.world.state);
@@ -148,7 +161,7 @@ impl Model {
             }
             match self.world.state.restore_progress(cluster(&self.world), self.world.now_ms) {
                 None => return,
-                Some(RestoreProgress::Blocked(_)) => self.send(self.request().into()),
+                Some(RestoreProgress::Blocked(_)) => self.send(self.unblocking_request().into()),
                 Some(RestoreProgress::Snapshot) => {
                     let node = self.world.state.snapshot_taker(cluster(&self.world)).unwrap().id.clone();
                     self.send(
@@ -167,8 +180,13 @@ impl Model {
     }
 }
 
+/// Returns the configuration of the test. One case takes seconds, so shrinking is limited to a minute.
+fn config() -> ProptestConfig {
+    ProptestConfig { max_shrink_time: 60_000, ..crate::properties::config(24) }
+}
+
 proptest! {
-    #![proptest_config(crate::properties::config(24))]
+    #![proptest_config(config())]
 
     #[test]
     #[ignore = "e2e: slow"]

@@ -25,9 +25,6 @@ pub struct RemovedNode {
     /// enrols again, it is told to stop its control plane.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub superseded: bool,
-    /// Whether the removal deleted the Node object. A restore from an older snapshot brings it back.
-    #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub node_deleted: bool,
     /// The node's full record, for as long as the removal can be undone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub record: Option<Box<crate::record::Node>>,
