@@ -262,5 +262,7 @@ fn restore_needs_the_endpoints_address_even_if_its_owner_was_forgotten() {
     world.state.clusters.get_mut(&c1()).unwrap().configuration.published.settings.endpoint = "192.0.2.203:6443".into();
     world.state.nodes.get_mut(&id(3)).unwrap().facts.addresses = vec!["192.0.2.203".into()];
     world.done(RemoveNode { node: id(3), reason: String::new(), force: true });
-    assert!(refusal(&mut world, restore(&[])).contains("is the address of cp3"));
+    world.state.clusters.get_mut(&c1()).unwrap().snapshots.generations.clear();
+    let refused = refusal(&mut world, restore(&[]));
+    assert!(refused.contains("is the address of cp3"), "{refused}");
 }

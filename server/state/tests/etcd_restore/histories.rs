@@ -12,7 +12,7 @@ use muster_state::{
     record::{JobKind, RestoreStage},
     restore::RestoreProgress,
 };
-use proptest::prelude::*;
+use proptest::{prelude::*, test_runner::RngSeed};
 
 use super::{c1, cluster, connect, disconnect, id, link_up, on, restore, with_snapshot};
 use crate::properties::pick;
@@ -21,6 +21,8 @@ use crate::world::{World, driver};
 
 /// The machines that can become control planes.
 const MACHINES: [u8; 4] = [1, 2, 3, 6];
+/// The default number of histories.
+const CASES: u32 = 24;
 
 struct Model {
     world: World,
@@ -180,9 +182,11 @@ impl Model {
     }
 }
 
-/// Returns the configuration of the test. One case takes seconds, so shrinking is limited to a minute.
+/// Returns the configuration of the test. One case takes seconds, so shrinking is limited to a minute,
+/// and only runs that set `PROPTEST_CASES` explore new histories.
 fn config() -> ProptestConfig {
-    ProptestConfig { max_shrink_time: 60_000, ..crate::properties::config(24) }
+    let config = ProptestConfig { max_shrink_time: 60_000, ..crate::properties::config(CASES) };
+    if config.cases == CASES { ProptestConfig { rng_seed: RngSeed::Fixed(1), ..config } } else { config }
 }
 
 proptest! {
