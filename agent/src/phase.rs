@@ -123,6 +123,12 @@ impl Decider {
         if instruction.attempt > self.journal.attempt {
             self.begin_attempt(&instruction, actions);
         }
+        // A restore may wait 10 minutes for its control plane, and would delay the one that replaces it.
+        if let Some(ActiveJob::Running { key, kind: JobKind::Restore }) = &self.busy
+            && instruction.step(key).is_none()
+        {
+            actions.push(Action::Cancel(key.clone()));
+        }
         self.instruction = Some(instruction);
         self.resend_lost_results(actions);
         self.prune_journal(actions);
@@ -349,7 +355,7 @@ impl Decider {
         let kind = kind.or_else(|| self.copying.take_if(|it| *it == key).map(|_| JobKind::TakeSnapshot));
         let Some(kind) = kind else { return };
         self.latest.remove(&key);
-        if outcome == JobResult::Stopped {
+        if outcome == JobResult::Stopped && self.is_wanted(&key) {
             return;
         }
         self.record_result(&key, kind, outcome, elapsed_ms, actions);

@@ -53,6 +53,8 @@ spec:
                     "\(.metadata.name) \(.spec.podCIDR) \(.status.addresses[0].address)"' |
                   while read -r name subnet address; do
                     if [ "$name" != "$NODE" ]; then ip route replace "$subnet" via "$address"; continue; fi
+                    # The subnet may have belonged to a Node that was deleted.
+                    ip route del "$subnet" scope global 2>/dev/null
                     grep -qs "$subnet" /cni/10-lab.conflist && continue
                     jq -n --arg subnet "$subnet" '{cniVersion: "1.0.0", name: "lab", plugins: [{type: "bridge", bridge: "cni0",
                       isDefaultGateway: true, hairpinMode: true, ipam: {type: "host-local", subnet: $subnet}}]}' >/cni/new

@@ -78,7 +78,8 @@ impl Browser {
     /// Fails if Chromium or chromedriver is not installed or does not start.
     pub async fn start_with(home: &Path, more: &[&str]) -> Result<Self> {
         tool("chromium")?;
-        let port = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let reserved = muster_dial::ReservedPort::new()?;
+        let port = reserved.number();
         let mut driver = command(&tool("chromedriver")?, home);
         // Chromium leaves directories behind in `TMPDIR`.
         driver.arg(format!("--port={port}")).env("TMPDIR", home);

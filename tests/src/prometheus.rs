@@ -30,7 +30,8 @@ impl Prometheus {
         );
         let settings = home.join("prometheus.yaml");
         std::fs::write(&settings, scrape)?;
-        let port = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let reserved = muster_dial::ReservedPort::new()?;
+        let port = reserved.number();
         let mut prometheus = command(&program, home);
         prometheus.arg("--config.file").arg(&settings).arg("--storage.tsdb.path").arg(home.join("prometheus"));
         prometheus.arg(format!("--web.listen-address=127.0.0.1:{port}"));

@@ -1,10 +1,10 @@
 //! Tests of taking snapshots from a real etcd, and of unpacking them.
 
-use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 
 use futures_util::stream;
 use muster_cluster::restore::{CLUSTER_CONFIGURATION, DATABASE, FILES, INFO};
+use muster_dial::ReservedPort;
 use sha2::{Digest as _, Sha256};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
@@ -63,6 +63,7 @@ struct Etcd {
     host: Machine,
     /// Each member's ports for peers, for TLS clients and for etcdctl.
     ports: [[u16; 3]; 2],
+    _reserved: [[ReservedPort; 3]; 2],
     members: Vec<Child>,
 }
 
@@ -76,8 +77,8 @@ impl Etcd {
     async fn start() -> Self {
         let root = tempfile::tempdir().unwrap();
         let host = Machine::new(root.path().to_owned(), "", String::new());
-        let listeners = [[(); 3]; 2].map(|all| all.map(|()| TcpListener::bind("127.0.0.1:0").unwrap()));
-        let ports = listeners.map(|all| all.map(|listener| listener.local_addr().unwrap().port()));
+        let reserved = [[(); 3]; 2].map(|all| all.map(|()| ReservedPort::new().unwrap()));
+        let ports = reserved.each_ref().map(|all| all.each_ref().map(ReservedPort::number));
         let [ca_key, key] = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());
         let mut ca = rcgen::CertificateParams::default();
         ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -98,7 +99,7 @@ impl Etcd {
         ] {
             host.write_atomic(&format!("/etc/kubernetes/{name}"), 0o600, content.as_bytes()).unwrap();
         }
-        let mut etcd = Self { root, host, ports, members: Vec::new() };
+        let mut etcd = Self { root, host, ports, _reserved: reserved, members: Vec::new() };
         (0..2).for_each(|member| etcd.spawn(member));
         let has_quorum = async {
             while etcd.host.etcd_members(true).await.is_err() {

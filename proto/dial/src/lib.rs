@@ -31,6 +31,7 @@
 mod address_cache;
 mod error;
 mod race;
+mod reserved_port;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -50,6 +51,7 @@ use tokio_rustls::client::TlsStream;
 pub use address_cache::deprioritise_last_address;
 pub use error::{Error, Fault};
 use race::{Handshake, Race};
+pub use reserved_port::ReservedPort;
 
 /// Formats `HOST:PORT`, putting an IPv6 address in brackets.
 #[must_use]

@@ -35,6 +35,8 @@ pub struct Author<'a> {
     pub fleet: &'a str,
     /// When the fleet was created or restored, in Unix milliseconds.
     pub fleet_created_ms: u64,
+    /// The names of the clusters of which the fleet has no intact etcd snapshot to include.
+    pub missing_snapshots: &'a [String],
     /// The root CA's private key in PKCS#8 DER, which signs the receipt.
     pub root_key: &'a [u8],
 }
@@ -66,7 +68,7 @@ impl Destination {
         taken_ms: u64,
         content: Chunks<'_>,
     ) -> anyhow::Result<SignedReceipt> {
-        let Author { fleet, fleet_created_ms, root_key } = *author;
+        let Author { fleet, fleet_created_ms, missing_snapshots, root_key } = *author;
         let (name, mut hash, mut bytes) = (backup_name(fleet, taken_ms), Sha256::new(), 0);
         let content = content.inspect_ok(|chunk| {
             hash.update(chunk);
@@ -74,7 +76,15 @@ impl Destination {
         });
         self.0.put(&name, content.boxed()).await?;
         let sha256 = Digest(hash.finalize().into());
-        let receipt = Receipt { name, fleet: fleet.to_owned(), fleet_created_ms, taken_ms, bytes, sha256 };
+        let receipt = Receipt {
+            name,
+            fleet: fleet.to_owned(),
+            fleet_created_ms,
+            taken_ms,
+            bytes,
+            sha256,
+            missing_snapshots: missing_snapshots.to_vec(),
+        };
         let is_intact = self.download(&receipt, &mut std::io::sink()).await.context("cannot read the backup back")?;
         ensure!(is_intact, "the destination returned other bytes than were written to it");
         let (name, encoded) = (format!("{}{RECEIPT}", receipt.name), receipt.sign(root_key)?);

@@ -26,7 +26,7 @@ impl Fixture {
     }
 
     fn author(&self) -> Author<'_> {
-        Author { fleet: "a", fleet_created_ms: 0, root_key: &self.root_key }
+        Author { fleet: "a", fleet_created_ms: 0, missing_snapshots: &[], root_key: &self.root_key }
     }
 
     async fn store(&self, author: Author<'_>, taken_ms: u64) -> SignedReceipt {

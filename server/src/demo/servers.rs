@@ -3,7 +3,6 @@
 
 use std::{
     fs,
-    net::{Ipv4Addr, TcpListener},
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
@@ -16,12 +15,13 @@ use muster_cli::{
     context::{self, Context},
     muster_token::MusterToken,
 };
+use muster_dial::ReservedPort;
 use muster_proto::admin::v1::{
     ApproveServerRequest, CreateServerTokenRequest, GetStatusRequest, Kind, ListServersRequest, Server, ServerRequest,
     put::Item, server::State as ServerState,
 };
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Timeout for a server to start or join. This takes 1 to 2 seconds on a laptop and longer on a
 /// busy host.
@@ -80,13 +80,12 @@ struct Process {
     killed: bool,
 }
 
-#[derive(Clone, Copy)]
 struct Ports {
-    enrolment: u16,
-    nodes: u16,
-    users: u16,
-    peers: u16,
-    http: u16,
+    enrolment: ReservedPort,
+    nodes: ReservedPort,
+    users: ReservedPort,
+    peers: ReservedPort,
+    http: ReservedPort,
 }
 
 impl Drop for Servers {
@@ -135,12 +134,12 @@ impl Servers {
         let token = server_token(session).await?;
         let file = directory.join("token");
         write_private(&file, token.expose())?;
-        let endpoint = format!("https://127.0.0.1:{}", self.processes[0].ports.enrolment);
+        let endpoint = format!("https://127.0.0.1:{}", self.processes[0].ports.enrolment.number());
         let mut join = self.command(&directory);
         join.args(["server", "join", &endpoint, "--ca", pin, "--token-file"]).arg(&file).arg("--config").arg(&config);
         let mut join = ChildGuard(join.spawn().context("failed to start `muster server join`")?);
         let server =
-            wait_for(session, "a server's join request", |server| server.state() == ServerState::Pending).await?;
+            self.wait_for(session, "a server's join request", |server| server.state() == ServerState::Pending).await?;
         approve(session, &server).await?;
         let exit_status = self.wait_for_exit(&mut join.0).await?;
         ensure!(
@@ -155,7 +154,7 @@ impl Servers {
         let promote = ServerRequest { request_id: request_id(), server: server.id };
         session.call(async |mut client| client.promote_server(promote.clone()).await).await?;
         let is_voter = |other: &Server| other.id == server.id && other.role == "voter" && other.has_data_keys;
-        wait_for(session, "the server to become a voter", is_voter).await?;
+        self.wait_for(session, "the server to become a voter", is_voter).await?;
         Ok(())
     }
 
@@ -171,7 +170,7 @@ impl Servers {
 
     /// Returns the enrolment URLs of all servers.
     pub(super) fn enrolment_urls(&self) -> Vec<String> {
-        self.processes.iter().map(|process| format!("https://127.0.0.1:{}", process.ports.enrolment)).collect()
+        self.processes.iter().map(|process| format!("https://127.0.0.1:{}", process.ports.enrolment.number())).collect()
     }
 
     /// Returns the path of the demo's client context file.
@@ -258,8 +257,9 @@ impl Servers {
     fn prepare(&self, number: usize) -> anyhow::Result<(PathBuf, Ports)> {
         let directory = self.base_dir.join(format!("server-{number}"));
         fs::create_dir_all(&directory)?;
-        let ports = Ports::free()?;
-        let Ports { enrolment, nodes, users, peers, http } = ports;
+        let ports = Ports::reserve().context("failed to reserve ports")?;
+        let [enrolment, nodes, users, peers, http] =
+            [&ports.enrolment, &ports.nodes, &ports.users, &ports.peers, &ports.http].map(ReservedPort::number);
         let data = directory.join("data");
         let text = format!(
             "[server]\ndata_dir = \"{}\"\nlisten = \"127.0.0.1\"\nadvertise = \"127.0.0.1\"\npromote_after = \"{PROMOTE_AFTER}\"\n\
@@ -302,6 +302,23 @@ impl Servers {
         }
     }
 
+    /// Waits until the fleet lists a server that satisfies `is`. Fails if a server exits first.
+    async fn wait_for(
+        &mut self,
+        session: &Session,
+        what: &str,
+        is: impl Fn(&Server) -> bool,
+    ) -> anyhow::Result<Server> {
+        let pick = |item| if let Item::Server(server) = item { Some(server).filter(&is) } else { None };
+        let mut watch = Box::pin(super::progress::watch_until(session, Kind::Server, what, pick));
+        loop {
+            match timeout(POLL_INTERVAL, &mut watch).await {
+                Ok(result) => return result,
+                Err(_) => self.check()?,
+            }
+        }
+    }
+
     async fn wait_for_exit(&mut self, child: &mut Child) -> anyhow::Result<ExitStatus> {
         self.until("`muster server join` to exit", || child.try_wait().ok().flatten()).await
     }
@@ -318,15 +335,9 @@ impl Drop for ChildGuard {
 }
 
 impl Ports {
-    /// Finds 5 unused ports. If another process takes one before the server binds it, the server
-    /// reports an error and the demo fails.
-    fn free() -> anyhow::Result<Self> {
-        let sockets: Vec<TcpListener> =
-            (0..5).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0))).collect::<Result<_, _>>()?;
-        let ports =
-            sockets.iter().map(|socket| Ok(socket.local_addr()?.port())).collect::<anyhow::Result<Vec<u16>>>()?;
-        let [enrolment, nodes, users, peers, http] = ports[..] else { bail!("expected 5 ports from 5 sockets") };
-        Ok(Self { enrolment, nodes, users, peers, http })
+    fn reserve() -> std::io::Result<Self> {
+        let port = ReservedPort::new;
+        Ok(Self { enrolment: port()?, nodes: port()?, users: port()?, peers: port()?, http: port()? })
     }
 }
 
@@ -351,11 +362,6 @@ async fn approve(session: &Session, server: &Server) -> anyhow::Result<()> {
     };
     session.call(async |mut client| client.approve_server(request.clone()).await).await?;
     Ok(())
-}
-
-async fn wait_for(session: &Session, what: &str, is: impl Fn(&Server) -> bool) -> anyhow::Result<Server> {
-    let pick = |item| if let Item::Server(server) = item { Some(server).filter(&is) } else { None };
-    super::progress::watch_until(session, Kind::Server, what, pick).await
 }
 
 fn log(directory: &Path) -> PathBuf {

@@ -126,13 +126,17 @@ async fn attempt(
 ) -> anyhow::Result<()> {
     let settings = settings.context("it leads, but has no destination under [backups] in its settings")?;
     let (destination, fleet) = (Destination::open(&settings.location, &settings.access)?, server.fleet.as_str());
-    let taken_ms = server.store.propose(BeginBackup { key: backup::key_digest(&settings.recipient) }).await?;
     let discard = async |taken_ms| {
         if let Err(err) = destination.discard_unfinished(fleet, taken_ms).await {
             tracing::warn!(err = %format!("{err:#}"), "failed to delete an unfinished backup");
         }
     };
-    let (verified, missing) = match Box::pin(store(server, settings, &destination, taken_ms)).await {
+    // The previous attempt may have been interrupted by a crash or a change of leader.
+    if before.started_ms > before.last.as_ref().map_or(0, |last| last.taken_ms) {
+        discard(before.started_ms).await;
+    }
+    let taken_ms = server.store.propose(BeginBackup { key: backup::key_digest(&settings.recipient) }).await?;
+    let verified = match Box::pin(store(server, settings, &destination, taken_ms)).await {
         Ok(done) => done,
         Err(error) => {
             discard(taken_ms).await;
@@ -141,12 +145,17 @@ async fn attempt(
     };
     let (name, bytes, sha256) = (verified.receipt.name.clone(), verified.receipt.bytes, verified.receipt.sha256);
     tracing::info!(name, bytes, destination = %settings.location, "stored and verified a backup");
+    let missing = &verified.receipt.missing_snapshots;
     let (location, digest) = (settings.location.to_string(), settings.schedule().settings);
-    *stored = Some(StoredBackup { destination: location, name, taken_ms, bytes, sha256, settings: digest });
-    // The previous attempt may have been interrupted by a crash or a change of leader.
-    if before.started_ms > before.last.as_ref().map_or(0, |last| last.taken_ms) {
-        discard(before.started_ms).await;
-    }
+    *stored = Some(StoredBackup {
+        destination: location,
+        name,
+        taken_ms,
+        bytes,
+        sha256,
+        settings: digest,
+        is_complete: missing.is_empty(),
+    });
     ensure!(
         missing.is_empty(),
         "the backup has no etcd snapshot of {}, because no reachable server has one; older backups were not deleted",
@@ -155,15 +164,20 @@ async fn attempt(
     destination.prune(&verified, settings.keep).await.context("the backup was stored, but old ones were not deleted")
 }
 
-/// Builds and stores a backup. Also returns the clusters whose etcd snapshots it lacks.
+/// Builds and stores a backup.
 async fn store(
     server: &Server,
     settings: &Settings,
     destination: &Destination,
     taken_ms: u64,
-) -> anyhow::Result<(SignedReceipt, Vec<String>)> {
+) -> anyhow::Result<SignedReceipt> {
     let backup::Backup { content, missing, root_key } = backup::build(server, settings.recipient.clone(), true).await?;
     let fleet_created_ms = server.store.read(|state| state.fleet.as_ref().map_or(0, |fleet| fleet.created_ms));
-    let author = Author { fleet: server.fleet.as_str(), fleet_created_ms, root_key: root_key.expose() };
-    Ok((destination.store(&author, taken_ms, content).await?, missing))
+    let author = Author {
+        fleet: server.fleet.as_str(),
+        fleet_created_ms,
+        root_key: root_key.expose(),
+        missing_snapshots: &missing,
+    };
+    destination.store(&author, taken_ms, content).await
 }

@@ -65,21 +65,26 @@ async fn run(
 
 fn parse(state: &State, body: &RestoreClusterRequest) -> Result<RestoreCluster, OperationError> {
     let cluster = resolve::cluster(state, "cluster", &body.cluster)?;
-    let default = (body.snapshot == 0 || body.unless_quorum).then(|| default_snapshot(cluster)).transpose()?;
     let powered_off = body.powered_off.iter().map(|name| parse_node_name("powered_off", name));
-    Ok(RestoreCluster {
+    let running = cluster.restore.as_ref().filter(|restore| restore.is_running());
+    let command = RestoreCluster {
         cluster: cluster.id.clone(),
-        snapshot: if body.snapshot == 0 { default.unwrap_or_default() } else { body.snapshot },
+        snapshot: running.filter(|_| body.snapshot == 0).map_or(body.snapshot, |running| running.target.snapshot),
         machines: body.machines.iter().map(|machine| parse_machine(state, machine)).collect::<Result<_, _>>()?,
         powered_off: powered_off.collect::<Result<_, _>>()?,
-    })
+    };
+    // Once the restored API accepts writes, another restore must not default to the same snapshot.
+    if cluster.is_restoring() || running.is_some_and(|running| command.continues(state, cluster, running)) {
+        return Ok(command);
+    }
+    if body.snapshot == 0 || body.unless_quorum {
+        refuse_with_quorum(cluster)?;
+    }
+    // 0 selects the newest snapshot.
+    Ok(RestoreCluster { snapshot: body.snapshot, ..command })
 }
 
-/// Returns the snapshot of the running restore, or else 0 for the newest. Fails if etcd has quorum.
-fn default_snapshot(cluster: &Cluster) -> Result<u64, OperationError> {
-    if let Some(running) = cluster.restore.as_ref().filter(|restore| restore.is_running()) {
-        return Ok(running.target.snapshot);
-    }
+fn refuse_with_quorum(cluster: &Cluster) -> Result<(), OperationError> {
     if cluster.is_connected() && cluster.etcd.as_ref().is_some_and(EtcdView::is_current) {
         return Err(OperationError::FailedPrecondition(
             "etcd has quorum, so a restore would discard live data: replace lost control planes with `muster node \
@@ -87,7 +92,7 @@ fn default_snapshot(cluster: &Cluster) -> Result<u64, OperationError> {
                 .to_owned(),
         ));
     }
-    Ok(0)
+    Ok(())
 }
 
 fn parse_machine(state: &State, machine: &Machine) -> Result<RestoreMachine, OperationError> {

@@ -84,7 +84,7 @@ pub const CLUSTER_CONDITION: &str = "muster_cluster_condition";
 pub const SNAPSHOTS_UNDER_REPLICATED: &str = "muster_etcd_snapshots_under_replicated";
 /// Start time of the last scheduled backup that was verified.
 pub const BACKUP_LAST: &str = "muster_backup_last_success_timestamp_seconds";
-/// 1 if no scheduled backup has succeeded for 3 intervals.
+/// 1 if no complete scheduled backup has succeeded for 3 intervals.
 pub const BACKUP_OVERDUE: &str = "muster_backup_overdue";
 /// Number of finished node joins, by role and result.
 pub const JOINS: &str = "muster_joins_total";
@@ -191,7 +191,7 @@ pub fn describe() {
         (CLUSTER_CONDITION, Unit::Count, "1 for the current status of a condition of a cluster, otherwise 0."),
         (SNAPSHOTS_UNDER_REPLICATED, Unit::Count, "Clusters whose latest etcd snapshot is on too few servers."),
         (BACKUP_LAST, Unit::Seconds, "Start of the last verified scheduled backup, or 0."),
-        (BACKUP_OVERDUE, Unit::Count, "1 if no scheduled backup has succeeded for 3 intervals, otherwise 0."),
+        (BACKUP_OVERDUE, Unit::Count, "1 if no complete scheduled backup has succeeded for 3 intervals, otherwise 0."),
         (CLUSTER_UPGRADES, Unit::Count, "Clusters with a Kubernetes upgrade in progress."),
         (NODES_CORDONED, Unit::Count, "Machines that Muster has cordoned."),
         (MAINTENANCE_STOPPED, Unit::Count, "Clusters whose upgrade or reboots need manual intervention."),

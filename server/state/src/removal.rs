@@ -108,7 +108,10 @@ impl State {
                 if is_listed && let Some(member) = self.own_member(cluster, node)? {
                     return member_action(cluster, removal, &member.member.id, now_ms);
                 }
-                if removal.powered_off {
+                if removal.powered_off && checks::had_kubelet(node) {
+                    // Only the API can show that the kubelet has stopped since.
+                    Err(msg::removal_needs_api())
+                } else if removal.powered_off {
                     Ok(Action::DeleteNode)
                 } else if node.maintenance_job().is_some() || node.maintenance.failure.is_some() {
                     Err(msg::removal_resets_machine())

@@ -11,6 +11,11 @@ pub(crate) mod messages;
 pub mod record;
 mod stages;
 
+use muster_cluster::condition::{
+    ClusterCondition::{ControllerManagerReady, SchedulerReady},
+    ConditionStatus,
+};
+
 use crate::{
     NodeId, Phase, State,
     jobs::control_plane_lock::why_unable,
@@ -25,6 +30,8 @@ const SUPERSEDED_STOP_MS: u64 = 30_000;
 const SNAPSHOT_FAILURES_MAX: u32 = 3;
 /// How long the last stage of a restore waits for a disconnected agent, in milliseconds.
 const RECONNECT_TIMEOUT_MS: u64 = 120_000;
+/// How long the control planes get to become Ready after the last one has joined, in milliseconds.
+const READY_TIMEOUT_MS: u64 = 180_000;
 
 /// The next action of a restore, or the reason why there is none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -131,17 +138,24 @@ impl State {
             Some(_) => self
                 .old_control_planes(cluster)
                 .find_map(cannot_stop)
+                .or_else(|| {
+                    restore.stopping.iter().find(|id| !self.nodes.contains_key(*id)).map(|id| self.forgotten(id))
+                })
                 .unwrap_or_else(|| enter(RestoreStage::Stop, Message::default())),
         }
+    }
+
+    /// Blocks the restore because of a forgotten control plane, whose machine may still run.
+    fn forgotten(&self, id: &NodeId) -> RestoreProgress {
+        let name = self.removed_nodes.get(id).map_or_else(|| id.to_string(), |it| it.label.clone());
+        RestoreProgress::Blocked(msg::restore_cannot_stop(&name, &msg::removed_by_user()))
     }
 
     fn stop_progress(&self, restore: &Restore, now_ms: u64) -> RestoreProgress {
         let mut progress = None;
         for id in &restore.stopping {
-            // Removing a record does not stop its machine, so the node still blocks the restore.
             let Some(node) = self.nodes.get(id) else {
-                let name = self.removed_nodes.get(id).map_or_else(|| id.to_string(), |it| it.label.clone());
-                progress = Some(RestoreProgress::Blocked(msg::restore_cannot_stop(&name, &msg::removed_by_user())));
+                progress = Some(self.forgotten(id));
                 continue;
             };
             let failed = match (cannot_stop(node), restore.job(node, JobKind::StopControlPlane)) {
@@ -185,7 +199,9 @@ impl State {
             };
         }
         let connected = || self.nodes_of(&cluster.id).filter(|node| node.attached.is_some());
-        if let Some(node) = connected().find(|it| restore.job(it, JobKind::RestartKubelet).is_some_and(Job::is_open)) {
+        let restarts =
+            || self.nodes_of(&cluster.id).filter_map(|it| Some((it, restore.job(it, JobKind::RestartKubelet)?)));
+        if let Some((node, _)) = restarts().find(|(node, job)| job.is_open() && why_unable(node, job.kind).is_none()) {
             return RestoreProgress::Waiting(msg::restore_restarting_kubelet(&node.label()));
         }
         let is_held = |node: &Node| node.steps.is_empty() && cluster.why_control_planes_wait().is_some();
@@ -195,14 +211,34 @@ impl State {
             let text = |node: &&Node| msg::detail(&node.label(), &node.phase);
             return RestoreProgress::Waiting(msg::restore_joining(&Message::list(joining.iter().map(text))));
         }
+        let unready = self.unready_control_plane(cluster);
+        let joined_ms = self.control_planes(&cluster.id).flat_map(|it| &it.steps).map(|step| step.finished_ms).max();
+        if let Some(why) = unready.clone().filter(|_| now_ms < joined_ms.unwrap_or(0) + READY_TIMEOUT_MS) {
+            return RestoreProgress::Waiting(why);
+        }
         let why = |node: &Node| cluster.why_control_planes_wait().unwrap_or_else(|| node.message.clone());
         let problem = stuck.first().map(|node| msg::restore_node_not_joined(&node.label(), &why(node)));
         let problem = problem.or_else(|| {
             let node = self.control_planes(&cluster.id).find(|it| it.attached.is_none() && !it.has_joined())?;
             Some(msg::restore_node_not_joined(&node.label(), &msg::agent_not_connected()))
         });
+        let problem = problem.or(unready).or_else(|| {
+            let (node, job) = restarts().find(|(_, job)| job.state == JobState::Failed)?;
+            Some(msg::restore_kubelet_failed(&node.label(), &job.evidence.message))
+        });
         let problem = problem.or_else(|| (!has_snapshot).then(msg::restore_without_snapshot));
         enter(RestoreStage::Done, problem.unwrap_or_default())
+    }
+
+    /// Describes a joined control plane that is not Ready, or a component that holds no Lease.
+    fn unready_control_plane(&self, cluster: &Cluster) -> Option<Message> {
+        let node = self.control_planes(&cluster.id).find(|it| it.has_joined() && it.phase != Phase::Ready);
+        node.map(|node| msg::restore_node_not_ready(&node.label(), &node.message)).or_else(|| {
+            let mut conditions =
+                [ControllerManagerReady, SchedulerReady].map(|it| (it, cluster.condition(it))).into_iter();
+            let (kind, failed) = conditions.find(|(_, condition)| condition.status == ConditionStatus::False)?;
+            Some(msg::restore_condition_false(&kind.to_string(), &failed.message))
+        })
     }
 
     /// Returns the former ID of a superseded machine that has enrolled again. Its kubelet may have

@@ -266,3 +266,60 @@ fn restore_needs_the_endpoints_address_even_if_its_owner_was_forgotten() {
     let refused = refusal(&mut world, restore(&[]));
     assert!(refused.contains("is the address of cp3"), "{refused}");
 }
+
+#[test]
+fn control_plane_that_is_forgotten_during_any_stage_must_be_confirmed_to_be_off() {
+    let mut world = with_snapshot();
+    world.done(restore(&[]));
+    world.done(RemoveNode { node: id(3), reason: String::new(), force: true });
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    assert_eq!(record(&world).stage, RestoreStage::Prepare);
+    world.done(restore(&["cp3"]));
+    (1..=2).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
+    assert_eq!(record(&world).stage, RestoreStage::Start);
+
+    world.done(RemoveNode { node: id(1), reason: String::new(), force: true });
+    let elsewhere = on(&world, 2, restore(&[]));
+    assert!(refusal(&mut world, elsewhere).contains("cannot stop the control planes cp1"));
+}
+
+/// Returns a world whose only remaining control plane has just been restored, and whose worker 7
+/// joined after the snapshot.
+fn rejoining() -> World {
+    let mut world = with_snapshot();
+    world.now_ms += 1_000;
+    let late = world.worker(7);
+    world.settle();
+    connect(&mut world, &late);
+    (2..=3).for_each(|machine| disconnect(&mut world, &id(machine)));
+    world.done(restore(&["cp2", "cp3"]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    end_job(&mut world, 1, JobKind::StopControlPlane, driver::done(None));
+    world.report(&id(1), driver::done(None));
+    advance(&mut world);
+    world.done(link_up());
+    world.done(snapshots::begin(2));
+    world.done(snapshots::record(2, 10_000));
+    let gone = cluster(&world).nodes_to_delete.clone();
+    world.done(muster_state::command::RecordNodeDeletion { cluster: c1(), gone, problem: String::new() });
+    world
+}
+
+#[test]
+fn restore_waits_for_a_ready_control_plane_and_reports_one_that_stays_unready() {
+    let mut world = rejoining();
+    end_job(&mut world, 7, JobKind::RestartKubelet, driver::done(None));
+    assert_eq!(record(&world).stage, RestoreStage::Rejoin);
+    world.now_ms += 200_000;
+    advance(&mut world);
+    assert!(record(&world).problem.to_string().contains("cp1 is not Ready"), "{:?}", record(&world));
+}
+
+#[test]
+fn restore_reports_a_worker_that_does_not_register_again() {
+    let mut world = rejoining();
+    end_job(&mut world, 7, JobKind::RestartKubelet, driver::failed("no Node"));
+    world.settle();
+    advance(&mut world);
+    assert!(record(&world).problem.to_string().contains("has not registered its Node"), "{:?}", record(&world));
+}

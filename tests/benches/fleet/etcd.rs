@@ -3,7 +3,6 @@
 mod tls;
 mod wire;
 
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -12,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use muster_agent::client::connect;
+use muster_dial::ReservedPort;
 use muster_tests::eventually_async;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -62,7 +62,8 @@ impl Etcd {
     /// Starts the etcd members with their data directories under `home`.
     pub(crate) fn start(home: &Path) -> Result<Self> {
         let tls = tls::make(&home.join("tls"))?;
-        let ports = free_ports(2 * MEMBERS)?;
+        let reserved = (0..2 * MEMBERS).map(|_| ReservedPort::new()).collect::<std::io::Result<Vec<_>>>()?;
+        let ports: Vec<u16> = reserved.iter().map(ReservedPort::number).collect();
         let (clients, peers) = ports.split_at(MEMBERS);
         let group: Vec<String> =
             peers.iter().enumerate().map(|(number, port)| format!("m{number}=https://127.0.0.1:{port}")).collect();
@@ -122,13 +123,6 @@ impl Etcd {
 
 async fn dial(endpoint: String, client: Arc<ClientConfig>) -> Result<Channel> {
     Ok(connect(&endpoint, ServerName::try_from("127.0.0.1")?, client).await?)
-}
-
-/// Returns `count` TCP ports that are currently unused.
-fn free_ports(count: usize) -> Result<Vec<u16>> {
-    let listeners: Vec<TcpListener> =
-        (0..count).map(|_| TcpListener::bind(("127.0.0.1", 0))).collect::<std::io::Result<_>>()?;
-    listeners.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
 }
 
 impl System for Etcd {

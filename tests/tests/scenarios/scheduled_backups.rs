@@ -236,7 +236,7 @@ async fn check_multipart_upload(s3: &S3Server) -> Result<()> {
     let access = S3Access { credentials_file: Some(s3.file("credentials")), ca_file: Some(s3.file("ca.crt")) };
     let destination = Destination::open(&s3.url().parse().map_err(anyhow::Error::msg)?, &access)?;
     let root_key = archive_input(&[]).root_key;
-    let author = Author { fleet: "large", fleet_created_ms: 0, root_key: root_key.expose() };
+    let author = Author { fleet: "large", fleet_created_ms: 0, missing_snapshots: &[], root_key: root_key.expose() };
     let chunks = || (0..20).map(|byte| vec![byte; 1_000_003]);
     let broken = chunks().map(Ok).chain([Err(anyhow::anyhow!("unreadable"))]);
     ensure!(destination.store(&author, 1, Box::pin(tokio_stream::iter(broken))).await.is_err());

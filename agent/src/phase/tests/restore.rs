@@ -41,3 +41,16 @@ fn partial_restore_is_not_reset_by_a_later_join() {
     driver.opened();
     assert_eq!(driver.ran(), [("job".to_owned(), Mode::Fresh)]);
 }
+
+#[test]
+fn restore_that_the_server_withdraws_is_cancelled_so_that_the_next_job_starts() {
+    let mut driver = Driver::instructed(Journal::default(), one_job(1, JobKind::Restore));
+    driver.opened();
+    let cancel = Action::Cancel(key(1, "job"));
+    assert!(!driver.on(Input::Instruction(one_job(1, JobKind::Restore))).contains(&cancel));
+    let replaced = mk_instruction(1, vec![mk_step("stop", JobKind::StopControlPlane)]);
+    assert!(driver.on(Input::Instruction(replaced)).contains(&cancel));
+    driver.on(Input::Ended(key(1, "job"), JobResult::Stopped, 5));
+    driver.opened();
+    assert_eq!(driver.ran(), [("stop".to_owned(), Mode::Fresh)]);
+}

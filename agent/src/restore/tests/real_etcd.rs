@@ -1,7 +1,6 @@
 //! Restores the snapshot of a real etcd from `K8S_LAB` with the real etcdutl. etcd listens on loopback.
 
 use std::io::Write as _;
-use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 
 use super::*;
@@ -25,8 +24,8 @@ impl Drop for Etcd {
 impl Etcd {
     /// Starts etcd on the machine's `data_dir`, and points the agent's etcd client to it.
     async fn start(host: &TestHost, data_dir: &str) -> Self {
-        let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [client, peer] = listeners.map(|listener| listener.local_addr().unwrap());
+        let ports = [(); 2].map(|()| muster_dial::ReservedPort::new().unwrap());
+        let [client, peer] = ports.each_ref().map(|port| format!("127.0.0.1:{}", port.number()));
         let file = |path: &str| host.machine.real_path(path).display().to_string();
         let listens = format!("--listen-client-urls=https://{client}");
         host.put(&ETCD.manifest(), &listens);

@@ -140,6 +140,13 @@ fn check_choice(catalog: &Catalog, receipt: &Receipt, console: &mut Console) -> 
         );
         return Err(Failure::new(Exit::Conflict, why).with_next("choose one with --backup NAME"));
     }
+    if !receipt.missing_snapshots.is_empty() {
+        let mut intact = catalog.genuine.iter().filter(|entry| entry.is_complete).map(|entry| &entry.receipt);
+        let older = intact.find(|other| other.missing_snapshots.is_empty());
+        let fix = older.map(|it| format!("; to restore these clusters, use --backup {}", it.name)).unwrap_or_default();
+        let clusters = receipt.missing_snapshots.join(", ");
+        console.warn(&plain(&format!("warning: {} has no etcd snapshot of {clusters}{fix}", receipt.name)));
+    }
     if let count @ 1.. = catalog.newer_with_other_signer(receipt) {
         console.warn(&format!(
             "warning: ignoring {count} newer backups that name this fleet but have another signer. They are forged, \

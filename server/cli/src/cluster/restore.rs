@@ -73,7 +73,11 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
         plan(&request, session).await?;
     }
     // A running restore keeps its snapshot, and no member accepts writes once they are stopped.
-    let is_moot = running.is_some_and(|it| matches!(it.stage(), Stage::Stop | Stage::Start) || args.snapshot.is_none());
+    let is_moot = running.is_some_and(|running| match running.stage() {
+        Stage::Stop | Stage::Start => true,
+        Stage::Rejoin => has_quorum && args.snapshot.is_none(),
+        _ => args.snapshot.is_none(),
+    });
     let saved = if is_moot { Vec::new() } else { Box::pin(salvage(args, &name, session, console)).await? };
     let plan = plan(&request, session).await?;
     let summary = summary(&name, &plan, &saved);
@@ -204,8 +208,8 @@ fn summary(cluster: &str, plan: &RestorePlan, saved: &[EtcdSnapshot]) -> String 
     fields.add("From", format!("{source}, revision {revision}, Kubernetes {})", snapshot.kubernetes_version));
     fields.add("Lost", lost);
     let lists = [
-        ("Stopped", &plan.stopped, "; their data is moved aside"),
-        ("Unreachable", &plan.unreachable, "; they must be powered off, and their records are removed"),
+        ("Stopped", &plan.stopped, "; the old data is moved aside"),
+        ("Unreachable", &plan.unreachable, "; each must be powered off, and its record is removed"),
         ("Joining afterwards", &plan.joining, ""),
     ];
     for (label, names, note) in lists.into_iter().filter(|(_, names, _)| !names.is_empty()) {

@@ -190,7 +190,7 @@ pub(crate) async fn send_maintenance_action(
     let done = match action {
         Action::Pause => "is paused; operations in progress run to completion",
         Action::Resume => "is resumed",
-        Action::CancelRollout => "has no rollout or restore any more; running jobs run to completion",
+        Action::CancelRollout => "has no rollout or restore in progress now; running jobs run to completion",
     };
     console.print_result("Cluster", &cluster, &name, &format!("{name} {done}"))
 }

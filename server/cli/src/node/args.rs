@@ -248,7 +248,7 @@ pub struct ReplaceNodeArgs {
 /// The options that `muster node remove` and `muster node replace` share.
 #[derive(Debug, Args)]
 pub struct RemovalArgs {
-    /// Confirm that the machines are powered off, so that they are neither drained nor reset
+    /// Confirm that each machine to remove is powered off, so that it is neither drained nor reset
     ///
     /// --yes does not confirm this. Also continues a removal whose machine has failed.
     #[arg(long)]

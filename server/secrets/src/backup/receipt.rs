@@ -27,6 +27,8 @@ pub struct Receipt {
     pub bytes: u64,
     /// The SHA-256 of the encrypted backup.
     pub sha256: Digest,
+    /// The names of the clusters whose etcd snapshots the backup lacks.
+    pub missing_snapshots: Vec<String>,
 }
 
 /// The stored form of a receipt.

@@ -27,6 +27,8 @@ pub struct Backups {
     pub started_ms: u64,
     /// The last backup that was read back intact.
     pub last: Option<StoredBackup>,
+    /// When the last backup that had every cluster's etcd snapshot was started, in Unix milliseconds.
+    pub complete_ms: u64,
     /// The error of the last finished attempt, if it had one.
     pub error: Option<String>,
 }
@@ -57,6 +59,8 @@ pub struct StoredBackup {
     pub sha256: Digest,
     /// The [`BackupSchedule::settings`] with which it was taken.
     pub settings: Digest,
+    /// Whether it has an etcd snapshot of every cluster that has any.
+    pub is_complete: bool,
 }
 
 impl State {
@@ -66,11 +70,11 @@ impl State {
         voters.map(|server| (server.id, self.backups.schedules.get(&server.id)))
     }
 
-    /// Checks whether no backup has succeeded for 3 intervals. Returns `None` if no voter has a
+    /// Checks whether no complete backup has succeeded for 3 intervals. Returns `None` if no voter has a
     /// backup schedule.
     pub fn are_backups_overdue(&self, now_ms: u64) -> Option<bool> {
         let interval_ms = self.backup_schedules().filter_map(|(_, schedule)| Some(schedule?.interval_ms)).min()?;
-        let since_ms = self.backups.last.as_ref().map_or(0, |last| last.taken_ms).max(self.backups.enabled_ms);
+        let since_ms = self.backups.complete_ms.max(self.backups.enabled_ms);
         Some(now_ms.saturating_sub(since_ms) > interval_ms.saturating_mul(OVERDUE_INTERVALS))
     }
 }
@@ -156,6 +160,7 @@ impl RecordBackup {
         backups.answered = backups.answered.max(self.answers.min(backups.requested));
         backups.error = self.error.map(truncate);
         if let Some(it) = self.stored {
+            backups.complete_ms = if it.is_complete { it.taken_ms } else { backups.complete_ms };
             backups.last = Some(StoredBackup { destination: truncate(it.destination), name: truncate(it.name), ..it });
         }
         state.changes.push(Change::Fleet);

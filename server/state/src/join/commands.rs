@@ -284,6 +284,9 @@ impl EvaluatePreflight {
         if node.preflight.is_none() {
             return Err(Refusal::not_found(msg::kind_preflight_report(), self.node));
         }
+        // No machine joins during a restore, and the checks that need the cluster are expected to fail.
+        let is_restoring =
+            node.placement().and_then(|it| state.clusters.get(&it.cluster)).is_some_and(|it| it.is_restoring());
         let problem = limits::clip(&self.problem);
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         let before = (node.preflight.clone(), node.preflight_judged, node.preflight_passed);
@@ -297,7 +300,7 @@ impl EvaluatePreflight {
         }
         if passed {
             state.node_event(false, Reason::PreflightPassed, msg::preflight_passed(), &self.node);
-        } else {
+        } else if !is_restoring {
             let why = if problem.is_empty() { msg::see_preflight_findings() } else { problem.into() };
             state.node_event(true, Reason::PreflightFailed, why, &self.node);
         }

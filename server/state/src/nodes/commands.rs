@@ -188,6 +188,7 @@ impl RemoveNode {
         let member =
             (node.has_verified_key() && node.has_joined() && lost_membership(node).is_none()).then(|| node.clone());
         let reason = Message::user_reason_or(&self.reason, msg::removed_by_user());
+        state.require_stop_for_restore(&self.node);
         remove(state, &self.node, reason);
         member.into_iter().for_each(|node| state.keep_for_undo(node));
         Ok(())

@@ -1,9 +1,15 @@
 //! The safety checks of a removal. They run when a user requests it, and again before each step
 //! that cannot be undone.
 
-use std::{collections::BTreeSet, net::IpAddr};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, SocketAddr},
+};
 
-use muster_cluster::condition::{ClusterCondition::EndpointReady, ConditionStatus};
+use muster_cluster::{
+    claim,
+    condition::{ClusterCondition::EndpointReady, ConditionStatus},
+};
 
 use crate::{
     NodeId, State,
@@ -25,6 +31,12 @@ pub(super) fn check_agent(node: &Node) -> Result<(), Message> {
         return Err(msg::removal_of_unreachable_node(&node.label()));
     }
     why_unable(node, JobKind::Decommission).map_or(Ok(()), Err)
+}
+
+/// Checks whether the node's kubelet was reporting when its Node was last observed.
+pub(super) fn had_kubelet(node: &Node) -> bool {
+    // The node controller replaces the kubelet's reason, such as `KubeletNotReady`, once it is silent.
+    node.api.iter().flat_map(|seen| &seen.node).any(|it| it.ready || it.message.starts_with("Kubelet"))
 }
 
 /// Describes etcd's voters, healthy voters and quorum, before and after member `id` is removed.
@@ -70,14 +82,11 @@ impl State {
         let is_current = cluster.etcd.as_ref().is_some_and(|view| view.is_current());
         // The simulator reports the members and Nodes of all simulated machines as healthy.
         let member = self.listed_member(cluster, node).filter(|it| is_current && it.healthy && !node.simulated);
-        // The node controller replaces the kubelet's reason, such as `KubeletNotReady`, once it is silent.
-        let has_kubelet =
-            node.api.iter().flat_map(|seen| &seen.node).any(|it| it.ready || it.message.starts_with("Kubelet"));
         let sign = if node.attached.is_some() {
             msg::agent_is_connected()
         } else if let Some(watched) = member {
             msg::member_still_answers(&watched.member.id)
-        } else if has_kubelet && cluster.is_connected() {
+        } else if had_kubelet(node) && cluster.is_connected() {
             msg::node_still_ready()
         } else {
             return Ok(());
@@ -148,6 +157,17 @@ impl State {
         // An endpoint that works while the machine is down has moved, whatever the machine last reported.
         let is_down = cluster.is_connected() && self.check_powered_off(cluster, node).is_ok() && !node.simulated;
         let has_moved = is_down && cluster.condition(EndpointReady).status == ConditionStatus::True;
-        if (is_address || is_name) && !has_moved { Err(msg::node_is_endpoint(&cluster.endpoint())) } else { Ok(()) }
+        if (is_address || is_name) && !has_moved {
+            return Err(msg::node_is_endpoint(&cluster.endpoint()));
+        }
+        // A node that an endpoint change skipped keeps the former endpoint.
+        let is_served =
+            |it: &&String| it.parse::<SocketAddr>().is_ok_and(|it| is_lost(&it.ip()) && has(node, &it.ip()));
+        let mut others =
+            self.nodes_of(&cluster.id).filter(stays).filter(|it| it.attached.is_some() && node.attached.is_some());
+        match others.find_map(|other| Some((other, other.api_endpoints().iter().find(is_served)?))) {
+            Some((other, endpoint)) => Err(msg::node_uses_former_endpoint(&other.label(), &claim::word(endpoint))),
+            None => Ok(()),
+        }
     }
 }

@@ -79,6 +79,7 @@ impl StartRemoval {
             let step = match cluster_of_member(state, node).map_err(|why| refusal(node, &why))? {
                 Some(cluster) => {
                     plan.members.insert(id.clone());
+                    plan.warnings.extend(self.endpoint_warning(cluster, node));
                     clusters.extend(node.is_control_plane().then_some((&cluster.id, cluster)));
                     self.check_member(state, cluster, node).map_err(|why| refusal(node, &why))?
                 }
@@ -93,6 +94,14 @@ impl StartRemoval {
             self.check_replacement(state, approval, &mut plan)?;
         }
         Ok(plan)
+    }
+
+    /// Returns a warning if the endpoint is a DNS name that may lead only to the running control plane `node`.
+    fn endpoint_warning(&self, cluster: &Cluster, node: &Node) -> Option<Message> {
+        let is_name = cluster.endpoint_host().trim_matches(['[', ']']).parse::<IpAddr>().is_err();
+        let is_unresolved = is_name && self.endpoint_addresses.get(&cluster.id).is_some_and(Vec::is_empty);
+        (is_unresolved && node.is_control_plane() && !self.powered_off.contains(&node.id))
+            .then(|| msg::endpoint_not_resolved(&cluster.endpoint_host(), &node.label()))
     }
 
     /// Checks the removal of one cluster member, apart from etcd's quorum, and describes its steps.
@@ -163,10 +172,15 @@ impl StartRemoval {
         };
         let (cluster, machine) = (state.cluster(&place.cluster)?, state.node(&given.node)?);
         let earlier = old.maintenance.removal.as_ref().and_then(|removal| removal.replacement.as_ref());
+        let delay =
+            cluster.why_control_planes_wait().or(cluster.maintenance.running().map(|_| msg::waiting_for_upgrade()));
         if let Some(earlier) = earlier.and_then(|earlier| state.nodes.get(&earlier.node)) {
             return Err(refusal(old, &msg::already_being_replaced(&earlier.label())));
         } else if !cluster.workers_only.is_empty() {
             return Err(refusal(old, &msg::workers_only(&cluster.workers_only)));
+        } else if let Some(why) = delay.filter(|_| !self.powered_off.contains(&old.id)) {
+            // A rollout skips a node that is being removed, so each would wait for the other.
+            return Err(refusal(old, &msg::replacement_cannot_join(&why)));
         } else if machine.facts.ephemeral_state {
             plan.warnings.push(msg::replacement_is_diskless());
         }
@@ -270,6 +284,8 @@ fn cluster_of_member<'a>(state: &'a State, node: &Node) -> Result<Option<&'a Clu
     let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { return Ok(None) };
     let is_member = node.has_joined()
         || node.maintenance.removal.is_some()
+        // The kubelet of such a worker may have registered a Node.
+        || (!node.is_control_plane() && (node.is_returning() || !node.has_stopped()))
         || (cluster.initialised
             && node.is_control_plane()
             && may_be_in_etcd(state, node)

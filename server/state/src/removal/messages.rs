@@ -28,7 +28,7 @@ messages! {
         "its agent is not connected, so the machine cannot be reset: start the agent, or make sure that the machine \
          is off and run `muster node remove {node} --powered-off`";
     removal_during_join() =
-        "its join has not finished, but etcd already lists its member: let the join finish, run `muster-agent reset` \
+        "its join has not finished, but it may already have a Node or an etcd member: let the join finish, run `muster-agent reset` \
          on the machine, or power it off and repeat with --powered-off";
     removal_during_restore() = "its cluster is being restored: wait until the restored control plane runs";
     removal_needs_member_list(problem) =
@@ -50,6 +50,14 @@ messages! {
         "the cluster's endpoint, {endpoint}, resolves only to this node. First set `virtualIP` or another `endpoint` in \
          the cluster file and apply it, or point the endpoint's DNS name at the other control planes \
          (docs/clusters/remove-node.md)";
+    endpoint_not_resolved(host, node) =
+        "the servers cannot resolve the endpoint {host}: make sure that it leads to a control plane other than {node}";
+    node_uses_former_endpoint(node, endpoint) =
+        "{node} still uses {endpoint}, an address of this node, as the cluster's endpoint: apply the cluster file again \
+         to update it";
+    replacement_cannot_join(why) = "no control plane can join now ({why}): finish or cancel that, then repeat the command";
+    rollout_during_replacement(node) =
+        "control plane {node} is being replaced: wait for that, or cancel it with `muster node uncordon {node}`";
     no_other_virtual_ip_holder() =
         "no other control plane can hold the virtual IP: fix the problem that the VirtualIPReady condition shows";
     replace_needs_control_plane() =

@@ -203,7 +203,7 @@ impl RestoreCluster {
     }
 
     /// Checks whether this command asks for the restore that is already running.
-    fn continues(&self, state: &State, cluster: &Cluster, running: &Restore) -> bool {
+    pub fn continues(&self, state: &State, cluster: &Cluster, running: &Restore) -> bool {
         let is_target_usable = state
             .nodes
             .get(&running.node)

@@ -39,6 +39,9 @@ messages! {
     restore_restarting_kubelet(name) = "restarting the kubelet of {name}, which joined after the snapshot";
     restore_joining(nodes) = "control planes are joining: {nodes}";
     restore_node_not_joined(name, why) = "control plane {name} has not joined: {why}";
+    restore_node_not_ready(name, why) = "control plane {name} is not Ready: {why}";
+    restore_condition_false(condition, why) = "the condition {condition} is False: {why}";
+    restore_kubelet_failed(name, why) = "the kubelet of {name} has not registered its Node again: {why}";
     restore_holds_joins(cluster) =
         "the restored control plane has manual changes or keys that a joining one would lack, so it could reject tokens \
          or fail to decrypt Secrets. Add the changes to the cluster file and apply it, or accept the difference; then \

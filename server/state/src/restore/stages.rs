@@ -24,6 +24,16 @@ impl State {
         self.clusters.get_mut(id)?.restore.as_mut()
     }
 
+    /// Makes a running restore wait for a control plane that is about to be forgotten, until a user
+    /// confirms that it is powered off. Forgetting a node does not stop its machine.
+    pub(crate) fn require_stop_for_restore(&mut self, id: &NodeId) {
+        let cluster = self.nodes.get(id).and_then(|node| self.clusters.get(&node.placement()?.cluster));
+        let cluster = cluster.filter(|it| it.is_restoring() && self.old_control_planes(it).any(|node| node.id == *id));
+        if let Some(restore) = cluster.map(|it| it.id.clone()).and_then(|cluster| self.restore_mut(&cluster)) {
+            restore.stopping.insert(id.clone());
+        }
+    }
+
     pub(super) fn apply_restore_action(&mut self, id: &ClusterId, action: RestoreAction) {
         match action {
             RestoreAction::Open(node, kind) => self.open_restore_job(id, &node, kind),
@@ -213,7 +223,8 @@ impl State {
         // A kubelet registers its Node only when it starts.
         let is_unknown = |node: &&Node| {
             let has_joined_since = node.steps.iter().any(|step| step.kind.ends_join() && step.finished_ms >= taken_ms);
-            let is_able = node.has_joined() && node.has_verified_key() && node.locked.is_none();
+            // The job of a node whose key is unverified, as after a fleet restore, waits for its approval.
+            let is_able = node.has_joined() && node.locked.is_none();
             has_joined_since && is_able && !node.is_control_plane() && node.job_kinds.contains(JobKind::RestartKubelet)
         };
         for node in self.nodes_of(id).filter(is_unknown).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {

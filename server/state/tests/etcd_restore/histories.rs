@@ -129,7 +129,7 @@ impl Model {
             6 if b % 4 == 0 => {
                 self.send(ControlMaintenance { cluster: c1(), action: MaintenanceAction::CancelRollout }.into());
             }
-            7 if b % 4 == 0 && cluster(&self.world).restore.as_ref().is_some_and(|it| it.stopping.contains(&node)) => {
+            7 if b % 4 == 0 && cluster(&self.world).is_restoring() => {
                 self.send(RemoveNode { node, reason: String::new(), force: true }.into());
             }
             kind => match pick(self.progress(), b) {

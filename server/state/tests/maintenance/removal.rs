@@ -378,3 +378,60 @@ fn cancelling_a_replacement_withdraws_the_approval_of_the_new_machine() {
     model.fleet.world.done(ask(NodeAction::Uncordon, &id(3)));
     assert!(model.is_gone(6) && model.stage(3).is_none());
 }
+
+#[test]
+fn plan_warns_if_the_servers_cannot_resolve_the_endpoint() {
+    let model = Model::new();
+    let warns = |addresses| {
+        let command = StartRemoval { endpoint_addresses: [("c1".into(), addresses)].into(), ..removal(&[3]) };
+        command.plan(&model.fleet.world.state).unwrap().warnings.iter().any(|it| it.to_string().contains("resolve"))
+    };
+    assert_eq!([warns(Vec::new()), warns(vec![[192, 0, 2, 9].into()])], [true, false]);
+}
+
+#[test]
+fn control_plane_is_not_removed_while_a_worker_uses_its_address_as_the_endpoint() {
+    let mut model = Model::new();
+    model.fleet.send_hello(&id(1), OLD, |hello| hello.facts.addresses = vec!["192.0.2.201".into()]);
+    let report = model.fleet.world.state.nodes.get_mut(&id(4)).unwrap().preflight.as_mut().unwrap();
+    report.api_endpoints = vec!["192.0.2.201:6443".into()];
+    model.assert_refused(removal(&[1]), "still uses 192.0.2.201:6443");
+    model.fleet.world.done(removal(&[2]));
+}
+
+#[test]
+fn node_of_a_kubelet_that_was_last_seen_running_is_not_deleted_while_the_api_is_unavailable() {
+    let mut model = Model::new();
+    let name = model.fleet.world.node(&id(4)).label();
+    let node = ApiNode { uid: "u".into(), ready: true, message: String::new(), kubelet_version: OLD.into() };
+    model.fleet.world.done(ObserveNodes { cluster: "c1".into(), nodes: [(world::name(&name), Some(node))].into() });
+    model.fleet.disconnect(&id(4));
+    model.fleet.world.done(crate::conditions::link(LinkCondition::Unreachable, "timeout"));
+    model.fleet.world.done(removal_of_dead(4));
+    model.run();
+    model.fleet.world.done(crate::conditions::link(LinkCondition::Connected, "direct"));
+    model.run();
+    assert!(model.objects.contains(&name) && !model.is_gone(4));
+}
+
+#[test]
+fn worker_that_is_joining_is_not_merely_forgotten() {
+    let mut model = Model::new();
+    let steps = &mut model.fleet.world.state.nodes.get_mut(&id(4)).unwrap().steps;
+    steps.iter_mut().for_each(|step| step.state = muster_state::record::JobState::Waiting);
+    let refusal = removal(&[4]).plan(&model.fleet.world.state).unwrap_err().to_string();
+    assert!(refusal.contains("its join has not finished"), "{refusal}");
+}
+
+#[test]
+fn replacement_of_a_running_control_plane_and_a_rollout_exclude_each_other() {
+    let mut model = Model::new();
+    let replace = StartRemoval { replacement: model.replacement("cp4"), ..removal(&[3]) };
+    model.fleet.world.done(upgrade(&[NEW]));
+    model.assert_refused(replace.clone(), "no control plane can join now");
+
+    let mut model = Model::new();
+    model.fleet.world.done(replace);
+    let refusal = model.fleet.world.apply(upgrade(&[NEW])).unwrap_err().to_string();
+    assert!(refusal.contains("cp3 is being replaced"), "{refusal}");
+}

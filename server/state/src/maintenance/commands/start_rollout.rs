@@ -76,6 +76,12 @@ impl StartRollout {
         if self.is_running(cluster) {
             return Ok(());
         }
+        // A replacement waits for a rollout, and a rollout waits for a node that is being removed.
+        let awaits_replacement =
+            |node: &&Node| node.maintenance.removal.as_ref().is_some_and(|it| it.replacement.is_some() && !it.is_final);
+        if let Some(node) = state.control_planes(&cluster.id).find(awaits_replacement) {
+            return Err(Refusal::invalid("cluster", msg::rollout_during_replacement(&node.label())));
+        }
         // The result of a job from an earlier rollout must not count for the new one.
         let is_at_work = |node: &&Node| {
             let own = &node.maintenance;

@@ -8,6 +8,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let settings = Digest([5; 32]);
     let schedule = Some(BackupSchedule { settings, interval_ms: 3_600_000 });
     let stored = Some(StoredBackup {
+        is_complete: true,
         destination: "s3://backups/muster".into(),
         name: "20261122T000000.000Z-fleet.muster".into(),
         taken_ms: 1_795_305_600_000,
