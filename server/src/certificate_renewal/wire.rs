@@ -49,8 +49,11 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
         return only(if is_known { Renewal::NotDue } else { Renewal::Unknown });
     }
     if state.is_renewal_paused(node, now_ms) {
-        let next =
-            format!("muster cluster resume {cluster}; to renew during the pause: muster cluster renew {cluster}");
+        // A requested renewal would still wait for a control plane that is down.
+        let mut all = node.placement().into_iter().flat_map(|place| state.joined_control_planes(&place.cluster));
+        let renew = format!("; to renew during the pause: muster cluster renew {cluster}");
+        let renew = if all.any(|it| it.disconnection().is_some()) { "" } else { &renew };
+        let next = format!("muster cluster resume {cluster}{renew}");
         return (Renewal::Held, "the cluster is paused".to_owned(), next);
     }
     let (name, blocker) = (node.label(), state.renewal_blocker(node, now_ms));

@@ -34,6 +34,14 @@ fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
     fixture.go_to(600)?;
     let command = fixture.command_in_status("muster cluster renew")?;
     ensure!(fixture.expiry_days()? == [665, 665, 665], "it was renewed while another control plane was down");
+    // The clock jump may also pause the cluster briefly. A pause must not suggest a command that would be held back.
+    fixture.fleet.run_ok(&["cluster", "pause", "prod"])?;
+    let next = eventually("the renewal is paused", LONG_TIMEOUT, || {
+        let plane = fixture.cluster().map_err(|error| format!("{error:#}"))?["controlPlaneCertificates"][0].take();
+        (plane["message"] == "the cluster is paused").then(|| plane["next"].clone()).ok_or(plane.to_string())
+    })?;
+    ensure!(next == "muster cluster resume prod", "{next}");
+    fixture.fleet.run_ok(&["cluster", "resume", "prod"])?;
     // Agents re-authenticate after the clock jump. The command does not wait for an agent that is
     // reconnecting, so it may need a retry.
     eventually("the command renews both running control planes", LONG_TIMEOUT, || {
