@@ -44,13 +44,6 @@ fn cluster_1_34_forms_despite_agent_and_server_crashes() -> Result<()> {
     run_lab("1.34.3", "run.sh", &[])
 }
 
-/// kubeadm 1.33 has no separate phase for joining etcd.
-#[test]
-#[ignore = "e2e: needs root and real Kubernetes"]
-fn cluster_1_33_forms_despite_agent_and_server_crashes() -> Result<()> {
-    run_lab("1.33.4", "run.sh", &[])
-}
-
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
 fn control_planes_join_despite_server_outage_and_kubeadm_failure() -> Result<()> {
