@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use muster_cluster::claim::clip_to;
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 use tonic::codegen::http::Method;
 
 use crate::executor::{Job, JobReporter};
@@ -29,7 +29,7 @@ pub const KUBELET: &str = "/etc/kubernetes/kubelet.conf";
 /// Path of the controller manager's kubeconfig. It points to the local API server.
 pub const CONTROLLER_MANAGER: &str = "/etc/kubernetes/controller-manager.conf";
 
-/// The initial and maximum backoff when polling a Node that is not Ready.
+/// The initial and maximum backoff between reads of a Node that cannot be watched.
 const POLL_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
 /// The maximum reported length of an API server error message, in bytes.
 const MESSAGE_BYTES_MAX: usize = 500;
@@ -60,6 +60,18 @@ impl Request {
 
     pub(crate) fn get_node(name: &str) -> Self {
         Self::get(format!("/api/v1/nodes/{name}"))
+    }
+
+    /// Watches a Node for changes after `version`, for at most 10 seconds.
+    fn watch_node(name: &str, version: &str) -> Self {
+        Self::get(format!(
+            "/api/v1/nodes?watch=1&fieldSelector=metadata.name%3D{name}&resourceVersion={version}&timeoutSeconds=10"
+        ))
+    }
+
+    /// Checks whether this is a watch. Its response ends with the first event.
+    pub fn is_watch(&self) -> bool {
+        self.path.contains("?watch=1&")
     }
 
     pub(crate) fn annotate_node(name: &str, key: &str, value: &str) -> Self {
@@ -143,18 +155,22 @@ pub(crate) async fn node_exists(host: &dyn Host, name: &str) -> Tristate {
 /// # Errors
 /// See [`call`].
 pub(crate) async fn observe_node(host: &dyn Host, name: &str) -> Result<NodeObservation, Failure> {
-    let Some(node) = call(host, KUBELET, &Request::get_node(name)).await? else {
-        return Ok(NodeObservation { message: format!("there is no Node {name} yet"), ..NodeObservation::default() });
+    Ok(observation(name, call(host, KUBELET, &Request::get_node(name)).await?.as_ref()))
+}
+
+fn observation(name: &str, node: Option<&Value>) -> NodeObservation {
+    let Some(node) = node else {
+        return NodeObservation { message: format!("there is no Node {name} yet"), ..NodeObservation::default() };
     };
-    let ready = ready_condition(&node);
-    Ok(NodeObservation {
+    let ready = ready_condition(node);
+    NodeObservation {
         found: true,
         ready: ready["status"] == "True",
         reason: text(&ready["reason"]),
         message: text(&ready["message"]),
         kubelet_version: text(&node["status"]["nodeInfo"]["kubeletVersion"]),
         uid: text(&node["metadata"]["uid"]),
-    })
+    }
 }
 
 /// Checks whether the Node `name` is Ready and reports `boot_id` as its boot ID. A Ready status
@@ -164,7 +180,7 @@ pub(crate) async fn is_ready_in_boot(host: &dyn Host, name: &str, boot_id: &str)
     node["status"]["nodeInfo"]["bootID"] == boot_id && ready_condition(&node)["status"] == "True"
 }
 
-/// Polls this machine's Node until it is Ready. A missing network plugin is reported as progress,
+/// Watches this machine's Node until it is Ready. A missing network plugin is reported as progress,
 /// not as a failure.
 pub(crate) async fn wait_ready(host: &dyn Host, job: &Job, reporter: &JobReporter) -> JobResult {
     let deadline = job.limit.map(|limit| Instant::now() + limit);
@@ -172,29 +188,47 @@ pub(crate) async fn wait_ready(host: &dyn Host, job: &Job, reporter: &JobReporte
     let mut last: Option<NodeObservation> = None;
     let mut last_error = String::new();
     loop {
-        match job.stop.run_until_cancelled(observe_node(host, &job.node_name)).await {
-            None => return JobResult::Stopped,
-            Some(Ok(node)) if node.ready => {
+        let request = Request::get_node(&job.node_name);
+        let Some(found) = job.stop.run_until_cancelled(call(host, KUBELET, &request)).await else {
+            return JobResult::Stopped;
+        };
+        let version = found.as_ref().ok().map(|node| node.as_ref().map(|it| text(&it["metadata"]["resourceVersion"])));
+        match found.map(|node| observation(&job.node_name, node.as_ref())) {
+            Ok(node) if node.ready => {
                 return JobResult::Succeeded(Observations { node: Some(Box::new(node)), ..Observations::default() });
             }
-            Some(Ok(node)) if last.as_ref() != Some(&node) => {
+            Ok(node) if last.as_ref() != Some(&node) => {
                 reporter.progress(Progress::Node(node.clone()));
                 (last, pause) = (Some(node), POLL_BACKOFF.0);
             }
-            Some(Err(failure)) if failure.message != last_error => {
+            Err(failure) if failure.message != last_error => {
                 reporter.line(format!("cannot read the Node: {}", failure.message));
                 last_error = failure.message;
             }
-            Some(_) => {}
+            Ok(_) | Err(_) => {}
         }
         if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
             let why = last.map_or(last_error, |node| format!("{}: {}", node.reason, node.message));
             let message = format!("the Node did not become Ready in time; {why}");
             return JobResult::Failed(Failure::untouched(Cause::NotReady, message));
         }
-        if job.stop.run_until_cancelled(sleep(pause)).await.is_none() {
+        let next_read = async {
+            let retry_at = Instant::now() + pause;
+            let watch = version.map(|version| Request::watch_node(&job.node_name, &version.unwrap_or_default()));
+            if !has_changed(host, watch).await {
+                sleep_until(retry_at).await;
+            }
+        };
+        if job.stop.run_until_cancelled(next_read).await.is_none() {
             return JobResult::Stopped;
         }
         pause = (pause * 2).min(POLL_BACKOFF.1);
     }
+}
+
+/// Runs `watch`, and checks whether it ended with a change instead of a timeout or an error.
+async fn has_changed(host: &dyn Host, watch: Option<Request>) -> bool {
+    let Some(watch) = watch else { return false };
+    let event = call(host, KUBELET, &watch).await.ok().flatten().unwrap_or_default();
+    matches!(event["type"].as_str(), Some("ADDED" | "MODIFIED" | "DELETED"))
 }

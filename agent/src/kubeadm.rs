@@ -25,6 +25,7 @@ mod membership;
 mod output;
 mod patches;
 pub(crate) mod pod_network;
+mod prefetch;
 pub(crate) mod preflight;
 pub(crate) mod preserved_files;
 mod probe;

@@ -7,6 +7,7 @@ mod enrol;
 mod kubelet;
 mod lifecycle;
 mod link;
+mod prefetch;
 mod readiness;
 mod renew;
 mod rollback_detection;
@@ -93,6 +94,8 @@ struct Session {
     /// Whether the server currently asks this machine to create a device key in its firmware. A
     /// device key identifies a diskless machine across reboots.
     wants_firmware_key: bool,
+    /// Stops the pulling of images when dropped. Set for as long as the machine waits to join.
+    prefetch: Option<tokio_util::sync::DropGuard>,
     stopping: Option<stop::Stopping>,
     tunnels: tunnel::Tunnels,
     virtual_ips: virtual_ip::VirtualIps,
@@ -134,6 +137,7 @@ impl Session {
             kubelet: kubelet::KubeletWatch::default(),
             readiness: readiness::Readiness::default(),
             wants_firmware_key: false,
+            prefetch: None,
             stopping: None,
             tunnels: tunnel::Tunnels::default(),
             virtual_ips: virtual_ip::VirtualIps::default(),
@@ -273,6 +277,7 @@ impl Session {
                     Ok(instruction) => {
                         self.update_virtual_ips(&virtual_ips, &instruction);
                         self.update_requirements(&instruction);
+                        self.update_prefetch(&instruction);
                         self.show(&instruction);
                         self.step(Input::Instruction(instruction))
                     }

@@ -70,6 +70,7 @@ async fn send_with(
 }
 
 async fn exchange(mut channel: Channel, request: &Request) -> Result<Response, StdError> {
+    let is_watch = request.is_watch();
     let mut builder = http::Request::builder()
         .method(request.method.clone())
         .uri(&request.path)
@@ -82,6 +83,14 @@ async fn exchange(mut channel: Channel, request: &Request) -> Result<Response, S
     poll_fn(|context| channel.poll_ready(context)).await?;
     let response = channel.call(request).await?;
     let status = response.status().as_u16();
-    let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await?;
-    Ok(Response { status, body: body.to_bytes().into() })
+    let (mut frames, mut body) = (Limited::new(response.into_body(), RESPONSE_BYTES_MAX), Vec::new());
+    while let Some(frame) = frames.frame().await {
+        body.extend_from_slice(&frame?.into_data().unwrap_or_default());
+        // Each event of a watch is one line of JSON.
+        if is_watch && let Some(end) = body.iter().position(|byte| *byte == b'\n') {
+            body.truncate(end);
+            break;
+        }
+    }
+    Ok(Response { status, body })
 }

@@ -26,6 +26,12 @@ fn new_ca() -> Ca {
 async fn respond(request: hyper::Request<Incoming>) -> Result<hyper::Response<Full<Bytes>>, Infallible> {
     let (head, body) = request.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
+    if let Some(query) = head.uri.query().filter(|query| query.starts_with("watch=1&fieldSelector=metadata.name%3Dn1&"))
+    {
+        let first = if query.contains("resourceVersion=7&") { "MODIFIED" } else { "ERROR" };
+        let events = format!("{}\n{}\n", json!({ "type": first }), json!({ "type": "ERROR" }));
+        return Ok(hyper::Response::new(events.into()));
+    }
     let is_merge_patch = head.headers.get("content-type").is_some_and(|it| it == "application/merge-patch+json");
     let (status, body) = match head.uri.path().trim_start_matches("/api/v1/nodes/") {
         // Go's server treats such a request as one without TLS, and so as anonymous.
@@ -105,6 +111,9 @@ async fn agent_reads_and_annotates_its_own_node_with_the_kubelet_credentials() {
     assert!(observe_node(&host, "new").await.unwrap().found);
     let patched = call(&host, KUBELET, &Request::annotate_node("n1", "a/b", "c")).await.unwrap().unwrap();
     assert_eq!(patched["metadata"]["annotations"]["a/b"], "c");
+
+    assert!(has_changed(&host, Some(Request::watch_node("n1", "7"))).await);
+    assert!(!has_changed(&host, Some(Request::watch_node("n1", "1"))).await, "the watch has expired");
 
     assert_eq!(node_exists(&host, "gone").await, Tristate::No);
     assert_eq!(node_exists(&host, "without-status").await, Tristate::Unknown);

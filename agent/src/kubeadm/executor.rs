@@ -32,6 +32,11 @@ pub struct Kubeadm {
     /// Serialises preflight runs. kubeadm's checks bind ports briefly, so concurrent runs could
     /// fail.
     pub(super) checking: Arc<tokio::sync::Mutex<()>>,
+    /// Held while images are pulled before a join. A job waits for it, because only one [`ImagePulls`]
+    /// can track new images at a time.
+    ///
+    /// [`ImagePulls`]: super::image_pulls::ImagePulls
+    pub(super) prefetching: Arc<tokio::sync::Mutex<()>>,
     /// The cached result of the last check for a reboot required by package updates.
     pub(super) reboot_cache: Arc<reboot::NeedsRestartingCache>,
     /// The state of drift detection, shared by the preflight checks and the update jobs.
@@ -45,6 +50,7 @@ impl Kubeadm {
             host,
             requirements: Arc::default(),
             checking: Arc::default(),
+            prefetching: Arc::default(),
             reboot_cache: Arc::default(),
             drift: Arc::default(),
         }
@@ -62,6 +68,7 @@ impl Kubeadm {
 
     /// Executes `job`, reporting progress to `reporter`. Cleans up after a partially failed join.
     pub async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
+        drop(self.prefetching.lock().await);
         let (host, kind) = (self.host.as_ref(), job.kind);
         if kind.begins_join() || kind == JobKind::Restore {
             crate::virtual_ip::allow(host);

@@ -58,23 +58,39 @@ impl ImagePulls<'_> {
     /// `will_fetch` tells whether the job will pull a given image again; only such images are
     /// removed.
     pub(crate) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) {
-        if let Err(error) = self.try_begin(will_fetch, reporter).await {
-            tracing::debug!(%error, "cannot protect image pulls against power loss");
+        match self.remove_damaged(will_fetch, reporter).await {
+            Ok(()) => self.record_present().await,
+            Err(error) => tracing::debug!(%error, "cannot remove images that a power loss may have damaged"),
         }
     }
 
-    async fn try_begin(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) -> io::Result<()> {
-        let mut images = self.host.images(&self.socket).await?;
+    /// Checks whether the machine has rebooted before its newest images were flushed.
+    pub(super) fn may_be_damaged(&self) -> bool {
+        self.record_of_earlier_boot().is_some()
+    }
+
+    async fn remove_damaged(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) -> io::Result<()> {
         if let Some(record) = self.record_of_earlier_boot() {
+            let images = self.host.images(&self.socket).await?;
             for image in images.iter().filter(|image| will_fetch(image) && !record.flushed_images.contains(image)) {
                 reporter.line(format!("removing image {image}: the machine rebooted before it was flushed to disk"));
                 self.host.remove_image(&self.socket, image).await?;
             }
-            images = self.host.images(&self.socket).await?;
         }
-        self.flush().await?;
-        let record = Record { boot_id: boot_id(self.host), flushed_images: images };
-        self.host.write_atomic(RECORD, 0o600, &serde_json::to_vec(&record)?)
+        Ok(())
+    }
+
+    /// Flushes the images that are present, and lists them in [`RECORD`].
+    pub(super) async fn record_present(&self) {
+        let record = async {
+            let flushed_images = self.host.images(&self.socket).await?;
+            self.flush().await?;
+            let record = Record { boot_id: boot_id(self.host), flushed_images };
+            self.host.write_atomic(RECORD, 0o600, &serde_json::to_vec(&record)?)
+        };
+        if let Err(error) = record.await {
+            tracing::debug!(%error, "cannot protect image pulls against power loss");
+        }
     }
 
     /// Flushes newly pulled images to disk and deletes [`RECORD`], the list of the images that

@@ -20,7 +20,8 @@ use crate::api;
 use crate::configuration::{self, baseline::Baseline};
 use crate::executor::{Job, JobReporter};
 use crate::instruction::{JobKind, PayloadFile};
-use crate::phase::Mode;
+use crate::phase::{Mode, Tristate};
+use crate::preflight::Requirements;
 use crate::report::{Failure, JobResult, Observations};
 
 /// The default timeout of a join step. It exceeds the sum of kubeadm's own timeouts, which is 23
@@ -33,6 +34,9 @@ const PROMOTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The interval between polls of the local etcd.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The interval between requests to a local API server that is starting.
+const API_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The directories that kubeadm and the kubelet write to.
 const WRITTEN: [&str; 2] = ["/etc/kubernetes", "/var/lib/kubelet"];
@@ -80,13 +84,19 @@ impl Kubeadm {
         if is_first_call(job) {
             // The repository is empty if kubeadm must not pull. The runtime chooses its own sandbox
             // image.
-            let repository = self.requirements().map(|requirements| requirements.image_repository).unwrap_or_default();
+            let Requirements { image_repository: repository, images, .. } = self.requirements().unwrap_or_default();
             let is_of_kubernetes = |image: &str| image.starts_with(&repository) || image.contains("/pause:");
-            pulls.begin(|image| !repository.is_empty() && is_of_kubernetes(image), reporter).await;
+            // The runtime lists an image with its registry, and without the digest by which it was pulled.
+            let is_of_manifests =
+                |image: &str| images.iter().filter_map(|it| it.split('@').next()).any(|it| image.contains(it));
+            let will_fetch =
+                |image: &str| !repository.is_empty() && (is_of_kubernetes(image) || is_of_manifests(image));
+            pulls.begin(will_fetch, reporter).await;
         }
         let outcome = tokio::select! {
             outcome = self.run_step(job, &scrubber, reporter) => outcome,
             never = self.sync_before_promotion(job, &pulls) => match never {},
+            never = self.end_kubelet_backoff(job, reporter) => match never {},
         };
         pulls.end(matches!(outcome, Ok(Some(_)))).await;
         match outcome {
@@ -200,6 +210,25 @@ impl Kubeadm {
             if let Err(error) = pulls.flush().await {
                 tracing::debug!(%error, "cannot flush the sandbox image");
             }
+        }
+        std::future::pending().await
+    }
+
+    /// Restarts a joining control plane's kubelet as soon as the local API server responds. Never returns.
+    ///
+    /// The kubelet has been unable to reach that server since the first step. By now it waits up to 7 s
+    /// between attempts to register, and up to a minute to list Services, without which it starts no Pod
+    /// (1.34: pkg/kubelet/kubelet_node_status.go, and client-go tools/cache/reflector.go).
+    pub(super) async fn end_kubelet_backoff(&self, job: &Job, reporter: &JobReporter) -> std::convert::Infallible {
+        if job.kind == JobKind::JoinFinish {
+            loop {
+                sleep(API_POLL_INTERVAL).await;
+                if api::node_exists(self.host.as_ref(), &job.node_name).await != Tristate::Unknown {
+                    break;
+                }
+            }
+            reporter.line("restarting the kubelet, so that it connects to the new API server at once".to_owned());
+            super::preflight::output(self.host.as_ref(), "systemctl", &["try-restart", "kubelet"]).await;
         }
         std::future::pending().await
     }

@@ -55,17 +55,23 @@ impl Kubeadm {
         let received = self.requirements();
         let requirements = received.clone().unwrap_or_default();
         let own_port = Some(requirements.api_port).filter(|port| *port != 0 && !PORTS.contains(port));
+        let (kubeadm_version, kubelet, kubectl, join_help) = tokio::join!(
+            first_line(host, "kubeadm", KUBEADM_VERSION),
+            first_line(host, "kubelet", &["--version"]),
+            first_line(host, "kubectl", &["version", "--client"]),
+            output(host, "kubeadm", &["join", "--help"]),
+        );
         let mut report = Preflight {
-            kubeadm_version: first_line(host, "kubeadm", KUBEADM_VERSION).await,
-            kubelet_version: last_word(&first_line(host, "kubelet", &["--version"]).await),
-            kubectl_version: last_word(&first_line(host, "kubectl", &["version", "--client"]).await),
+            kubeadm_version,
+            kubelet_version: last_word(&kubelet),
+            kubectl_version: last_word(&kubectl),
             kernel: read(host, "/proc/sys/kernel/osrelease"),
             // The first line is the header.
             swap_on: read(host, "/proc/swaps").lines().count() > 1,
             ports_in_use: PORTS.iter().copied().chain(own_port).filter(|port| host.port_in_use(*port)).collect(),
             leftovers: self.traces(),
             joined: progress.joined && self.is_member(),
-            join_phases: join_phases(&output(host, "kubeadm", &["join", "--help"]).await),
+            join_phases: join_phases(&join_help),
             ..Preflight::default()
         };
         let of_runtime = runtime::inspect(host, &requirements, &mut report).await;

@@ -80,6 +80,7 @@ impl Session {
     }
 
     pub(super) async fn cancel_tasks(&mut self) {
+        self.prefetch = None;
         for stop in self.stops.values() {
             stop.cancel();
         }

@@ -79,6 +79,12 @@ pub struct Requirements {
     /// The repository of the Kubernetes images. Empty if kubeadm should not pull images.
     #[serde(skip_serializing_if = "is_default")]
     pub image_repository: String,
+    /// The components, such as `kube-proxy`, that the machine will run from kubeadm's default image.
+    #[serde(skip_serializing_if = "is_default")]
+    pub components: Vec<String>,
+    /// The images from the cluster's manifests that the machine will run.
+    #[serde(skip_serializing_if = "is_default")]
+    pub images: Vec<String>,
     /// The resolver configuration file for Pods, if the cluster sets one.
     #[serde(skip_serializing_if = "is_default")]
     pub resolv_conf: String,

@@ -1899,6 +1899,30 @@ pub struct ApproveNodeRequest {
     #[prost(bool, tag = "11")]
     pub force: bool,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ApproveNodesRequest {
+    /// Each has its own request ID.
+    #[prost(message, repeated, tag = "1")]
+    pub approvals: ::prost::alloc::vec::Vec<ApproveNodeRequest>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ApproveNodesResponse {
+    /// One for each approval of the request, in the same order.
+    #[prost(message, repeated, tag = "1")]
+    pub approvals: ::prost::alloc::vec::Vec<approve_nodes_response::Approval>,
+}
+/// Nested message and enum types in `ApproveNodesResponse`.
+pub mod approve_nodes_response {
+    #[derive(Clone, PartialEq, ::prost::Message)]
+    pub struct Approval {
+        /// The approved node. Unset if the approval was refused.
+        #[prost(message, optional, tag = "1")]
+        pub node: ::core::option::Option<super::Node>,
+        /// The reason why the approval was refused.
+        #[prost(string, tag = "2")]
+        pub refusal: ::prost::alloc::string::String,
+    }
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeRequest {
     #[prost(string, tag = "1")]
@@ -3914,6 +3938,32 @@ pub mod admin_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.AdminService", "ApproveNode"));
             self.inner.unary(req, path, codec).await
         }
+        /// Approves several machines. A refused approval does not affect the others. If the call fails, some
+        /// machines may be approved; repeat it with the same request IDs.
+        pub async fn approve_nodes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ApproveNodesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ApproveNodesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.AdminService/ApproveNodes",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.AdminService", "ApproveNodes"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn deny_node(
             &mut self,
             request: impl tonic::IntoRequest<super::NodeRequest>,
@@ -5214,6 +5264,15 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<super::ApproveNodeRequest>,
         ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status>;
+        /// Approves several machines. A refused approval does not affect the others. If the call fails, some
+        /// machines may be approved; repeat it with the same request IDs.
+        async fn approve_nodes(
+            &self,
+            request: tonic::Request<super::ApproveNodesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ApproveNodesResponse>,
+            tonic::Status,
+        >;
         async fn deny_node(
             &self,
             request: tonic::Request<super::NodeRequest>,
@@ -6289,6 +6348,51 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ApproveNodeSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.AdminService/ApproveNodes" => {
+                    #[allow(non_camel_case_types)]
+                    struct ApproveNodesSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::UnaryService<super::ApproveNodesRequest>
+                    for ApproveNodesSvc<T> {
+                        type Response = super::ApproveNodesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ApproveNodesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::approve_nodes(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ApproveNodesSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -2,9 +2,10 @@
 
 mod adopt;
 mod approve;
-mod approve_known;
+pub(crate) mod approve_known;
 mod approve_new;
 pub(crate) mod args;
+pub(crate) mod critical_path;
 mod import;
 pub(crate) mod output;
 mod recognised;

@@ -49,6 +49,19 @@ impl Objects {
         &self.0
     }
 
+    /// Returns the images of the DaemonSets that run on every Linux node, such as a network plugin,
+    /// in order and without duplicates. Omits those that must never be pulled.
+    #[must_use]
+    pub fn node_images(&self) -> Vec<String> {
+        let is_linux = |(label, value): (&String, &Value)| label == "kubernetes.io/os" && value == "linux";
+        let pods = self.0.iter().filter(|it| it["kind"] == "DaemonSet").map(|it| &it["spec"]["template"]["spec"]);
+        let pods = pods.filter(|pod| pod["nodeSelector"].as_object().into_iter().flatten().all(is_linux));
+        let containers = pods.flat_map(|pod| ["initContainers", "containers"].map(|field| pod[field].as_array()));
+        let pulled = containers.flatten().flatten().filter(|container| container["imagePullPolicy"] != "Never");
+        let mut seen = std::collections::BTreeSet::new();
+        pulled.filter_map(|it| it["image"].as_str()).filter(|image| seen.insert(*image)).map(str::to_owned).collect()
+    }
+
     /// Serializes and compresses the objects, so that they can be encrypted and stored.
     ///
     /// # Errors
@@ -148,6 +161,23 @@ mod tests {
 
     fn read(text: &str) -> Result<Objects, String> {
         Objects::read([("cni.yaml", text)])
+    }
+
+    #[test]
+    fn node_images_are_those_of_daemon_sets_for_all_linux_nodes() {
+        let workload = |kind: &str, pod: Value| json!({ "kind": kind, "spec": { "template": { "spec": pod } } });
+        let containers =
+            json!([{ "image": "cni" }, { "image": "node" }, { "image": "local", "imagePullPolicy": "Never" }]);
+        let linux = json!({ "kubernetes.io/os": "linux" });
+        let objects = Objects(vec![
+            workload(
+                "DaemonSet",
+                json!({ "nodeSelector": linux, "initContainers": [{ "image": "cni" }], "containers": containers }),
+            ),
+            workload("DaemonSet", json!({ "nodeSelector": { "gpu": "true" }, "containers": [{ "image": "driver" }] })),
+            workload("Deployment", json!({ "containers": [{ "image": "operator" }] })),
+        ]);
+        assert_eq!(objects.node_images(), ["cni", "node"]);
     }
 
     #[test]

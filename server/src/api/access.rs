@@ -41,6 +41,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/IssueClusterCertificate", Listener::Users),
     ("/muster.admin.v1.AdminService/ListNodes", Listener::Users),
     ("/muster.admin.v1.AdminService/ApproveNode", Listener::Users),
+    ("/muster.admin.v1.AdminService/ApproveNodes", Listener::Users),
     ("/muster.admin.v1.AdminService/DenyNode", Listener::Users),
     ("/muster.admin.v1.AdminService/RetryNode", Listener::Users),
     ("/muster.admin.v1.AdminService/RemoveNodes", Listener::Users),
@@ -126,7 +127,10 @@ const ROLES: &[(UserRole, &[&str])] = &[
         ],
     ),
     // Some job kinds require a higher role.
-    (UserRole::Approver, &["SubmitJob", "CancelJob", "ApproveNode", "DenyNode", "RetryNode", "LockNode", "UnlockNode"]),
+    (
+        UserRole::Approver,
+        &["SubmitJob", "CancelJob", "ApproveNode", "ApproveNodes", "DenyNode", "RetryNode", "LockNode", "UnlockNode"],
+    ),
 ];
 
 /// Returns the minimum role required to call the RPC at `path`.

@@ -8,20 +8,20 @@ mod watch;
 mod watch_events;
 
 use muster_proto::admin::v1::{
-    AddUserRequest, ApplyClusterRequest, ApplyClusterResponse, ApproveNodeRequest, ApproveServerRequest, AuditLine,
-    BackupPart, CaStatus, CancelJobRequest, Cluster, ClusterCertificate, ClusterList, CreateClusterRequest,
-    CreateDashboardLinkRequest, CreateJoinCommandRequest, CreateServerTokenRequest, CreateTokenRequest, DashboardLink,
-    DeleteClusterRequest, Event, EventList, ExportAuditRequest, FinishCaRotationRequest, FinishServerUpgradeRequest,
-    FollowLogsRequest, GetCaStatusRequest, GetSealRequest, GetStatusRequest, ImportClusterRequest,
-    IssueClusterCertificateRequest, Job, JobList, JoinCommand, ListClustersRequest, ListEventsRequest, ListJobsRequest,
-    ListLocksRequest, ListNodesRequest, ListServersRequest, ListTokensRequest, ListUsersRequest, LockList, LogLine,
-    Node, NodeList, NodeRequest, ReleaseLockRequest, ReleaseLockResponse, RemoveEtcdMemberRequest,
-    RemovePendingNodesRequest, RemovePendingNodesResponse, RemoveServerRequest, RenewCertificatesRequest,
-    RenewTokenRequest, RenewUserRequest, RevokeTokenRequest, RevokeUserRequest, RotateCaRequest, RotateDataKeyRequest,
-    Seal, Server as ServerView, ServerList, ServerRequest, SetClusterCredentialsRequest, Status as Overview,
-    SubmitJobRequest, TakeBackupRequest, TakeRaftSnapshotRequest, TakeRaftSnapshotResponse, Token, TokenList,
-    TransferLeaderRequest, TransferLeaderResponse, User, UserCertificate, UserList, WatchRequest, WatchResponse,
-    admin_service_server::AdminService,
+    AddUserRequest, ApplyClusterRequest, ApplyClusterResponse, ApproveNodeRequest, ApproveNodesRequest,
+    ApproveNodesResponse, ApproveServerRequest, AuditLine, BackupPart, CaStatus, CancelJobRequest, Cluster,
+    ClusterCertificate, ClusterList, CreateClusterRequest, CreateDashboardLinkRequest, CreateJoinCommandRequest,
+    CreateServerTokenRequest, CreateTokenRequest, DashboardLink, DeleteClusterRequest, Event, EventList,
+    ExportAuditRequest, FinishCaRotationRequest, FinishServerUpgradeRequest, FollowLogsRequest, GetCaStatusRequest,
+    GetSealRequest, GetStatusRequest, ImportClusterRequest, IssueClusterCertificateRequest, Job, JobList, JoinCommand,
+    ListClustersRequest, ListEventsRequest, ListJobsRequest, ListLocksRequest, ListNodesRequest, ListServersRequest,
+    ListTokensRequest, ListUsersRequest, LockList, LogLine, Node, NodeList, NodeRequest, ReleaseLockRequest,
+    ReleaseLockResponse, RemoveEtcdMemberRequest, RemovePendingNodesRequest, RemovePendingNodesResponse,
+    RemoveServerRequest, RenewCertificatesRequest, RenewTokenRequest, RenewUserRequest, RevokeTokenRequest,
+    RevokeUserRequest, RotateCaRequest, RotateDataKeyRequest, Seal, Server as ServerView, ServerList, ServerRequest,
+    SetClusterCredentialsRequest, Status as Overview, SubmitJobRequest, TakeBackupRequest, TakeRaftSnapshotRequest,
+    TakeRaftSnapshotResponse, Token, TokenList, TransferLeaderRequest, TransferLeaderResponse, User, UserCertificate,
+    UserList, WatchRequest, WatchResponse, admin_service_server::AdminService,
 };
 use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
 use muster_proto::admin::v1::{
@@ -122,6 +122,10 @@ impl AdminService for Admin {
 
     async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
         approval::approve(&self.server, request).await
+    }
+
+    async fn approve_nodes(&self, request: Request<ApproveNodesRequest>) -> RpcResult<ApproveNodesResponse> {
+        approval::approve_all(&self.server, request).await
     }
 
     async fn deny_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {

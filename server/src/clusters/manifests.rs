@@ -69,7 +69,9 @@ impl ValidatedManifests {
         let objects = u32::try_from(self.objects.expose().len()).unwrap_or(u32::MAX);
         // The call's own request ID is used by the command that stores the spec.
         let request = Request { id: format!("{}/manifests", request.id), ..request };
-        let command = SetManifests { cluster: id.clone(), files: self.files, objects, secret };
+        let images = self.objects.node_images().into_iter().filter(|image| image.len() <= limits::IMAGE_BYTES_MAX);
+        let images = images.take(limits::MANIFEST_IMAGES_MAX).collect();
+        let command = SetManifests { cluster: id.clone(), files: self.files, objects, images, secret };
         server.store.propose_for(request, command).await?;
         Ok(Some(change))
     }

@@ -1,5 +1,5 @@
 //! Plans bootstrap tokens and join steps for nodes that are waiting to join a running cluster.
-//! Nodes join in parallel; only the etcd step is serialized.
+//! Nodes join in parallel, up to a limit for workers. Only the etcd step is serialized.
 
 pub(crate) mod init;
 pub(crate) mod locks;
@@ -8,7 +8,7 @@ pub(crate) mod preflight;
 use muster_state::{
     command::Instruct,
     facts::Preflight,
-    record::{Certificates, Cluster, JobKind, Node, Role},
+    record::{Certificates, Cluster, Job, JobKind, Node, Role},
 };
 
 use crate::controller::plan::{PlanInput, PlannedAction};
@@ -20,13 +20,45 @@ const ETCD_PHASE: &str = "etcd-join";
 /// cmd/phases/join/controlplanejoin.go).
 const ETCD_PHASE_GATE: &str = "ControlPlaneKubeletLocalMode";
 
+/// The number of workers that may run `kubeadm join` at the same time for each API server. By
+/// default, an API server executes 200 mutating requests at a time.
+pub(crate) const JOINS_PER_API_SERVER: usize = 100;
+/// The time after which a join no longer occupies a slot, in milliseconds, so that machines that hang
+/// do not block the others.
+pub(crate) const SLOT_TIMEOUT_MS: u64 = 60_000;
+
 pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
     let has_link = cluster.link.is_some();
     if !cluster.initialised || !has_link || cluster.is_restoring() {
         return Vec::new();
     }
     let waiting = view.state.nodes_of(&cluster.id).filter(|node| node.may_begin() && !node.has_name_conflict());
-    waiting.filter_map(|node| next(view, cluster, node)).collect()
+    let mut slots = None;
+    let mut admit = || {
+        let slots = slots.get_or_insert_with(|| free_join_slots(view, cluster));
+        slots.checked_sub(1).map(|left| *slots = left).is_some()
+    };
+    let planned = waiting.filter_map(|node| Some((node, next(view, cluster, node)?)));
+    let needs_slot =
+        |node: &Node, action: &PlannedAction| is_limited(node) && matches!(action, PlannedAction::Propose(_));
+    planned.filter(|(node, action)| !needs_slot(node, action) || admit()).map(|(_, action)| action).collect()
+}
+
+/// Checks whether the node's join counts towards [`JOINS_PER_API_SERVER`]. A simulated machine sends
+/// no request to an API server.
+fn is_limited(node: &Node) -> bool {
+    !node.is_control_plane() && !node.simulated
+}
+
+/// Returns how many more workers may begin to join now. A slot is freed when a join ends, so workers
+/// are admitted at the rate at which the API servers complete their joins.
+fn free_join_slots(view: PlanInput<'_>, cluster: &Cluster) -> usize {
+    let is_recent = |step: &Job| step.kind == JobKind::JoinWorker && view.now_ms < step.created_ms + SLOT_TIMEOUT_MS;
+    let has_slot =
+        |node: &&Node| is_limited(node) && node.current_step().is_some_and(|it| it.is_open() && is_recent(it));
+    let api_servers = view.state.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).count();
+    (JOINS_PER_API_SERVER * api_servers.max(1))
+        .saturating_sub(view.state.nodes_of(&cluster.id).filter(has_slot).count())
 }
 
 fn next(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAction> {

@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use muster_cluster::configuration::Settings;
+use muster_cluster::drift::Addon;
 use muster_cluster::{ClusterSpec, Discovery, KubeadmFields, Pool, Requirements, Role, requirements::Stage};
 use muster_kubeadm::{cluster_spec::kubelet_fields, config::flag, host_files, subnets, version::KubernetesVersion};
 use muster_secrets::pki::file::CA_CRT;
@@ -106,6 +107,8 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
     if registration["imagePullPolicy"] != "Never" {
         required.image_repository =
             text(&fields.cluster["imageRepository"]).unwrap_or_else(|| IMAGE_REPOSITORY.to_owned());
+        required.components = components(spec, is_control_plane);
+        required.images = cluster.manifests().map(|manifests| manifests.images.clone()).unwrap_or_default();
     }
     if is_unpatched {
         required.resolv_conf = kubelet_flag("resolv-conf").or_else(|| text(&kubelet["resolvConf"])).unwrap_or_default();
@@ -124,6 +127,23 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
     let is_delivered = |path: &String| delivered.iter().any(|file| Path::new(file).starts_with(path));
     required.paths.retain(|path| path.starts_with('/') && !is_delivered(path));
     required
+}
+
+/// Returns the components whose default image a machine needs. On a control plane, `kubeadm join`
+/// also pulls the images of the add-ons (kubeadm `images.GetControlPlaneImages`).
+fn components(spec: &ClusterSpec, is_control_plane: bool) -> Vec<String> {
+    let (cluster, excluded) = (&spec.kubeadm.cluster, spec.excluded());
+    let is_default = |image: &Value| image["imageRepository"].is_null() && image["imageTag"].is_null();
+    let all = [
+        ("pause", true),
+        ("kube-proxy", !excluded.contains(&Addon::Proxy)),
+        ("kube-apiserver", is_control_plane),
+        ("kube-controller-manager", is_control_plane),
+        ("kube-scheduler", is_control_plane),
+        ("etcd", is_control_plane && !spec.has_external_etcd() && is_default(&cluster["etcd"]["local"])),
+        ("coredns", is_control_plane && !excluded.contains(&Addon::Dns) && is_default(&cluster["dns"])),
+    ];
+    all.into_iter().filter(|(_, is_needed)| *is_needed).map(|(name, _)| name.to_owned()).collect()
 }
 
 /// Adds the API server, etcd and controller manager settings of a control-plane node. `is_all_known`

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use http::Method;
 use kube::Client;
 use muster_cluster::drift::ClusterSettings;
@@ -20,7 +21,7 @@ use super::{
     access::{Access, Connected, Identity},
     error::LinkError,
     http_calls::{find, object, raw, text},
-    manifests, settings,
+    settings,
 };
 use crate::context::Server;
 use muster_kubeadm::controller_rbac;
@@ -92,7 +93,12 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     let (no_approvals, closed) = (cluster.needs_muster_for_renewals(), cluster.spec.has_closed_cluster_info());
     let unwanted = ClusterSettings { no_approvals, closed, ..ClusterSettings::default() };
     settings::delete_bindings(&client, &unwanted, &mut Vec::new()).await?;
-    manifests::apply(&client, &objects).await.map_err(failing)?;
+    // No object depends on another, and every join waits for all of them.
+    let applied = objects.iter().map(|object| async {
+        let named = |error| format!("{} {}: {error}", text(&object["kind"]), text(&object["metadata"]["name"]));
+        put(&client, &path(object), object).await.map_err(named)
+    });
+    join_all(applied).await.into_iter().collect::<Result<(), String>>().map_err(failing)?;
     for applied in binds_users.then_some(Applied::UserBindings).into_iter().chain([Applied::Rbac]) {
         server.store.propose(RecordApplied { cluster: cluster.id.clone(), applied }).await?;
     }

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures_util::{StreamExt as _, stream};
 use http::Method;
 use kube::Client;
 use muster_kubeadm::token_secret::object_name;
@@ -24,6 +25,9 @@ use crate::{context::Server, join::token_secret::TokenObject};
 /// The maximum number of token Secrets processed in one batch, so that the first nodes can start
 /// joining while more Secrets are created.
 const BATCH_SIZE: usize = 64;
+/// The maximum number of requests in flight. Concurrent writes share etcd's fsync, and this is a small
+/// part of the 200 mutating requests that an API server executes by default.
+const CONCURRENCY: usize = 8;
 /// The polling interval, used in addition to watching state changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -114,32 +118,32 @@ async fn create_secrets(
         tokens_to_create(state, cluster, now_ms, waits)
     };
     let tokens = server.store.read(minted);
-    for id in server.store.read(|state| holders(state, &tokens)) {
-        nodes::check_name_taken(client, &server.store, cluster, &id).await?;
-    }
-    // Read again, to skip nodes whose name turned out to be taken.
-    let tokens = server.store.read(minted);
+    let check =
+        |id: NodeId| async move { nodes::check_name_taken(client, &server.store, cluster, &id).await.map(Some) };
+    concurrently(server.store.read(|state| holders(state, &tokens)), check).await.1?;
+    // Skip nodes whose name turned out to be taken.
+    let still_minted = server.store.read(minted);
+    let tokens: Vec<TokenId> = tokens.into_iter().filter(|id| still_minted.contains(id)).collect();
     record_step(server, cluster, &tokens, TokenStep::Offered).await?;
-    let (mut created, mut present) = (0, Vec::new());
-    let mut outcome = Ok(());
-    for id in &tokens {
+    let create = |id: TokenId| async move {
         // Skip a token that was revoked in the meantime.
-        let object = object(server, cluster, id, |token| token.state == BootstrapTokenState::Minted)?;
-        let Some(object) = object else { continue };
-        outcome = put(client, id, object.secret.to_body()).await;
-        if outcome == Err(LinkError::Conflict) {
+        let object = object(server, cluster, &id, |token| token.state == BootstrapTokenState::Minted)?;
+        let Some(object) = object else { return Ok(None) };
+        match put(client, &id, object.secret.to_body()).await {
             // A Secret with this name exists and does not belong to Muster, so it is not modified.
-            outcome = record_drift(server, cluster, id, TokenDifference::Foreign).await;
-            continue;
+            Err(LinkError::Conflict) => {
+                record_drift(server, cluster, &id, TokenDifference::Foreign).await.map(|()| None)
+            }
+            outcome => outcome.map(|()| Some((id, object))),
         }
-        if outcome.is_err() {
-            break;
-        }
-        created += 1;
+    };
+    let (secrets, outcome) = concurrently(tokens, create).await;
+    let (created, mut present) = (secrets.len(), Vec::new());
+    for (id, object) in secrets {
         if object.signing {
-            unsigned.add(id.clone(), object.token);
+            unsigned.add(id, object.token);
         } else {
-            present.push(id.clone());
+            present.push(id);
         }
     }
     // Record the created Secrets even if a later one failed.
@@ -155,20 +159,16 @@ async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<
     };
     let tokens = server.store.read(due);
     record_step(server, cluster, &tokens, TokenStep::Renewing).await?;
-    let (mut renewed, mut outcome) = (Vec::new(), Ok(()));
-    for id in &tokens {
-        let Some(object) = object(server, cluster, id, |token| token.renewal_ms != 0)? else { continue };
-        outcome = call(client, Method::PUT, &token_secret_path(id), object.secret.to_body()).await;
-        match &outcome {
-            Ok(()) => renewed.push(id.clone()),
-            Err(LinkError::Absent) => outcome = record_drift(server, cluster, id, TokenDifference::Missing).await,
-            Err(LinkError::Rejected(_)) => outcome = record_drift(server, cluster, id, TokenDifference::Foreign).await,
-            Err(_) => {}
-        }
-        if outcome.is_err() {
-            break;
-        }
-    }
+    let replace = |id: TokenId| async move {
+        let Some(object) = object(server, cluster, &id, |token| token.renewal_ms != 0)? else { return Ok(None) };
+        let difference = match call(client, Method::PUT, &token_secret_path(&id), object.secret.to_body()).await {
+            Err(LinkError::Absent) => TokenDifference::Missing,
+            Err(LinkError::Rejected(_)) => TokenDifference::Foreign,
+            outcome => return outcome.map(|()| Some(id)),
+        };
+        record_drift(server, cluster, &id, difference).await.map(|()| None)
+    };
+    let (renewed, outcome) = concurrently(tokens, replace).await;
     record_step(server, cluster, &renewed, TokenStep::Renewed).await?;
     outcome.map(|()| renewed.len())
 }
@@ -207,21 +207,32 @@ async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result
         cluster.flat_map(|cluster| state.tokens_to_delete(cluster)).take(BATCH_SIZE).cloned().collect()
     };
     let tokens = server.store.read(ending);
-    let mut gone = Vec::new();
-    let mut outcome = Ok(());
-    for id in &tokens {
-        outcome = match call(client, Method::DELETE, &token_secret_path(id), Zeroizing::default()).await {
+    let delete = |id: TokenId| async move {
+        match call(client, Method::DELETE, &token_secret_path(&id), Zeroizing::default()).await {
             // The Secret is already deleted, or does not belong to Muster.
-            Err(LinkError::Absent | LinkError::Rejected(_)) => Ok(()),
-            other => other,
-        };
-        if outcome.is_err() {
-            break;
+            Ok(()) | Err(LinkError::Absent | LinkError::Rejected(_)) => Ok(Some(id)),
+            Err(error) => Err(error),
         }
-        gone.push(id.clone());
-    }
+    };
+    let (gone, outcome) = concurrently(tokens, delete).await;
     record_step(server, cluster, &gone, TokenStep::Deleted).await?;
     outcome.map(|()| gone.len())
+}
+
+/// Runs `request` for each item, [`CONCURRENCY`] at a time, until one fails. Returns the results up to
+/// then, and that error. Requests in flight are abandoned, so they must be safe to repeat.
+async fn concurrently<I, T, F: Future<Output = Result<Option<T>, LinkError>>>(
+    items: Vec<I>,
+    request: impl FnMut(I) -> F,
+) -> (Vec<T>, Result<(), LinkError>) {
+    let (mut requests, mut done) = (stream::iter(items).map(request).buffered(CONCURRENCY), Vec::new());
+    while let Some(result) = requests.next().await {
+        match result {
+            Ok(value) => done.extend(value),
+            Err(error) => return (done, Err(error)),
+        }
+    }
+    (done, Ok(()))
 }
 
 /// Returns the API path of a token's Secret.

@@ -209,6 +209,10 @@ pub const CREDENTIALS_MAX: usize = 64 * 1024;
 /// The maximum number of manifest files per cluster. Their names are stored in the cluster's
 /// record.
 pub const MANIFEST_FILES_MAX: usize = 64;
+/// The maximum number of images from a cluster's manifests that machines pull before they join.
+pub const MANIFEST_IMAGES_MAX: usize = 16;
+/// The maximum length of an image reference, in bytes.
+pub const IMAGE_BYTES_MAX: usize = 256;
 
 /// The remaining lifetime below which a needed bootstrap token is renewed, in milliseconds. The
 /// slowest join that kubeadm's timeouts allow takes 23 minutes.

@@ -10,7 +10,7 @@ use crate::world::{self, World, digest};
 
 pub(crate) fn manifests(revision: u64) -> SetManifests {
     let secret = SealedSecret { revision, ..world::secret(9) };
-    SetManifests { cluster: "c1".into(), files: vec!["cni.yaml".into()], objects: 3, secret }
+    SetManifests { cluster: "c1".into(), files: vec!["cni.yaml".into()], objects: 3, images: Vec::new(), secret }
 }
 
 pub(crate) fn ann() -> AddUser {

@@ -102,6 +102,19 @@ impl Host for FakeHost {
     async fn images(&self, _: &str) -> io::Result<Vec<String>> {
         self.images.lock().unwrap().clone().ok_or_else(|| io::ErrorKind::NotFound.into())
     }
+    async fn image_state(&self, socket: &str, image: &str) -> io::Result<crate::host::ImageState> {
+        let is_present = self.images(socket).await?.iter().any(|it| it == image);
+        Ok(if is_present { crate::host::ImageState::Present } else { crate::host::ImageState::Absent })
+    }
+    /// Fails for an image named `private`, and never ends for one named `slow`.
+    async fn pull_image(&self, _: &str, image: &str) -> io::Result<()> {
+        match image {
+            "private" => return Err(io::ErrorKind::PermissionDenied.into()),
+            "slow" => std::future::pending().await,
+            _ => self.images.lock().unwrap().iter_mut().for_each(|images| images.push(image.to_owned())),
+        }
+        Ok(())
+    }
     async fn remove_image(&self, _: &str, image: &str) -> io::Result<()> {
         self.images.lock().unwrap().iter_mut().for_each(|images| images.retain(|other| other != image));
         Ok(())
@@ -374,4 +387,19 @@ async fn waiting_for_node_readiness_reports_an_api_error_without_resetting_the_m
     assert!(failure.cause == Cause::NotReady && failure.message.contains("401: Unauthorized"), "{failure:?}");
     assert_eq!(lines.iter().filter(|line| line.contains("401: Unauthorized")).count(), 1);
     assert!(!host.calls().iter().any(|call| call == RESET));
+}
+
+#[tokio::test(start_paused = true)]
+async fn kubelet_of_a_joining_control_plane_is_restarted_once_when_its_api_server_responds() {
+    for (kind, status, expected) in
+        [(JobKind::JoinFinish, 404, 1), (JobKind::JoinFinish, 503, 0), (JobKind::JoinWorker, 404, 0)]
+    {
+        let host =
+            Arc::new(FakeHost { api: Some((status, r#"{"reason": "NotFound"}"#.to_owned())), ..FakeHost::default() });
+        let (kubeadm, job) = (Kubeadm::new(host.clone()), mk_job(kind, Mode::Fresh, Payload::default()));
+        let reporter = JobReporter::new(job.key.clone(), mpsc::channel(1).0);
+        tokio::time::timeout(Duration::from_secs(10), kubeadm.end_kubelet_backoff(&job, &reporter)).await.unwrap_err();
+        let calls = host.calls.lock().unwrap();
+        assert_eq!(calls.iter().filter(|call| *call == "systemctl try-restart kubelet").count(), expected, "{calls:?}");
+    }
 }

@@ -131,6 +131,19 @@ impl AdminService for Fake {
         node
     }
 
+    async fn approve_nodes(&self, request: Request<ApproveNodesRequest>) -> RpcResult<ApproveNodesResponse> {
+        let mut world = self.begin_call()?;
+        let mut response = ApproveNodesResponse::default();
+        for request in request.into_inner().approvals {
+            response.approvals.push(match world.node(&request.node) {
+                Ok(node) => approve_nodes_response::Approval { node: Some(node.into_inner()), refusal: String::new() },
+                Err(status) => approve_nodes_response::Approval { node: None, refusal: status.message().to_owned() },
+            });
+            world.approvals.push(request);
+        }
+        Ok(Response::new(response))
+    }
+
     async fn deny_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         self.node("deny", request.into_inner())
     }

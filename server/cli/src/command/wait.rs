@@ -14,6 +14,7 @@ use crate::client::{RetryPolicy, Session, Update, Watch, one_node};
 use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
 use crate::maintenance::rollout;
+use crate::node::critical_path::CriticalPath;
 use crate::show;
 use crate::verdict::disconnected_reason;
 
@@ -178,6 +179,10 @@ async fn node(
     }
 }
 
+fn has_been_ready(node: &Node) -> bool {
+    node.timeline.iter().any(|time| time.phase() == Phase::Ready)
+}
+
 /// Formats a node's progress, such as `n1: JoiningEtcd (reason)`.
 fn progress_of(node: &Node) -> String {
     let text = format!("{}: {}", plain(show::label(node)), plain(&show::shown_phase(node)));
@@ -303,6 +308,7 @@ async fn cluster(
     let bar = console.progress_bar();
     // The last printed phase of each node, so that only changes are printed.
     let (mut phases, mut simulated, mut printed) = (BTreeMap::new(), "", Vec::<String>::new());
+    let (mut nodes, mut saw_join) = (BTreeMap::new(), false);
     let watching = async {
         loop {
             match watch.next(session, RetryPolicy::Endless).await? {
@@ -313,9 +319,12 @@ async fn cluster(
                         // fix.
                         let advice = (node.health_problem() != HealthProblem::Healthy).then(|| node.message.clone());
                         let now = (node.phase, node.disconnected.is_some(), advice);
-                        if phases.insert(id, now.clone()) != Some(now) {
+                        if phases.insert(id.clone(), now.clone()) != Some(now) {
                             bar.suspend(|| console.info(&progress_of(&node)));
                         }
+                        let was_joining = nodes.get(&id).is_some_and(|before| !has_been_ready(before));
+                        saw_join |= was_joining && has_been_ready(&node);
+                        nodes.insert(id, node);
                     }
                     Item::Cluster(now) => cluster = now,
                     _ => {}
@@ -344,6 +353,9 @@ async fn cluster(
     };
     let result = watching.await;
     bar.finish_and_clear();
+    if let Some(path) = CriticalPath::find(nodes.values()).filter(|_| saw_join && result.is_ok()) {
+        console.info(&path.to_string());
+    }
     let ready = if matches!(goal, ClusterGoal::Ready { .. }) { " is Ready" } else { "" };
     console.print_result("Cluster", &cluster, &name, &format!("{name}{ready}{simulated}: {}", result?))?;
     console.next(&show::kubeconfig_command(&cluster).filter(|_| simulated.is_empty()).unwrap_or_default());

@@ -249,25 +249,28 @@ async fn decide(session: &Session, operation: NodeAction, all: Vec<NodeRequest>)
 }
 
 async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<ActionOutcome, Failure> {
-    let (mut done, mut refused, is_one) = (0, Vec::new(), all.len() == 1);
+    let results = match &all[..] {
+        [one] => {
+            let node = session.call(async |mut client| client.approve_node(one.clone()).await).await;
+            let not_approved =
+                |it: Failure| Failure { message: format!("The machine was not approved: {}", it.message), ..it };
+            vec![Ok(node.map_err(not_approved)?)]
+        }
+        several => crate::node::approve_known::approve_all(session, several).await?,
+    };
+    let (mut done, mut refused) = (0, Vec::new());
     let mut undo = Undo { done: None, nodes: Vec::new() };
-    for request in all {
-        match session.call(async |mut client| client.approve_node(request.clone()).await).await {
+    for (request, result) in all.iter().zip(results) {
+        match result {
             Ok(node) => {
                 done += 1;
                 // Replacements cannot be undone: removing the machine would not restore the node
                 // that it replaced.
                 undo.nodes.extend((!request.replace && !request.undo).then_some(node.id));
             }
-            Err(failure) => {
-                if is_one {
-                    return Err(Failure {
-                        message: format!("The machine was not approved: {}", failure.message),
-                        ..failure
-                    });
-                }
+            Err(why) => {
                 let name = if request.name.is_empty() { &request.node } else { &request.name };
-                refused.push(format!("{name} was not approved: {}", failure.message));
+                refused.push(format!("{name} was not approved: {why}"));
             }
         }
     }

@@ -12,6 +12,7 @@ use muster_proto::enrolment::v1::Phase;
 use super::cache::Records;
 use super::machines::{display_name, now_ms};
 use crate::maintenance::timeline;
+use crate::node::critical_path::CriticalPath;
 use crate::show;
 
 /// If the machines' start times differ by more than this many milliseconds, each chart row begins
@@ -30,6 +31,8 @@ pub(super) struct TimelineChart {
     /// The marker for a fault injected by `muster demo`: its offset from the start of the chart in
     /// milliseconds, and its label.
     pub(super) mark: Option<(u64, String)>,
+    /// The critical path, if the chart shows joins.
+    pub(super) critical_path: Option<CriticalPath>,
 }
 
 /// The phases that a machine has gone through, as a row of bars.
@@ -103,6 +106,8 @@ impl TimelineChart {
             Self::new(upgrades.into_iter().chain(sample_rows(timelines, rows_max)).collect(), all, begin)?;
         let fault = records.demo.as_ref().and_then(|demo| demo.fault.clone()).zip(picture.first);
         picture.mark = fault.map(|((time, words), first)| (time.saturating_sub(first).min(picture.span), words));
+        picture.critical_path =
+            CriticalPath::find(records.nodes.values().filter(|node| since == 0 && has_started(node)));
         Some(picture)
     }
 
@@ -117,7 +122,8 @@ impl TimelineChart {
         let (first, last) = (starts().min()?, starts().max()?);
         let by_clock =
             begin == RowAlignment::Clock || (begin == RowAlignment::Auto && last - first < COMMON_AXIS_MAX_MS);
-        let mut picture = Self { rows, all, span: 1, first: by_clock.then_some(first), mark: None };
+        let mut picture =
+            Self { rows, all, span: 1, first: by_clock.then_some(first), mark: None, critical_path: None };
         let ends = picture.rows.iter().filter_map(|row| row.bars.iter().map(|bar| picture.at(row, bar.to)).max());
         picture.span = ends.max().unwrap_or(0).max(1);
         Some(picture)

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use muster_cluster::ClusterSpec;
-use muster_proto::admin::v1::{ApproveNodeRequest, ListClustersRequest, ListNodesRequest};
+use muster_proto::admin::v1::{ApproveNodeRequest, ApproveNodesRequest, ListClustersRequest, ListNodesRequest, Node};
 
 use super::approved;
 use super::recognised::{Fingerprints, RecognisedMachine, partial_matches, recognised_machines};
@@ -68,7 +68,7 @@ pub(crate) async fn run(
     approve_each(&approvals, excluded, advice, session, console).await
 }
 
-/// Sends each approval request, then returns an error with the hint `advice` if any machine was not
+/// Sends the approval requests, then returns an error with the hint `advice` if any machine was not
 /// approved. That includes the machines that the caller skipped, whose number is `excluded`.
 pub(super) async fn approve_each(
     approvals: &[ApproveNodeRequest],
@@ -78,12 +78,12 @@ pub(super) async fn approve_each(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let mut refused = excluded;
-    for request in approvals {
-        match session.call(async |mut client| client.approve_node(request.clone()).await).await {
+    for (request, result) in approvals.iter().zip(approve_all(session, approvals).await?) {
+        match result {
             Ok(after) => approved(&after, console)?,
-            Err(failure) => {
+            Err(why) => {
                 refused += 1;
-                console.warn(&format!("{} was not approved: {}", plain(&request.name), failure.message));
+                console.warn(&format!("{} was not approved: {why}", plain(&request.name)));
             }
         }
     }
@@ -92,6 +92,16 @@ pub(super) async fn approve_each(
     }
     console.next("muster get nodes -w");
     Ok(Exit::Done)
+}
+
+/// Approves machines in one call. Returns, for each request, the approved node or the refusal.
+pub(crate) async fn approve_all(
+    session: &Session,
+    approvals: &[ApproveNodeRequest],
+) -> Result<Vec<Result<Node, String>>, Failure> {
+    let request = ApproveNodesRequest { approvals: approvals.to_vec() };
+    let response = session.call(async |mut client| client.approve_nodes(request.clone()).await).await?;
+    Ok(response.approvals.into_iter().map(|it| it.node.ok_or_else(|| plain(&it.refusal))).collect())
 }
 
 fn table(all: &[RecognisedMachine<'_>]) -> Table {

@@ -31,8 +31,8 @@ pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedActi
 /// Selects the control-plane node that runs `kubeadm init`.
 ///
 /// If the cluster file lists a node with the address of `controlPlaneEndpoint`, only that node is
-/// eligible. Otherwise, a node that reports having that address is preferred. The fallback is the
-/// connected node with the lowest ID.
+/// eligible. The same holds for a node that reports having that address, unless it is locked or its
+/// init has failed. The fallback is the connected node with the lowest ID.
 fn candidate<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let ready = || view.state.control_planes(&cluster.id).filter(|node| node.may_begin());
     let named = |name: &muster_state::NodeName| {
@@ -43,6 +43,10 @@ fn candidate<'a>(view: PlanInput<'a>, cluster: &'a Cluster) -> Option<&'a Node> 
     if let Some(owner) = pools.flat_map(|pool| &pool.nodes).find(|node| node.has_address(host)) {
         return named(&owner.name);
     }
-    let owner = ready().find(|node| node.facts.addresses.iter().any(|address| address == host));
-    owner.or_else(|| ready().find(|node| (view.is_attached)(node)))
+    let has_endpoint = |node: &&Node| node.facts.addresses.iter().any(|address| address == host);
+    // `kubeadm init` would fail on another node, so it waits for the owner's preflight checks.
+    let mut awaited =
+        view.state.control_planes(&cluster.id).filter(|node| !node.preflight_passed && node.locked.is_none());
+    let other = || ready().find(|node| (view.is_attached)(node)).filter(|_| !awaited.any(|node| has_endpoint(&node)));
+    ready().find(has_endpoint).or_else(other)
 }

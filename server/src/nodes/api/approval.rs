@@ -1,9 +1,12 @@
 //! Node approval. A request names the key fingerprint and the revision of the hardware details that
 //! the user reviewed, so only that exact machine is approved.
 
-use muster_proto::admin::v1::{ApproveNodeRequest, Node};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use muster_proto::admin::v1::{
+    ApproveNodeRequest, ApproveNodesRequest, ApproveNodesResponse, Node, approve_nodes_response::Approval,
+};
 use muster_state::{State, command::ApproveNode};
-use tonic::{Request, Response};
+use tonic::{Code, Request, Response};
 
 use super::render_node;
 use crate::api::admin::{
@@ -18,6 +21,19 @@ use crate::{
     nodes::wire::parse_fingerprint,
 };
 
+/// The number of approvals of one call that are proposed at the same time.
+const APPROVALS_IN_FLIGHT: usize = 128;
+/// The status codes with which one approval is refused.
+const REFUSALS: [Code; 7] = [
+    Code::InvalidArgument,
+    Code::NotFound,
+    Code::AlreadyExists,
+    Code::FailedPrecondition,
+    Code::Aborted,
+    Code::PermissionDenied,
+    Code::ResourceExhausted,
+];
+
 pub(crate) async fn approve(server: &Server, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
     let (request, body) = read_mutation(server, request)?;
@@ -27,6 +43,30 @@ pub(crate) async fn approve(server: &Server, request: Request<ApproveNodeRequest
     // A machine that is known from a restored backup keeps its previous id.
     let id = server.store.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
     Ok(Response::new(render_node(server, &id, None, workers_only)))
+}
+
+/// Applies each approval as [`approve`] does. They are proposed concurrently, so that they share Raft
+/// log entries.
+pub(crate) async fn approve_all(
+    server: &Server,
+    request: Request<ApproveNodesRequest>,
+) -> RpcResult<ApproveNodesResponse> {
+    let (metadata, extensions, body) = request.into_parts();
+    let approve_one = |approval| {
+        let request = Request::from_parts(metadata.clone(), extensions.clone(), approval);
+        async move {
+            match approve(server, request).await {
+                Ok(node) => Ok(Approval { node: Some(node.into_inner()), refusal: String::new() }),
+                Err(status) if REFUSALS.contains(&status.code()) => {
+                    Ok(Approval { node: None, refusal: status.message().to_owned() })
+                }
+                // The outcome is unknown, so the client must retry.
+                Err(status) => Err(status),
+            }
+        }
+    };
+    let approvals = stream::iter(body.approvals).map(approve_one).buffered(APPROVALS_IN_FLIGHT).try_collect().await?;
+    Ok(Response::new(ApproveNodesResponse { approvals }))
 }
 
 pub(super) fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, OperationError> {

@@ -352,6 +352,9 @@ pub struct SetManifests {
     pub files: Vec<String>,
     /// The number of objects in the files.
     pub objects: u32,
+    /// The images that the objects run on every node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<String>,
     /// The encrypted Kubernetes objects from the manifest files. The revision of this secret must
     /// be one higher than that of the cluster's current manifests.
     pub secret: SealedSecret,
@@ -359,7 +362,7 @@ pub struct SetManifests {
 
 impl SetManifests {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Self { cluster: id, files, objects, secret } = self;
+        let Self { cluster: id, files, objects, images, secret } = self;
         let cluster = state.cluster(&id)?;
         let now = cluster.manifests.as_ref().map_or(0, |manifests| manifests.secret.revision);
         if secret.revision != now + 1 {
@@ -367,12 +370,15 @@ impl SetManifests {
             return Err(Refusal::Changed { kind: msg::kind_manifests(), name, now });
         }
         state.check_sealed([&secret])?;
-        if files.len() > limits::MANIFEST_FILES_MAX || files.iter().any(|name| name.len() > limits::CLAIM_MAX) {
+        let exceeds = |all: &[String], count, bytes| all.len() > count || all.iter().any(|it| it.len() > bytes);
+        if exceeds(&files, limits::MANIFEST_FILES_MAX, limits::CLAIM_MAX)
+            || exceeds(&images, limits::MANIFEST_IMAGES_MAX, limits::IMAGE_BYTES_MAX)
+        {
             return Err(Refusal::invalid("spec.manifests", msg::manifests_too_large()));
         }
         let text = msg::manifests_changed(&objects, &files.len());
         let manifests =
-            Manifests { files, objects, secret, outcome: ManifestsOutcome::Waiting, since_ms: context.now_ms };
+            Manifests { files, objects, images, secret, outcome: ManifestsOutcome::Waiting, since_ms: context.now_ms };
         if let Some(cluster) = state.clusters.get_mut(&id) {
             cluster.manifests = Some(manifests);
         }

@@ -22,6 +22,7 @@ messages! {
     cluster_already_initialised() = "the cluster is already initialised";
     not_ready_for_init() = "it is not ready to run kubeadm init";
     not_waiting_for_etcd() = "it is not waiting to join etcd";
+    waiting_for_join_slot() = "waiting for other workers to finish joining, so that the API server is not overloaded";
     attempt_started(attempt) = "attempt {attempt} started";
     node_not_approved() = "it has not been approved";
     not_ready_to_join() = "it is not ready to start a join attempt";

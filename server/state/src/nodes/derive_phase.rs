@@ -7,7 +7,9 @@ use crate::{
     ClusterId, Phase, State,
     command::SERVER_CHECK,
     message::{Message, msg},
-    record::{ApprovalStatus, Cluster, Job, JobKind, JobState, LinkCondition, LockKind, Node, Origin},
+    record::{
+        ApprovalStatus, BootstrapTokenState, Cluster, Job, JobKind, JobState, LinkCondition, LockKind, Node, Origin,
+    },
 };
 
 /// The names of the preflight findings that mean a joined machine is no longer a cluster member: it
@@ -149,11 +151,13 @@ impl State {
         if let Some((id, differs)) = token.and_then(|token| Some((&token.id, token.differs?))) {
             return (Phase::WaitingForToken, msg::bootstrap_token_status(&id, &differs.description()));
         }
+        let has_token = token.is_some_and(|token| token.state == BootstrapTokenState::Present);
         let message = self.without_control_planes(cluster).unwrap_or_else(|| {
             match self.clusters.get(cluster).and_then(|cluster| cluster.link.as_ref()) {
                 Some(link) if link.condition != LinkCondition::Connected => {
                     msg::api_link_down(&link.condition, &link.message)
                 }
+                Some(_) if has_token && !node.is_control_plane() && !node.simulated => msg::waiting_for_join_slot(),
                 Some(_) | None => msg::waiting_for_bootstrap_token(),
             }
         });

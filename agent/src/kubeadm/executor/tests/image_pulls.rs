@@ -59,3 +59,47 @@ async fn existing_images_are_kept_after_a_reboot_if_the_runtime_was_unreachable_
     kubeadm.image_pulls().await.begin(|_| true, &reporter).await;
     assert_eq!(host.images("").await.unwrap(), [PRELOADED]);
 }
+
+/// Returns a waiting machine that has [`PRELOADED`], and whose cluster's manifests have `images`.
+fn waiting_machine(images: &[&str]) -> (Arc<FakeHost>, Kubeadm) {
+    let listed = [PULLED, "k8s/coredns:1", PRELOADED].map(str::to_owned).to_vec();
+    let answers = vec![("kubeadm config images list", 0, listed)];
+    let host =
+        Arc::new(FakeHost { images: Mutex::new(Some(vec![PRELOADED.to_owned()])), answers, ..FakeHost::default() });
+    let kubeadm = Kubeadm::new(host.clone());
+    kubeadm.require(Some(Requirements {
+        image_repository: "k8s".to_owned(),
+        components: ["etcd", "kube-apiserver"].map(str::to_owned).to_vec(),
+        images: images.iter().map(ToString::to_string).collect(),
+        ..Requirements::default()
+    }));
+    (host, kubeadm)
+}
+
+#[tokio::test]
+async fn waiting_machine_pulls_the_images_that_it_lacks_and_skips_those_that_fail() {
+    let (host, kubeadm) = waiting_machine(&["private", WORKLOAD]);
+    kubeadm.prefetch_images(CancellationToken::new()).await;
+    assert_eq!(host.images("").await.unwrap(), [PRELOADED, PULLED, WORKLOAD]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_pull_ends_when_the_join_begins() {
+    let ((host, kubeadm), stop) = (waiting_machine(&["slow", WORKLOAD]), CancellationToken::new());
+    let begin_join = async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        stop.cancel();
+    };
+    tokio::join!(kubeadm.prefetch_images(stop.clone()), begin_join);
+    assert_eq!(host.images("").await.unwrap(), [PRELOADED, PULLED]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn image_that_a_waiting_machine_pulled_just_before_a_power_loss_is_replaced() {
+    let (host, kubeadm) = waiting_machine(&["slow"]);
+    tokio::time::timeout(Duration::from_secs(1), kubeadm.prefetch_images(CancellationToken::new())).await.unwrap_err();
+    host.write_atomic("/proc/sys/kernel/random/boot_id", 0, b"second").unwrap();
+    kubeadm.prefetch_images(CancellationToken::new()).await;
+    kubeadm.image_pulls().await.begin(|_| true, &reporter()).await;
+    assert_eq!(host.images("").await.unwrap(), [PRELOADED]);
+}

@@ -55,7 +55,11 @@ pub(super) fn page(view: &View<'_>, params: &TimelineQuery) -> Markup {
             a href={ "/time.svg?cluster=" (params.cluster) "&from=" (params.from) } { "Save as SVG" }
             button #png type="button" { "Save as PNG" }
         }
-        div #picture data-live { (frame(&picture(view, params))) }
+        div #picture data-live {
+            @let chart = chart(view, params);
+            (frame(&draw(chart.as_ref())))
+            @if let Some(path) = chart.as_ref().and_then(|it| it.critical_path.as_ref()) { p.note { "Underlined: " (path) } }
+        }
     };
     parts::page("Time", view, &content)
 }
@@ -70,12 +74,16 @@ pub(super) fn frame(picture: &Markup) -> Markup {
 
 /// Renders the chart as a standalone SVG.
 pub(super) fn picture(records: &Records, params: &TimelineQuery) -> Markup {
+    draw(chart(records, params).as_ref())
+}
+
+fn chart(records: &Records, params: &TimelineQuery) -> Option<TimelineChart> {
     let begin = match params.from.as_str() {
         "clock" => RowAlignment::Clock,
         "start" => RowAlignment::OwnStart,
         _ => RowAlignment::Auto,
     };
-    draw(TimelineChart::of(records, &params.cluster, begin, ROWS_MAX).as_ref())
+    TimelineChart::of(records, &params.cluster, begin, ROWS_MAX)
 }
 
 /// Renders the timeline of one machine.
@@ -108,6 +116,10 @@ fn draw(picture: Option<&TimelineChart>) -> Markup {
                     rect x=(begin) y=(top) width=((end - begin).max(1)) height=(BAR) fill=(colour(bar.part.colour_phase())) {
                         (title(&format!("{}: {}", bar.part.name(), format_duration_ms(bar.to - bar.from))))
                     }
+                }
+                @for segment in picture.critical_path.iter().flat_map(|path| &path.0).filter(|it| it.node == row.name) {
+                    @let under = top + BAR + 2;
+                    line x1=(x(picture.at(row, segment.from))) x2=(x(picture.at(row, segment.to))) y1=(under) y2=(under) stroke="currentColor" stroke-width="2" {}
                 }
             }
             @if let Some((at, words)) = &picture.mark { (super::demo::mark(x(*at), bottom, words)) }

@@ -5,7 +5,7 @@ use muster_proto::enrolment::v1::Phase;
 use ratatui::style::Color;
 use ratatui::text::{Line, Span};
 
-use super::text::{Palette, QUIET, column, cut_middle};
+use super::text::{Palette, QUIET, column, cut_middle, wrap};
 use crate::dashboard::machines::format_duration_ms;
 use crate::dashboard::timeline::{Part, Timeline, TimelineChart};
 
@@ -17,11 +17,13 @@ const TOOK: usize = 8;
 /// Minimum number of columns between two axis ticks.
 const TICK: usize = 8;
 
-/// Renders the timeline chart's header: its legend, caption and time axis.
+/// Renders the timeline chart's header: its legend, caption, critical path and time axis.
 pub(super) fn head(chart: Option<&TimelineChart>, palette: Palette, max_width: usize) -> Vec<Line<'static>> {
     let Some(chart) = chart else { return vec![Line::styled("No machine has started yet.", QUIET)] };
     let mut lines = legend(chart, palette, max_width);
     lines.extend(Some(chart.caption()).filter(|words| !words.is_empty()).map(|words| Line::styled(words, QUIET)));
+    let path = chart.critical_path.iter().flat_map(|path| wrap(&path.to_string(), max_width));
+    lines.extend(path.map(|line| Line::styled(line, QUIET)));
     let (names, width) = widths(chart, max_width);
     lines.push(Line::styled(" ".repeat(names) + &scale(chart, width), QUIET));
     lines

@@ -103,3 +103,27 @@ fn failed_etcd_join_blocks_other_joins_until_its_etcd_learner_is_removed() {
     world.run(30);
     assert_eq!(world.node("cp2").phase, Phase::Ready);
 }
+
+#[test]
+fn workers_are_admitted_as_other_joins_end_or_hang() {
+    use crate::join::controller::{JOINS_PER_API_SERVER, SLOT_TIMEOUT_MS};
+    let mut world = World::new("v1.34.3", 1, JOINS_PER_API_SERVER + 3);
+    world.state.nodes.values_mut().for_each(|node| node.simulated = false);
+    world.reconcile();
+    world.step(&NodeId::from("id-cp0"));
+    let waiting = |world: &mut World| -> Vec<String> {
+        for _ in 0..4 {
+            world.lead();
+            world.reconcile();
+        }
+        world.state.nodes.values().filter(|node| node.steps.is_empty()).map(|node| node.message.to_string()).collect()
+    };
+    let messages = waiting(&mut world);
+    assert_eq!(messages.len(), 3);
+    assert!(messages[0].contains("so that the API server is not overloaded"), "{messages:?}");
+    let joining = world.state.nodes.values().find(|node| node.phase == Phase::Joining).expect("a worker").id.clone();
+    world.step(&joining);
+    assert_eq!(waiting(&mut world).len(), 2);
+    world.now_ms += SLOT_TIMEOUT_MS;
+    assert_eq!(waiting(&mut world).len(), 0);
+}

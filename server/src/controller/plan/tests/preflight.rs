@@ -205,3 +205,31 @@ fn control_plane_does_not_use_a_virtual_ip_as_its_node_ip() {
         assert_eq!(current, expected, "{name} with {addresses:?}");
     }
 }
+
+#[test]
+fn machine_pulls_only_the_default_images_that_it_will_run() {
+    let mut world = World::new("v1.34.3", 1, 1);
+    assert_eq!(requirements(&mut world, "w0").components, ["pause", "kube-proxy"]);
+    assert_eq!(requirements(&mut world, "cp0").components.len(), 7);
+    spec_of(&mut world).kubeadm.cluster =
+        serde_json::json!({ "proxy": { "disabled": true }, "etcd": { "local": { "imageTag": "3.6.6-0" } } });
+    let expected = ["pause", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "coredns"];
+    assert_eq!(requirements(&mut world, "cp0").components, expected);
+    spec_of(&mut world).kubeadm.join = serde_json::json!({ "nodeRegistration": { "imagePullPolicy": "Never" } });
+    assert!(requirements(&mut world, "w0").components.is_empty());
+}
+
+#[test]
+fn init_waits_for_the_preflight_checks_of_the_node_that_has_the_endpoints_address() {
+    let mut world = World::new("v1.34.3", 2, 0);
+    let host = spec_of(&mut world).endpoint_host().to_owned();
+    set_addresses(&mut world, "cp1", &[&host]);
+    let mut report_findings = |findings: Vec<Finding>| {
+        let node = world.state.nodes.get_mut(&NodeId::from("id-cp1")).expect("the node");
+        node.preflight.as_mut().expect("a report").findings = findings;
+        world.reconcile();
+        ["cp0", "cp1"].map(|name| world.node(name).steps.len())
+    };
+    assert_eq!(report_findings(vec![Finding { check: NOT_CHECKED.into(), ..Finding::default() }]), [0, 0]);
+    assert_eq!(report_findings(Vec::new()), [0, 2]);
+}

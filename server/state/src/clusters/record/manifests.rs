@@ -12,6 +12,9 @@ pub struct Manifests {
     pub files: Vec<String>,
     /// The number of objects in the files.
     pub objects: u32,
+    /// The images that the objects run on every node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<String>,
     /// The Kubernetes objects from the manifest files, compressed and encrypted. The secret's
     /// revision increases each time the manifests change.
     pub secret: SealedSecret,
