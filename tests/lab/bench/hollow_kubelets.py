@@ -1,11 +1,10 @@
 """Make the API calls of a worker's join, without a machine.
 
-hollow_kubelets.py CA_FILE RESULTS COUNT ROOTS        Serve "NAME TOKEN DISCOVERY" lines on 127.0.0.1:7000
-hollow_kubelets.py CA_FILE RESULTS COUNT ROOTS TOKEN  Join COUNT nodes with one shared token
+hollow_kubelets.py CA_FILE RESULTS              Serve the joins of hollow_agents on 127.0.0.1:7000
+hollow_kubelets.py CA_FILE RESULTS COUNT TOKEN  Join COUNT nodes at once with one shared token
 
-A join performs token discovery if asked to. It then uses the kubelet certificate below ROOTS/NAME, or requests one with its bootstrap
-token, and registers a Node. It times out after five minutes, as kubeadm does. All joins start together and return together, so that
-the agents' other work does not compete with them for this host's cores.
+A join performs token discovery if its configuration asks for that. It then uses the kubelet certificate that the machine has, or
+requests one with its bootstrap token, and registers a Node. It times out after five minutes, as kubeadm does.
 
 Each join appends "NAME STARTED ENDED ok|failed" to RESULTS, with times in Unix seconds.
 """
@@ -13,7 +12,7 @@ Each join appends "NAME STARTED ENDED ok|failed" to RESULTS, with times in Unix 
 import base64
 import http.client
 import json
-import pathlib
+import re
 import socketserver
 import ssl
 import sys
@@ -26,8 +25,6 @@ from cryptography.hazmat.primitives import hashes, serialization as pem
 from cryptography.hazmat.primitives.asymmetric import ec
 
 CA_FILE, RESULTS = sys.argv[1:3]
-BARRIER = threading.Barrier(int(sys.argv[3]))
-ROOTS = pathlib.Path(sys.argv[4])
 CSRS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 ANONYMOUS = ssl.create_default_context(cafile=CA_FILE)
 
@@ -64,14 +61,11 @@ def request_certificate(name, token, deadline):
     return base64.b64decode(issued) + key.private_bytes(pem.Encoding.PEM, pem.PrivateFormat.PKCS8, pem.NoEncryption())
 
 
-def bootstrap(name, token, by_token, deadline):
+def bootstrap(name, token, by_token, certificate, deadline):
     info = "/api/v1/namespaces/kube-public/configmaps/cluster-info"
     while by_token and f"jws-kubeconfig-{token[:6]}".encode() not in call(deadline, info).read():
         time.sleep(5)
-    installed = ROOTS / name / "var/lib/kubelet/pki/kubelet-client-current.pem"
-    if installed.is_symlink():
-        installed = installed.with_name(installed.readlink().name)
-    credentials = installed.read_bytes() if installed.exists() else request_certificate(name, token, deadline)
+    credentials = certificate or request_certificate(name, token, deadline)
     tls = ssl.create_default_context(cafile=CA_FILE)
     with tempfile.NamedTemporaryFile() as file:
         file.write(credentials)
@@ -81,27 +75,28 @@ def bootstrap(name, token, by_token, deadline):
     call(deadline, "/api/v1/nodes", node, tls=tls).read()
 
 
-def join(name, token, discovery):
-    BARRIER.wait()
+def join(name, token, by_token, certificate):
     started, outcome = time.time(), "ok"
     try:
-        bootstrap(name, token, discovery == "token", started + 300)
+        bootstrap(name, token, by_token, certificate, started + 300)
     except (OSError, http.client.HTTPException):
         outcome = "failed"
     with open(RESULTS, "a") as results:
         results.write(f"{name} {started:.2f} {time.time():.2f} {outcome}\n")
-    BARRIER.wait()
     return outcome
 
 
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
-        self.wfile.write(join(*self.rfile.readline().decode().split()).encode() + b"\n")
+        request = json.loads(self.rfile.readline())
+        config, certificate = request["config"], base64.b64decode(request["certificate"])
+        token = re.search(r"(?i)token\W+([a-z0-9]{6}\.[a-z0-9]{16})", config)[1]
+        self.wfile.write(join(request["name"], token, "caCertHashes" in config, certificate).encode())
 
 
-if len(sys.argv) > 5:
+if len(sys.argv) > 3:
     for index in range(int(sys.argv[3])):
-        threading.Thread(target=join, args=(f"w{index}", sys.argv[5], "token")).start()
+        threading.Thread(target=join, args=(f"w{index}", sys.argv[4], True, None)).start()
 else:
     socketserver.ThreadingTCPServer.request_queue_size = 4096
     socketserver.ThreadingTCPServer(("127.0.0.1", 7000), Handler).serve_forever()
