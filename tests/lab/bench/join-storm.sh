@@ -23,6 +23,15 @@ start_hollow_kubelets() { # [COUNT TOKEN]
   : >"$JOINS"
   background python3 "$HERE/bench/hollow_kubelets.py" "$WORK/ca.crt" "$JOINS" "$@"
 }
+# Spreads the agents' enrolments over 16 source addresses, because at most 512 machines may wait for approval behind one.
+spread_addresses() {
+  local index addresses=
+  for index in {0..15}; do
+    in_lab ip address add "192.0.2.$((200 + index))/24" dev br0
+    addresses+="$index : 192.0.2.$((200 + index)), "
+  done
+  in_lab nft "table ip storm { chain out { type nat hook postrouting priority 100; tcp dport 9443 snat to numgen inc mod 16 map { $addresses }; }; }"
+}
 all_pending() { [ "$(count PendingApproval muster get nodes)" -ge "$COUNT" ]; }
 all_ended() { [ "$(wc -l <"$JOINS")" -ge "$COUNT" ]; }
 
@@ -50,6 +59,7 @@ END
   muster wait cluster/lab --for control-planes=1 --timeout 10m >"$WORK/wait.log" 2>&1
   verify_cluster 1 0
   start_hollow_kubelets
+  spread_addresses
   background "$BIN/hollow_agents" "$SERVER_ADDRESS" "$(grep -om1 'sha256:[0-9a-f]*' "$WORK/line-n1")" "$KUBERNETES" "$COUNT" /run/hollow-agents
   retry 600 all_pending
   start_clock
