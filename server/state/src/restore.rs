@@ -223,8 +223,9 @@ impl State {
             Some(msg::restore_node_not_joined(&node.label(), &msg::agent_not_connected()))
         });
         let problem = problem.or(unready).or_else(|| {
-            let (node, job) = restarts().find(|(_, job)| job.state == JobState::Failed)?;
-            Some(msg::restore_kubelet_failed(&node.label(), &job.evidence.message))
+            let (node, job) = restarts().find(|(_, job)| job.state != JobState::Done)?;
+            let why = why_unable(node, job.kind).filter(|_| job.is_open());
+            Some(msg::restore_kubelet_failed(&node.label(), why.as_ref().unwrap_or(&job.evidence.message)))
         });
         let problem = problem.or_else(|| (!has_snapshot).then(msg::restore_without_snapshot));
         enter(RestoreStage::Done, problem.unwrap_or_default())

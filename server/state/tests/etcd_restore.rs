@@ -323,3 +323,20 @@ fn restore_reports_a_worker_that_does_not_register_again() {
     advance(&mut world);
     assert!(record(&world).problem.to_string().contains("has not registered its Node"), "{:?}", record(&world));
 }
+
+#[test]
+fn restore_reports_a_disconnected_worker_that_has_yet_to_register_again() {
+    let mut world = rejoining();
+    disconnect(&mut world, &id(7));
+    for _ in 0..5 {
+        let Some(command) = driver::next_for(&world.state, world.node(&id(1))) else { break };
+        let _ = world.command(muster_state::CommandEnvelope { request: None, command });
+    }
+    advance(&mut world);
+    let problem = record(&world).problem.to_string();
+    assert!(
+        problem.contains("has not registered its Node") && problem.contains("not connected"),
+        "{:?}",
+        world.state.restore_progress(cluster(&world), world.now_ms)
+    );
+}
