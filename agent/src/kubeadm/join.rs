@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use muster_cluster::job::RESUME_CONFIG;
 use muster_cluster::release::minor;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::CRI_SOCKET_ANNOTATION;
 use super::argv::join_remainder;
@@ -94,7 +94,7 @@ impl Kubeadm {
             pulls.begin(will_fetch, reporter).await;
         }
         let outcome = tokio::select! {
-            outcome = self.run_step(job, &scrubber, reporter) => outcome,
+            outcome = self.run_step(job, &pulls, &scrubber, reporter) => outcome,
             never = self.sync_before_promotion(job, &pulls) => match never {},
             never = self.end_kubelet_backoff(job, reporter) => match never {},
         };
@@ -145,6 +145,7 @@ impl Kubeadm {
     async fn run_step(
         &self,
         job: &Job,
+        pulls: &ImagePulls<'_>,
         scrubber: &Scrubber,
         reporter: &JobReporter,
     ) -> Result<Option<Observations>, Diagnosis> {
@@ -153,12 +154,37 @@ impl Kubeadm {
         }
         let calls = self.prepare(job)?;
         self.validate_config(job, scrubber, reporter).await?;
+        let deadline = Instant::now() + job.limit.unwrap_or(JOIN_TIMEOUT);
+        let mut later = None;
         if job.kind == JobKind::Init && is_first_call(job) {
-            self.certify_kubelet(job, scrubber, reporter).await;
+            let pulled = job.stop.run_until_cancelled(timeout_at(deadline, Box::pin(self.pull_for_init(job, pulls))));
+            ((), later) = tokio::join!(self.certify_kubelet(job, scrubber, reporter), async { pulled.await?.ok()? });
         } else if job.payload.needs_kubelet_certificate && is_first_call(job) {
             self.request_kubelet_certificate(job, reporter).await?;
         }
-        let deadline = Instant::now() + job.limit.unwrap_or(JOIN_TIMEOUT);
+        let pull_later = async {
+            if let Some(images) = later {
+                tokio::select! {
+                    _ = Box::pin(self.pull_missing(pulls, images)) => drop(pulls.flush().await),
+                    never = pulls.keep_flushing() => match never {},
+                }
+            }
+            std::future::pending::<std::convert::Infallible>().await
+        };
+        tokio::select! {
+            outcome = self.run_calls(job, calls, deadline, scrubber, reporter) => outcome,
+            never = pull_later => match never {},
+        }
+    }
+
+    async fn run_calls(
+        &self,
+        job: &Job,
+        calls: Vec<Vec<String>>,
+        deadline: Instant,
+        scrubber: &Scrubber,
+        reporter: &JobReporter,
+    ) -> Result<Option<Observations>, Diagnosis> {
         for arguments in calls {
             let left = deadline.saturating_duration_since(Instant::now());
             match call::kubeadm(self.host.as_ref(), arguments, left, &job.stop, scrubber, reporter).await {

@@ -85,7 +85,7 @@ async fn waiting_machine_pulls_the_images_that_it_lacks_and_skips_those_that_fai
 
 #[tokio::test(start_paused = true)]
 async fn slow_pull_ends_when_the_join_begins() {
-    let ((host, kubeadm), stop) = (waiting_machine(&["slow", WORKLOAD]), CancellationToken::new());
+    let ((host, kubeadm), stop) = (waiting_machine(&["slow", "slow", WORKLOAD]), CancellationToken::new());
     let begin_join = async {
         tokio::time::sleep(Duration::from_secs(1)).await;
         stop.cancel();
@@ -102,4 +102,30 @@ async fn image_that_a_waiting_machine_pulled_just_before_a_power_loss_is_replace
     kubeadm.prefetch_images(CancellationToken::new()).await;
     kubeadm.image_pulls().await.begin(|_| true, &reporter()).await;
     assert_eq!(host.images("").await.unwrap(), [PRELOADED]);
+}
+
+#[tokio::test]
+async fn init_waits_only_for_the_images_of_static_pods() {
+    const INIT: &str = "kind: InitConfiguration\nnodeRegistration:\n  name: n1\n";
+    let with_policy = format!("{INIT}  imagePullPolicy: Always\n");
+    for (config, first_image, is_deferred) in
+        [(INIT, PULLED, true), (INIT, "private", false), (&with_policy, PULLED, false)]
+    {
+        let listed = [first_image, "k8s/coredns/coredns:1", "k8s/kube-proxy:1"].map(str::to_owned).to_vec();
+        let answers = vec![("kubeadm config images list --config", 0, listed)];
+        let host = Arc::new(FakeHost { images: Mutex::new(Some(Vec::new())), answers, ..FakeHost::default() });
+        let kubeadm = Kubeadm::new(host.clone());
+        kubeadm.require(waiting_machine(&[WORKLOAD]).1.requirements());
+        host.write_atomic(CONFIG, 0, config.as_bytes()).unwrap();
+        let job = mk_job(JobKind::Init, Mode::Fresh, mk_payload());
+        let later = kubeadm.pull_for_init(&job, &kubeadm.image_pulls().await).await;
+        let written = String::from_utf8(host.read(CONFIG).unwrap()).unwrap();
+        if is_deferred {
+            assert_eq!(later.unwrap(), ["k8s/kube-proxy:1", WORKLOAD, "k8s/coredns/coredns:1"]);
+            assert_eq!(host.images("").await.unwrap(), [PULLED]);
+            assert_eq!(written, "kind: InitConfiguration\nnodeRegistration:\n  imagePullPolicy: Never\n  name: n1\n");
+        } else {
+            assert_eq!((later, written.as_str()), (None, config));
+        }
+    }
 }
